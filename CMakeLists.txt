@@ -15,8 +15,10 @@ set(LOYAL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: addres
 
 find_program(CCACHE ccache)
 if(CCACHE)
-    set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+    set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
 endif()
+# Programs do not say where the tree was, so a second checkout finds in the cache what the first one compiled.
+add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 find_program(LLD ld.lld)
 if(LLD)
     add_link_options(-fuse-ld=lld)  # a third of the link time
