@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/limits.h"
 
 namespace loyal::consensus {
 namespace {
@@ -146,8 +147,10 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     return Candidate{block, idle || !timely};
 }
 
+// As far as one answer reaches: a quick leader is several windows further before the question is asked again.
 bool Proposals::lacks_any(const BlockRef& head) const {
-    const bool ahead = announced_ > head.height && announced_ <= head.height.plus(4 * setup_.window);
+    const Height reach = head.height.plus(4 * setup_.window + limits::fetch_blocks_max);
+    const bool ahead = announced_ > head.height && announced_ <= reach;
     return ahead && announced_ > head.height.plus(chain_on(head).size()) && setup_.rules.has("N10-gap");
 }
 

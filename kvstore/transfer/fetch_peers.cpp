@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "base/assert.h"
 
@@ -59,8 +60,12 @@ void FetchPeers::late(ReplicaId id, std::size_t bytes, std::uint64_t now_ms) {
     peer.window = std::max<std::size_t>(1, peer.window / 2);
     peer.lateness = std::min(peer.lateness + 1, lateness_max);
     // Who is late again and again is asked ever more rarely, but never given up: it may be slow and right.
+    // While others answer, a transfer must have time to end between two questions that it waits for in vain.
     if (peer.lateness > 2) {
-        peer.rest_until_ms = now_ms + limits_.ask_again_ms;
+        const bool others_answer = std::any_of(peers_.begin(), peers_.end(), [](const Peer& other) {
+            return other.measured && other.lateness == 0 && !other.dropped;
+        });
+        peer.rest_until_ms = now_ms + limits_.ask_again_ms + (others_answer ? 2 * timeout_ms(id) : 0);
     }
 }
 
@@ -98,8 +103,9 @@ void FetchPeers::has_no_checkpoint(ReplicaId id, std::uint64_t now_ms) {
 
 void FetchPeers::retarget() {
     for (Peer& peer : peers_) {
-        peer.without = false;
-        peer.rest_until_ms = 0;
+        if (std::exchange(peer.without, false)) {
+            peer.rest_until_ms = 0;
+        }
     }
 }
 

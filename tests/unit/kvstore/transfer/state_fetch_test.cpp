@@ -686,5 +686,21 @@ TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
     EXPECT_FALSE(served.error);
 }
 
+TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for_a_newer_checkpoint) {
+    const consensus::ReplicaId dead(1), alive(2);
+    const FetchPeerLimits bounds;
+    FetchPeers peers(consensus::ReplicaId(0), 3, bounds);
+    peers.asked(alive, 1);
+    peers.answered(alive, 1, 0, 0);
+    for (int i = 0; i < 3; ++i) {
+        peers.asked(dead, 1);
+        peers.late(dead, 1, 0);
+    }
+    peers.retarget();
+    const auto is_busy = [&](consensus::ReplicaId peer) { return peer == alive; };
+    EXPECT_EQ(peers.pick(1, std::nullopt, bounds.timeout_max_ms, is_busy), std::nullopt);
+    EXPECT_EQ(peers.pick(1, std::nullopt, 3 * bounds.timeout_max_ms, is_busy), dead) << "it may be back";
+}
+
 }  // namespace
 }  // namespace loyal::replica::state_test
