@@ -125,6 +125,7 @@ std::vector<Asked> SessionWrites::next_batch() {
     const bool queries = waiting_.front().is_query;
     const bool takes_no_room = waiting_.front().takes_no_room;
     const std::size_t count_max = queries ? queries_per_envelope_max : limits::envelope_ops_max;
+    batch.reserve(std::min(count_max, waiting_.size()));
     const std::size_t bytes_target = cluster_.full() != 0 && takes_no_room
                                          ? std::min(options_.envelope_bytes_target, limits::roomless_bytes_max)
                                          : options_.envelope_bytes_target;

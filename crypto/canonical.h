@@ -3,6 +3,9 @@
 // byte was consumed, so a decoder that also checks its fields accepts exactly one encoding of each value.
 #pragma once
 
+#include <endian.h>
+
+#include <algorithm>
 #include <array>
 #include <concepts>
 #include <cstdint>
@@ -15,6 +18,19 @@
 
 namespace loyal::crypto {
 
+template <std::unsigned_integral... T>
+[[nodiscard]] std::array<std::uint8_t, (sizeof(T) + ...)> little_endian(T... values) noexcept {
+    std::array<std::uint8_t, (sizeof(T) + ...)> bytes{};
+    std::size_t at = 0;
+    const auto put = [&](auto value) {
+        const std::uint64_t ordered = htole64(value);
+        std::memcpy(bytes.data() + at, &ordered, sizeof value);
+        at += sizeof value;
+    };
+    (put(values), ...);
+    return bytes;
+}
+
 class CanonicalWriter {
  public:
     CanonicalWriter() = default;
@@ -25,13 +41,17 @@ class CanonicalWriter {
 
     template <std::unsigned_integral T>
     CanonicalWriter& number(T value) {
-        std::array<std::uint8_t, sizeof(T)> bytes{};
-        for (std::size_t i = 0; i < sizeof(T); ++i) {
-            bytes[i] = static_cast<std::uint8_t>(static_cast<std::uint64_t>(value) >> (8U * i));
-        }
-        return raw(bytes);
+        return numbers(value);
+    }
+    // One after the other, for the price of one.
+    template <std::unsigned_integral... T>
+    CanonicalWriter& numbers(T... values) {
+        return raw(little_endian(values...));
     }
     CanonicalWriter& raw(ByteView bytes) {
+        if (out_.capacity() == 0) {
+            out_.reserve(std::max(first_bytes, bytes.size()));
+        }
         out_.insert(out_.end(), bytes.begin(), bytes.end());
         return *this;
     }
@@ -47,6 +67,8 @@ class CanonicalWriter {
     [[nodiscard]] Bytes take() noexcept { return std::move(out_); }
 
  private:
+    static constexpr std::size_t first_bytes = 128;  // to double up to it would take eight allocations
+
     Bytes out_;
 };
 
@@ -62,10 +84,8 @@ class CanonicalReader {
             return 0;
         }
         std::uint64_t value = 0;
-        for (std::size_t i = 0; i < sizeof(T); ++i) {
-            value |= static_cast<std::uint64_t>(bytes[i]) << (8U * i);
-        }
-        return static_cast<T>(value);
+        std::memcpy(&value, bytes.data(), sizeof(T));
+        return static_cast<T>(le64toh(value));
     }
     // Empty (and not ok) when fewer than `size` bytes are left.
     [[nodiscard]] ByteView raw(std::size_t size) noexcept {

@@ -1,5 +1,8 @@
 // Messages from a replica to a client.
 #include <algorithm>
+#include <array>
+#include <cstddef>
+#include <numeric>
 
 #include "wire/codec.h"
 #include "wire/codec_numbers.h"
@@ -21,6 +24,16 @@ constexpr std::size_t status_bytes_max = 256U << 10U;
 constexpr std::size_t outcome_overhead_bytes = 192;
 constexpr std::size_t reply_overhead_bytes = 128;
 
+// A reply is hundreds of small messages: they are allocated together, the first ones on the stack.
+class FrameArena {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena writes before it reads
+ public:
+    v1::ReplicaFrame& frame() { return *google::protobuf::Arena::CreateMessage<v1::ReplicaFrame>(&arena_); }
+
+ private:
+    alignas(std::max_align_t) std::array<char, 8192> first_;
+    google::protobuf::Arena arena_{first_.data(), first_.size()};
+};
+
 // ---- Encoding
 
 void fill(v1::OutcomeReply& out, const OutcomeReply& reply) {
@@ -32,7 +45,9 @@ void fill(v1::OutcomeReply& out, const OutcomeReply& reply) {
     v1::Outcome& outcome = *out.mutable_outcome();
     put_numbers(outcome, *reply.outcome);
     outcome.set_status(static_cast<std::uint32_t>(reply.outcome->status));
-    assign(outcome.mutable_result(), reply.outcome->result);
+    if (!reply.outcome->result.empty()) {
+        assign(outcome.mutable_result(), reply.outcome->result);
+    }
 }
 
 void fill(v1::ReplicaFrame& out, const Reply& message) {
@@ -213,6 +228,12 @@ std::size_t frame_cost(const OutcomeReply& reply) {
     return outcome_overhead_bytes + (reply.outcome ? reply.outcome->result.size() : 0);
 }
 
+bool fits(const Reply& message, std::size_t bytes_max) {
+    const auto add = [](std::size_t bytes, const OutcomeReply& each) { return bytes + frame_cost(each); };
+    return message.outcomes.size() <= limits::envelope_ops_max &&
+           std::accumulate(message.outcomes.begin(), message.outcomes.end(), reply_overhead_bytes, add) <= bytes_max;
+}
+
 std::vector<Bytes> reply_frames(const Reply& message, std::size_t bytes_max) {
     std::vector<Bytes> frames;
     Reply part{message.replica, message.session, message.view, message.hlc, {}};
@@ -235,7 +256,8 @@ std::vector<Bytes> reply_frames(const Reply& message, std::size_t bytes_max) {
 }  // namespace
 
 Bytes encode(const ReplicaMessage& message) {
-    v1::ReplicaFrame frame;
+    FrameArena arena;
+    v1::ReplicaFrame& frame = arena.frame();
     std::visit([&frame](const auto& each) { fill(frame, each); }, message);
     return serialize(frame);
 }
@@ -243,7 +265,7 @@ Bytes encode(const ReplicaMessage& message) {
 std::vector<Bytes> encode_frames(const ReplicaMessage& message, std::size_t frame_bytes_max) {
     const std::size_t bytes_max = frame_bytes_max == 0 ? limits::frame_bytes_max : frame_bytes_max;
     LOYAL_ASSERT(bytes_max >= 1024, "a frame holds at least one digest");
-    if (const auto* reply = std::get_if<Reply>(&message)) {
+    if (const auto* reply = std::get_if<Reply>(&message); reply != nullptr && !fits(*reply, bytes_max)) {
         return reply_frames(*reply, bytes_max);
     }
     const auto* read = std::get_if<ReadReply>(&message);
@@ -252,7 +274,9 @@ std::vector<Bytes> encode_frames(const ReplicaMessage& message, std::size_t fram
         digest_only.result.reset();
         return {encode(ReplicaMessage(std::move(digest_only)))};
     }
-    return {encode(message)};
+    std::vector<Bytes> whole;
+    whole.push_back(encode(message));
+    return whole;
 }
 
 Result<ReplicaMessage> decode_replica(ByteView bytes) {
@@ -263,7 +287,8 @@ Result<ReplicaMessage> decode_replica(ByteView bytes) {
     if (!watch_events_bounded(bytes)) {
         return malformed("replica frame", "malformed, or too many changes");
     }
-    v1::ReplicaFrame frame;
+    FrameArena arena;
+    v1::ReplicaFrame& frame = arena.frame();
     TRY(parse(frame, bytes, "replica frame"));
     switch (frame.message_case()) {
         case v1::ReplicaFrame::kReply: return reply_from(frame.reply());

@@ -94,8 +94,8 @@ Change to_change(const ChangeView& view) {
 }
 
 void write_version(crypto::CanonicalWriter& out, const KeyVersion& version) {
-    out.number(version.id.revision.value).number(version.id.part).number(version.created.value);
-    out.number(version.version).number(version.timestamp.packed).number(version.lease.value);
+    out.numbers(version.id.revision.value, version.id.part, version.created.value, version.version,
+                version.timestamp.packed, version.lease.value);
 }
 
 KeyVersion read_version(crypto::CanonicalReader& in) {
@@ -138,6 +138,13 @@ Bytes encode_history_head(consensus::Hlc timestamp) {
     return crypto::CanonicalWriter(limits::history_group_bytes + more_bytes).number(timestamp.packed).take();
 }
 
+std::size_t change_bytes_max(const ChangeView& change) {
+    constexpr std::size_t numbers_bytes = 15 + 28 + 48;  // of the change, the new version and the previous one
+    const bool holds_previous = change.previous && !change.previous_apart;
+    return numbers_bytes + change.key.size() + change.now.value.size() +
+           (holds_previous ? change.previous->value.size() : 0);
+}
+
 void append_change(Bytes& content, const ChangeView& change) {
     crypto::CanonicalWriter out(std::move(content));
     unsigned flags = 0;
@@ -145,11 +152,11 @@ void append_change(Bytes& content, const ChangeView& change) {
     flags |= change.previous ? change_had_previous : 0U;
     flags |= change.previous_dropped ? change_previous_dropped : 0U;
     flags |= change.previous_apart ? change_previous_apart : 0U;
-    out.number(change.now.id.revision.value).number(change.now.id.part).number(static_cast<std::uint8_t>(flags));
-    out.number(static_cast<std::uint16_t>(change.key.size())).raw(change.key);
+    out.numbers(change.now.id.revision.value, change.now.id.part, static_cast<std::uint8_t>(flags),
+                static_cast<std::uint16_t>(change.key.size()));
+    out.raw(change.key);
     if (!change.now.deleted()) {
-        out.number(change.now.created.value).number(change.now.version).number(change.now.lease.value);
-        out.sized(change.now.value);
+        out.numbers(change.now.created.value, change.now.version, change.now.lease.value).sized(change.now.value);
     }
     if (change.previous) {
         write_version(out, *change.previous);

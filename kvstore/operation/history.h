@@ -88,6 +88,7 @@ struct HistoryKey {
 };
 [[nodiscard]] Result<HistoryKey> parse_history_key(ByteView key);
 [[nodiscard]] Bytes encode_history_head(consensus::Hlc timestamp);
+[[nodiscard]] std::size_t change_bytes_max(const ChangeView& change);  // that it takes in a record
 void append_change(Bytes& content, const ChangeView& change);
 // Errc::corrupted for what is malformed.
 [[nodiscard]] Result<consensus::Hlc> decode_history_time(ByteView content);

@@ -34,11 +34,10 @@ std::string_view to_string(Status status) {
 }
 
 crypto::Digest outcome_digest(const Outcome& outcome) {
-    crypto::CanonicalWriter fixed(64);
-    fixed.number(outcome.seq.value).number(outcome.height.value).number(outcome.view.value).number(outcome.hlc.packed);
-    fixed.number(outcome.revision.value).number(static_cast<std::uint8_t>(outcome.status));
-    fixed.number(static_cast<std::uint32_t>(outcome.result.size()));
-    return crypto::Hasher("outcome").update(fixed.view()).update(outcome.result).finish();
+    const auto fixed = crypto::little_endian(
+        outcome.seq.value, outcome.height.value, outcome.view.value, outcome.hlc.packed, outcome.revision.value,
+        static_cast<std::uint8_t>(outcome.status), static_cast<std::uint32_t>(outcome.result.size()));
+    return crypto::Hasher("outcome").update(fixed).update(outcome.result).finish();
 }
 
 }  // namespace loyal::kvstore

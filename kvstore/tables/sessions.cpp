@@ -65,11 +65,20 @@ Result<ExecutedOperation> read_executed(crypto::CanonicalReader& in, const std::
     return executed;
 }
 
+// The first that is not below `seq`, which as a rule is new.
+template <class Executed>
+auto first_from(Executed& executed, Seq seq) {
+    const auto is_below = [seq](const auto& each) { return each.first < seq.value; };
+    return executed.empty() || is_below(executed.back())
+               ? executed.end()
+               : std::partition_point(executed.begin(), executed.end(), is_below);
+}
+
 }  // namespace
 
 const ExecutedOperation* ExecutedWindow::find(Seq seq) const {
-    const auto found = executed_.find(seq.value);
-    return found == executed_.end() ? nullptr : &found->second;
+    const auto found = first_from(executed_, seq);
+    return found == executed_.end() || found->first != seq.value ? nullptr : &found->second;
 }
 
 Outcome ExecutedWindow::outcome_of(Seq seq, const ExecutedOperation& executed) {
@@ -82,7 +91,10 @@ void ExecutedWindow::acknowledge(Seq ack_low) {
         return;
     }
     low_ = ack_low;
-    executed_.erase(executed_.begin(), executed_.lower_bound(ack_low.value));
+    executed_.erase(executed_.begin(), first_from(executed_, ack_low));
+    if (executed_.size() < executed_.capacity() / 4) {
+        executed_.shrink_to_fit();  // what sessions take is counted by their operations
+    }
 }
 
 void ExecutedWindow::record(const Outcome& outcome, bool repeatable) {
@@ -94,7 +106,11 @@ void ExecutedWindow::record(const Outcome& outcome, bool repeatable) {
     if (!repeatable) {
         executed = {false, outcome.height, outcome.view, outcome.hlc, outcome.revision, outcome.status, outcome.result};
     }
-    executed_.insert_or_assign(outcome.seq.value, std::move(executed));
+    if (const auto at = first_from(executed_, outcome.seq); at != executed_.end() && at->first == outcome.seq.value) {
+        at->second = std::move(executed);
+    } else {
+        executed_.emplace(at, outcome.seq.value, std::move(executed));
+    }
     last_executed_ = std::max(last_executed_, outcome.hlc);
 }
 
@@ -155,7 +171,7 @@ Result<ExecutedWindow> decode_session(ByteView content) {
         if (!executed || !in.ok() || offset >= limits::session_window || !ascends) {
             return malformed();
         }
-        session.executed_.emplace_hint(session.executed_.end(), seq, std::move(*executed));
+        session.executed_.emplace_back(seq, std::move(*executed));
     }
     if (!in.finish()) {
         return malformed();

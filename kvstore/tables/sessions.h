@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/limits.h"
@@ -62,7 +63,8 @@ class ExecutedWindow {
 
     consensus::Seq low_;
     consensus::Hlc last_executed_;
-    std::map<std::uint64_t, ExecutedOperation> executed_;  // by sequence number: the bitmap and the outcomes in one
+    // Ascending by sequence number: the bitmap and the outcomes in one.
+    std::vector<std::pair<std::uint64_t, ExecutedOperation>> executed_;
 };
 
 // Contents, without the seal (docs/STORAGE.md).
