@@ -1,6 +1,13 @@
 // loyal: the client and cluster tool.
+#include <cstdio>
+
+#include "base/fast_paths.h"
 #include "cli/command.h"
 
 int main(int argc, char** argv) {
+    if (const auto known = loyal::leave_out_fast_paths(); !known) {
+        std::fprintf(stderr, "loyal: %s\n", known.error().message.c_str());
+        return static_cast<int>(loyal::cli::Exit::usage);
+    }
     return loyal::cli::run(std::vector<std::string>(argv + 1, argv + argc));
 }

@@ -1,7 +1,8 @@
 // Test switches: single rules of the protocol that a directed test may leave out, to show that it fails without them
-// (docs/PROTOCOL.md, pitfalls). Nothing outside tests and the simulator's mutants sets one; the default is every rule.
+// (docs/PROTOCOL.md, pitfalls). A replica leaves out fast paths at most (base/fast_paths.h).
 #pragma once
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <string_view>
@@ -13,7 +14,12 @@ class RuleSet {
  public:
     RuleSet() = default;
     explicit RuleSet(const std::vector<std::string>& off) : off_(off.begin(), off.end()) {}
-    [[nodiscard]] bool all() const { return off_.empty(); }
+    // Nothing but fast paths is left out.
+    [[nodiscard]] bool is_sound() const {
+        return std::all_of(off_.begin(), off_.end(), [](std::string_view rule) {
+            return rule == "N5-wait" || rule == "N6-fast" || rule == "N9-late";
+        });
+    }
     [[nodiscard]] bool has(std::string_view rule) const { return off_.empty() || !off_.contains(rule); }
 
  private:

@@ -19,6 +19,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/fast_paths.h"
 #include "crypto/canonical.h"
 #include "crypto/link_keys.h"
 
@@ -127,7 +128,7 @@ struct LinkHandshake::State {
         state->options = options;
         state->initiates = initiates;
         crypto_kx_keypair(state->ephemeral.data(), state->ephemeral_secret.data());
-        state->has_aes = options.aes && has_fast_aes();
+        state->has_aes = options.aes && has_fast_aes() && takes(FastPath::aes_links);
         if (initiates && state->has_aes) {
             offer_aes(state->ephemeral);
         }

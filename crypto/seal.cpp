@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <iterator>
 
+#include "base/fast_paths.h"
+
 namespace loyal::crypto {
 namespace {
 
@@ -20,11 +22,15 @@ void put_length(crypto_generichash_blake2b_state& state, std::uint64_t length) n
     crypto_generichash_blake2b_update(&state, bytes.data(), bytes.size());
 }
 
-void put(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
-    put_length(state, piece.size());
+void put_bytes(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
     if (!piece.empty()) {
         crypto_generichash_blake2b_update(&state, piece.data(), piece.size());
     }
+}
+
+void put(crypto_generichash_blake2b_state& state, ByteView piece) noexcept {
+    put_length(state, piece.size());
+    put_bytes(state, piece);
 }
 
 XXH64_hash_t seed_of(std::string_view table, ByteView key) noexcept {
@@ -44,13 +50,15 @@ Seal seal_of(std::string_view table, ByteView key, ByteView content) noexcept {
     return canonical(XXH3_128bits_withSeed(content.data(), content.size(), seed_of(table, key)));
 }
 
-Seal earlier_seal_of(std::string_view table, ByteView key, ByteView content) noexcept {
+Seal earlier_seal_of(std::string_view table, ByteView key, ByteView first, ByteView second = {}) noexcept {
     static constexpr std::array<std::uint8_t, crypto_generichash_blake2b_PERSONALBYTES> personal = {'s', 'e', 'a', 'l'};
     crypto_generichash_blake2b_state state;
     crypto_generichash_blake2b_init_salt_personal(&state, nullptr, 0, seal_bytes, nullptr, personal.data());
     put(state, view_of(table));
     put(state, key);
-    put(state, content);
+    put_length(state, first.size() + second.size());
+    put_bytes(state, first);
+    put_bytes(state, second);
     Seal result{};
     crypto_generichash_blake2b_final(&state, result.data(), result.size());
     return result;
@@ -66,6 +74,9 @@ std::string name_of_record(std::string_view table, ByteView key) {
 }  // namespace
 
 Seal seal_of(std::string_view table, ByteView key, ByteView first, ByteView second) {
+    if (!takes(FastPath::quick_seals)) {
+        return earlier_seal_of(table, key, first, second);
+    }
     // To begin a hash of several parts takes longer than to put small ones together.
     constexpr std::size_t joined_bytes_max = 1024;
     if (first.size() + second.size() <= joined_bytes_max) {
@@ -90,7 +101,8 @@ Bytes seal(std::string_view table, ByteView key, ByteView content) {
 }
 
 void seal_in_place(std::string_view table, ByteView key, Bytes& content) {
-    const Seal mark = seal_of(table, key, content);
+    const Seal mark =
+        takes(FastPath::quick_seals) ? seal_of(table, key, content) : earlier_seal_of(table, key, content);
     content.insert(content.end(), mark.begin(), mark.end());
 }
 

@@ -16,6 +16,7 @@
 #include <mimalloc.h>
 #endif
 
+#include "base/fast_paths.h"
 #include "replica/disk/lasting_fault.h"
 #include "replica/replica.h"
 
@@ -151,6 +152,9 @@ void stay_down(const Arguments& arguments) {
 }
 
 int run(const Arguments& arguments) {
+    if (const auto known = loyal::leave_out_fast_paths(); !known) {
+        fatal(FatalCode::config, known.error().message);
+    }
     loyal::config::Cluster cluster = load(arguments);
     stay_down(arguments);
     const auto id = static_cast<std::uint16_t>(arguments.id);

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/fast_paths.h"
 #include "base/limits.h"
 #include "config/log_quota.h"
 
@@ -15,6 +16,18 @@ namespace loyal::replica {
 namespace {
 
 namespace asio = boost::asio;
+
+std::vector<std::string> rules_left_out() {
+    std::vector<std::string> rules;
+    for (const auto& [path, rule] :
+         {std::pair(FastPath::fast_commit, "N6-fast"), std::pair(FastPath::waiting_locks, "N5-wait"),
+          std::pair(FastPath::late_signatures, "N9-late")}) {
+        if (!takes(path)) {
+            rules.emplace_back(rule);
+        }
+    }
+    return rules;
+}
 
 NodeOptions node_options(const ReplicaOptions& options) {
     const config::Timers& timers = options.cluster.timers;
@@ -31,6 +44,10 @@ NodeOptions node_options(const ReplicaOptions& options) {
     result.core.tenure_ms = timers.tenure_ms;
     result.core.tenure_blocks = timers.tenure_blocks;
     result.core.recovery_rotation_ms = timers.recovery_rotation_ms;
+    result.core.rules_off = rules_left_out();
+    if (!takes(FastPath::lean_results)) {
+        result.core.execution_rules = consensus::execution_rules_lean_results - 1;
+    }
     result.settings = {{"window", options.cluster.window},
                        {"checkpoint_interval", options.cluster.checkpoint_interval},
                        {"history_revisions", options.cluster.history_revisions}};
@@ -63,7 +80,7 @@ Replica::Replica(ReplicaOptions options, crypto::Identity identity, OpenedData d
       data_(std::move(data)),
       self_(options_.id),
       membership_(options_.cluster.membership()),
-      verifier_(membership_, signatures_),
+      verifier_(membership_, signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
       started_(std::chrono::steady_clock::now()),
       peers_(loop_, options_.cluster, self_, identity_, signatures_,

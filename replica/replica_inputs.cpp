@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/replica.h"
 #include "replica/workers/spare_memory.h"
@@ -57,7 +58,7 @@ void Replica::on_peer_refused(const std::string& address, const std::string& why
 // A short message that nothing waits before is checked on the spot, and a short read in any case: waking a worker takes
 // longer than a signature. Only a few a batch, so that a flood still goes to the workers and their turns.
 bool Replica::check_here(const VerifyTask& task) {
-    if (task.frame.size() > check_here_bytes_max) {
+    if (task.frame.size() > check_here_bytes_max || !takes(FastPath::work_on_loop)) {
         return false;
     }
     if (std::holds_alternative<ClientFrame>(task.author) && wire::begins_as_read(task.frame)) {
@@ -280,6 +281,7 @@ void Replica::on_disk(const DiskUse& use) {
     }
     const bool log_waits = workers_.log_writer.shortage().lasts();
     disk_use_.finds_none = log_waits || (workers_.executor && workers_.executor->shortage().lasts());
+    disk_use_.executes_on = !log_waits && workers_.executor && workers_.executor->holds_more();
     node_.log_waits(log_waits);
     disk_watch_.look(disk_use_);
     for (const DiskWatch::Alarm& alarm : disk_watch_.alarms()) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/replica.h"
 #include "wire/codec.h"
@@ -60,7 +61,8 @@ void Replica::answer_operator(LinkId link, const wire::ReplicaMessage& message) 
 bool Replica::may_write_here(const consensus::Persist& persist) const {
     const bool leads = node_.standing().primary == self_;
     const bool disk_is_slowed = experiments_ && experiments_->disk->slow_ms() > 0;
-    return ending_batch_ && to_write_here_.empty() && !leads && !disk_is_slowed && is_short(persist);
+    return ending_batch_ && to_write_here_.empty() && !leads && !disk_is_slowed && is_short(persist) &&
+           takes(FastPath::work_on_loop);
 }
 
 void Replica::persist(consensus::Persist persist) {
@@ -92,7 +94,8 @@ void Replica::give_executor(ExecutorTask task) {
 void Replica::execute(consensus::BlockPtr block) {
     if (workers_.executor) {  // otherwise the state is lost, and the core that comes with the next one asks again
         stage_times_.ordered(*block);
-        give_executor(ExecuteTask{std::move(block)});
+        const auto changes = takes(FastPath::unlisted_changes) ? node_.watches().wanted() : kvstore::Changes::listed;
+        give_executor(ExecuteTask{std::move(block), changes});
     }
 }
 

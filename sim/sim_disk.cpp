@@ -96,7 +96,7 @@ Result<consensus::Recovered> SimReplica::recover_data() {
         if (machine_) {
             recovered.executed_digests = machine_->recent_digests();
             recovered.executed_hlc = machine_->hlc();
-            recovered.due = machine_->due();
+            recovered.due = machine_->due(recovered);
         }
         if (checkpoints_) {
             recovered.roots = checkpoints_->roots();

@@ -524,7 +524,7 @@ void SimReplica::execute(consensus::BlockPtr block) {
     if (!alive_for_call()) {
         return;
     }
-    submit([this, block = std::move(block)] {
+    submit([this, block = std::move(block), wanted = node_->watches().wanted()] {
         if (!machine_) {
             return;
         }
@@ -534,6 +534,9 @@ void SimReplica::execute(consensus::BlockPtr block) {
         }
         context_.trace.event("executed", id_.value, block->header.height.value, brief(result->digest));
         context_.world.on_executed(id_, *block, *result);
+        if (wanted == kvstore::Changes::left_out) {
+            result->changes.reset();  // they were listed for the checkers
+        }
         deliver([this, done = std::move(*result)] {
             merge_clock(done);
             node_->executed(done);

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/fast_paths.h"
 #include "base/files.h"
 
 namespace loyal::kvstore {
@@ -12,6 +13,10 @@ namespace {
 
 // Files that are kept open, about.
 constexpr std::uint64_t files_wanted = 16;
+// To write so much twice, as zeros first, costs more than what the file system has to note of blocks that are new.
+constexpr std::uint64_t long_frame_bytes = 32U << 10U;
+// Locks and certificates stand between long frames.
+constexpr unsigned short_frames_before_zeros = 8;
 
 Result<void> unless_full(Result<void> done) {
     return !done && done.error().code == Errc::disk_full ? Result<void>() : done;
@@ -153,8 +158,11 @@ Result<void> FileLogRecords::prepare() {
     const std::uint64_t used = last.sectors * sector_bytes;
     const std::uint64_t ahead =
         std::max<std::uint64_t>(LogFile::growth_bytes / 2, 2 * writer_.mark().count * sector_bytes);
+    const bool is_long = writer_.mark().count * sector_bytes >= long_frame_bytes && takes(FastPath::bare_appends);
+    bare_frames_ = is_long ? short_frames_before_zeros : bare_frames_ - std::min(bare_frames_, 1U);
     if (last.file->bytes() < used + ahead && used < file_bytes()) {
-        TRY(unless_full(last.file->grow(std::max(LogFile::growth_bytes, ahead))));
+        const std::uint64_t more = std::max(LogFile::growth_bytes, ahead);
+        TRY(unless_full(bare_frames_ > 0 ? last.file->set_aside(more) : last.file->grow(more)));
     }
     if (!next_ && used > file_bytes() / 2) {
         TRY(unless_full(prepare_file()));

@@ -101,6 +101,7 @@ class FileLogRecords final : public LogRecords {
     mutable std::mutex mutex_;  // guards the rest
     mutable RecordPlaces places_;
     std::shared_ptr<const Newest> newest_ = std::make_shared<const Newest>();
+    unsigned bare_frames_ = 0;  // so many more get no zeros ahead
 };
 
 }  // namespace loyal::kvstore

@@ -132,6 +132,15 @@ Result<void> LogFile::grow(std::uint64_t more) {
     return {};
 }
 
+Result<void> LogFile::set_aside(std::uint64_t more) {
+    if (::fallocate(file_.get(), 0, static_cast<off_t>(bytes()), static_cast<off_t>(more)) != 0) {
+        return grow(more);  // which says what is wrong, if anything is
+    }
+    TRY(sync());
+    bytes_.store(bytes() + more, std::memory_order_relaxed);
+    return {};
+}
+
 Result<void> LogFile::sync() const {
     return ::fdatasync(file_.get()) == 0 ? Result<void>() : fail_sync(path(), errno);
 }

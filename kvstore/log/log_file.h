@@ -42,6 +42,8 @@ class LogFile {
     void write_lazily(std::uint64_t sector, ByteView content);
     // By at least `bytes` of zeros.
     [[nodiscard]] Result<void> grow(std::uint64_t bytes);
+    // The same with zeros that the file system only notes: quicker now, slower for each write to them.
+    [[nodiscard]] Result<void> set_aside(std::uint64_t more);
     // `out` is whole sectors. What the disk cannot read is zeros, and so is what lies behind the end. False: there was
     // something of the former.
     [[nodiscard]] bool read(std::uint64_t sector, std::span<std::uint8_t> out) const;

@@ -42,6 +42,7 @@ struct BlockExecutor::Submission {
     bool expired = false;
     bool beyond = false;
     bool is_repeated = false;  // the outcome is a stored one
+    bool asked_again = false;
 
     [[nodiscard]] bool is_query_at(std::size_t index) const {
         return operations && is_query((*operations)[index].operation);
@@ -56,7 +57,7 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
       block_(block),
       view_(context.store, context.overlay),
       writer_(view_, context.overlay, context.live.meta, context.live.leases, context.live.clients,
-              block.header.execution_rules),
+              block.header.execution_rules, context.changes),
       applier_(writer_, context.history_revisions, context.rules.lease_margin_ms(block.header.execution_rules)) {
     StateMeta& meta = context_.live.meta;
     const std::uint64_t before = meta.hlc.wall_ms();
@@ -115,6 +116,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
         context_.overlay.count_session_change(before, submission.session->size());
         context_.live.sessions.touch(submission.key, submission.session->last_executed(), submission.session->size());
     }
+    replies.asked_again = submission.asked_again;
     return replies;
 }
 
@@ -153,6 +155,7 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
             if (!submission.is_query_at(index)) {
                 return outcome_of(seq, Status::invalid);
             }
+            submission.asked_again = true;
             auto again = TRY(apply(submission, index));
             return outcome_of(seq, again.status, std::move(again.result));
         }
@@ -235,8 +238,7 @@ crypto::Digest effects_digest(const std::vector<Replies>& replies) {
         out.raw(reply.client.bytes).number(reply.session.value);
         out.number(static_cast<std::uint16_t>(reply.outcomes.size()));
         for (const Outcome& outcome : reply.outcomes) {
-            out.number(outcome.seq.value).number(static_cast<std::uint8_t>(outcome.status));
-            out.number(outcome.revision.value);
+            out.numbers(outcome.seq.value, static_cast<std::uint8_t>(outcome.status), outcome.revision.value);
             out.digest(outcome.result.empty() ? crypto::Digest{} : crypto::digest_of("result", outcome.result));
         }
     }

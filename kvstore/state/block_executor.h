@@ -36,6 +36,7 @@ class BlockExecutor {
         LiveState& live;  // after the block before; becomes what this one makes of it, but for its digest
         ExecutionRules rules;
         std::uint64_t history_revisions = 0;
+        Changes changes = Changes::listed;
     };
     BlockExecutor(const Context& context, const consensus::Block& block);
 

@@ -18,17 +18,20 @@ struct Replies {
     consensus::ClientId client;
     consensus::SessionId session;
     std::vector<Outcome> outcomes;
+    bool asked_again = false;  // a query among them was answered before
 };
+// Whether ExecutedBlock has them, which only watches need.
+enum class Changes : std::uint8_t { listed, left_out };
 struct ExecutedBlock {
     consensus::Height height;
     crypto::Digest digest;  // exec_dig_h (result_tree.h)
     consensus::Hlc hlc;
     Revision revision;  // of the store after the block
     std::vector<Replies> replies;
-    // What the block changed, in order; never null.
+    // What the block changed, in order; null when that was left out.
     std::shared_ptr<const std::vector<Change>> changes;
-    // Something is due by the cluster's clock from this time on (a lease): if nobody writes, a block without envelopes
-    // is wanted then (rule B5).
+    // Something is due by the cluster's clock from this time on (a lease, a compaction): if nobody writes, a block
+    // without envelopes is wanted then (rule B5).
     std::optional<consensus::Hlc> due;
     std::shared_ptr<const ClientDirectory> clients;         // when the block changed who may do what; otherwise null
     std::shared_ptr<const BlockResults> results = nullptr;  // what receipts are made of

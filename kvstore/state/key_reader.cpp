@@ -214,6 +214,22 @@ Result<consensus::Hlc> KeyReader::time_of(Revision revision) {
     return decode_history_time(record->content);
 }
 
+Result<bool> KeyReader::begins_with_compacted() {
+    bool is_compacted = false;
+    const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
+        const auto at = TRY(parse_history_key(key));
+        if (!at.apart) {
+            const auto changes = TRY(decode_history(content));
+            is_compacted = changes.back().now.id.revision <= meta_.compacted;
+        }
+        return at.apart;
+    };
+    if (meta_.history_bytes > 0 && meta_.history_first.revision <= meta_.compacted) {
+        TRY(view_.walk(StateTable::history, history_key(meta_.history_first), {}, false, visit));
+    }
+    return is_compacted;
+}
+
 // ---- Pages
 
 Result<KeyReader::Answer> KeyReader::range(const Range& range, std::size_t bytes_max, bool first_fits) {

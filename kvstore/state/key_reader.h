@@ -44,6 +44,8 @@ class KeyReader {
     // Of a revision that is not lost.
     [[nodiscard]] Result<consensus::Hlc> time_of(Revision revision);
     [[nodiscard]] Result<ChangePage> changes(const ChangeQuery& query);
+    // All changes of the history's first record are compacted: the next block drops it.
+    [[nodiscard]] Result<bool> begins_with_compacted();
 
     // The change that made this version. It is in the history (Errc::corrupted).
     [[nodiscard]] Result<ChangeView> change(const ChangeId& id);

@@ -60,6 +60,28 @@ void Overlay::freeze(StateMeta meta) {
     frozen_ = std::move(frozen);
 }
 
+void Overlay::thaw() {
+    LOYAL_ASSERT(frozen_ != nullptr, "there is a frozen generation to thaw");
+    Generation newer = std::exchange(active_, std::move(*frozen_));
+    frozen_.reset();
+    for (const RootedTable& rooted : rooted_tables) {
+        for (const ChangedRecords::Record* record : newer.table(rooted.id).ordered()) {
+            if (record->content) {
+                put(rooted.id, record->key, *record->content);
+            } else {
+                erase(rooted.id, record->key);
+            }
+        }
+    }
+    for (auto& [key, session] : newer.sessions) {
+        if (session) {
+            put_session(key, std::move(*session));
+        } else {
+            erase_session(key);
+        }
+    }
+}
+
 void Overlay::drop_frozen() {
     LOYAL_ASSERT(frozen_ != nullptr, "there is a frozen generation to drop");
     frozen_.reset();

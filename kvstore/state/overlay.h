@@ -1,5 +1,5 @@
 // Overlay: what was executed but is not in the `kv` store yet (docs/ARCHITECTURE.md). Two generations: the active one,
-// which the executor changes, and at most one frozen one, which never changes again and which another thread writes to
+// which the executor changes, and at most one frozen one, which does not change and which another thread writes to
 // the store in one transaction. A generation is frozen between blocks only, so that what is written is complete for the
 // height that its meta record names.
 //
@@ -47,10 +47,12 @@ class Overlay {
     // Nothing may be frozen (asserted).
     void freeze(StateMeta meta);
     void drop_frozen();
+    // The frozen generation, which nobody reads any more, and the active one become one active one.
+    void thaw();
 
  private:
     Generation active_;
-    std::unique_ptr<const Generation> frozen_;
+    std::unique_ptr<Generation> frozen_;
 };
 
 }  // namespace loyal::kvstore

@@ -65,24 +65,24 @@ StateMachine::StateMachine(Store& store, StateMachineOptions options, LiveState 
     rules_.lean = !is_off("S1-lean");
 }
 
-Result<ExecutedBlock> StateMachine::execute(const consensus::Block& block) {
+Result<ExecutedBlock> StateMachine::execute(const consensus::Block& block, Changes changes) {
     if (failed_) {
         return tl::unexpected(*failed_);
     }
     LOYAL_ASSERT(block.header.height == live_.meta.height.next(), "blocks are executed in height order, each once");
     LOYAL_ASSERT(!freeze_due(), "a generation ends at each checkpoint");
-    auto executed = execute_all(block);
+    auto executed = execute_all(block, changes);
     if (!executed) {
         failed_ = executed.error();
     }
     return executed;
 }
 
-Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block) {
+Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, Changes changes) {
     ExecutedBlock executed;
     executed.height = block.header.height;
     executed.hlc = block.header.hlc;
-    BlockExecutor executor({store_, overlay_, live_, rules_, options_.history_revisions}, block);
+    BlockExecutor executor({store_, overlay_, live_, rules_, options_.history_revisions, changes}, block);
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
         auto replies = TRY(executor.execute(envelope));
@@ -94,7 +94,8 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block) {
     executed.changes = executor.take_changes();
     executed.revision = live_.meta.revision;
     last_rules_ = block.header.execution_rules;
-    executed.due = due();
+    const bool drops_history = TRY(has_history_to_drop());
+    executed.due = due(last_rules_, drops_history);
     if (executor.changed_clients()) {
         executed.clients = clients();
     }
@@ -204,32 +205,52 @@ Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
     return KeyReader(view, live_.meta).changes(query);
 }
 
-// While there are leases the clock has to go on, in steps that count in full. The next block has the last one's
-// rules, or newer ones.
-std::optional<consensus::Hlc> StateMachine::due() const {
+Result<bool> StateMachine::has_history_to_drop() const {
+    StateView view(store_, overlay_);
+    return KeyReader(view, live_.meta).begins_with_compacted();
+}
+
+// A state that came by transfer has no block: this replica alone may wait for one that the others do not want. Damage
+// is told by the next block, which meets it again.
+std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& recovered) const {
+    std::uint8_t rules = last_rules_;
+    for (const consensus::BlockPtr& block : recovered.blocks) {
+        rules = block->id == live_.meta.block ? block->header.execution_rules : rules;
+    }
+    return due(rules, has_history_to_drop().value_or(false));
+}
+
+// A block drops a bounded part of what was compacted, and on a full disk nobody writes the next one. While there are
+// leases the clock has to go on, in steps that count in full. The next block has the last one's `rules`, or newer ones.
+std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_history) const {
+    if (drops_history && rules >= consensus::execution_rules_lean_results) {
+        return live_.meta.hlc;
+    }
     const auto next = live_.leases.next();
     if (!next) {
         return std::nullopt;
     }
-    const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(last_rules_);
+    const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(rules);
     const std::uint64_t left = ends_ms > live_.meta.lease_clock_ms ? ends_ms - live_.meta.lease_clock_ms : 0;
     return consensus::Hlc(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {
-    const auto lease_ends = due();
+    const auto lease_ends = due(last_rules_, false);
     const StateMeta& meta = live_.meta;
     return (lease_ends && next >= *lease_ends) || meta.history_first.revision < meta.compacted;
 }
 
 // ---- Background writing
 
-bool StateMachine::freeze_due() const {
+bool StateMachine::ends_generation(const StateMeta& meta) const {
     const std::uint64_t interval = options_.checkpoint_interval;
-    const StateMeta& meta = live_.meta;
     const bool is_snapshot = meta.snapshot == meta.hlc;
-    return interval != 0 && !failed_ && frozen_height_ != meta.height &&
-           (meta.height.value % interval == 0 || is_snapshot);
+    return interval != 0 && (meta.height.value % interval == 0 || is_snapshot);
+}
+
+bool StateMachine::freeze_due() const {
+    return !failed_ && frozen_height_ != live_.meta.height && ends_generation(live_.meta);
 }
 
 bool StateMachine::freeze() {
@@ -255,6 +276,19 @@ Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
     stored_height_ = frozen->meta.height;
     written_ = true;
     return {};
+}
+
+bool StateMachine::may_thaw() const {
+    const Generation* frozen = overlay_.frozen();
+    return frozen != nullptr && !ends_generation(frozen->meta) && live_.meta.history_bytes < frozen->meta.history_bytes;
+}
+
+void StateMachine::thaw() {
+    const Generation* frozen = overlay_.frozen();
+    LOYAL_ASSERT(frozen != nullptr && !written_ && !ends_generation(frozen->meta),
+                 "what is thawed is not in the store, and no checkpoint's");
+    overlay_.thaw();
+    frozen_height_ = stored_height_;
 }
 
 void StateMachine::drop_frozen() {

@@ -20,6 +20,7 @@
 
 #include "base/limits.h"
 #include "consensus/envelope.h"
+#include "consensus/input_effect.h"
 #include "consensus/messages.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/generation_writer.h"
@@ -77,7 +78,7 @@ class StateMachine {
     // store only; after one the block may be half executed, so every later call of execute() gives the same error and
     // nothing is frozen any more. Replies are in the order of the envelopes; an envelope of which everything was
     // acknowledged has none.
-    [[nodiscard]] Result<ExecutedBlock> execute(const consensus::Block& block);
+    [[nodiscard]] Result<ExecutedBlock> execute(const consensus::Block& block, Changes changes = Changes::listed);
     [[nodiscard]] Result<AdmissionResult> admit(const consensus::Envelope& envelope) const;
     // One page, from the state as executed here; who calls it has waited for the read's target (R2). That the client
     // may not read it is an answer as well.
@@ -99,7 +100,8 @@ class StateMachine {
     [[nodiscard]] Revision revision() const { return live_.meta.revision; }
     // The oldest revision that reads may be as of, and behind which changes are known.
     [[nodiscard]] Revision compacted() const { return live_.meta.compacted; }
-    [[nodiscard]] std::optional<consensus::Hlc> due() const;  // as ExecutedBlock::due
+    // As ExecutedBlock::due, for a core that begins: only the log knows the execution rules of the last block.
+    [[nodiscard]] std::optional<consensus::Hlc> due(const consensus::Recovered& recovered) const;
     // The next block may change much that its operations do not name, if it is of that time: leases end, or history is
     // forgotten.
     [[nodiscard]] bool has_work_behind(consensus::Hlc next) const;
@@ -124,11 +126,19 @@ class StateMachine {
     [[nodiscard]] Result<void> write_frozen(Durability durability, bool sparing = false);
     // After write_frozen succeeded (asserted).
     void drop_frozen();
+    // History was forgotten since the frozen generation, and no checkpoint or snapshot needs that one as it is:
+    // together with the active one it may need less room than alone.
+    [[nodiscard]] bool may_thaw() const;
+    // Instead of another write_frozen(): the next freeze() takes both generations as one.
+    void thaw();
 
  private:
     StateMachine(Store& store, StateMachineOptions options, LiveState live);
 
-    [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block);
+    [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
+    [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
+    [[nodiscard]] Result<bool> has_history_to_drop() const;
+    [[nodiscard]] bool ends_generation(const StateMeta& meta) const;
     [[nodiscard]] AdmissionResult judge(const consensus::Envelope& envelope, const ExecutedWindow* session) const;
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "consensus/messages.h"
 
 namespace loyal::kvstore {
 
@@ -11,11 +12,13 @@ namespace {
 
 // Records of the history that a block drops at most; it makes fewer than that in the long run.
 constexpr std::size_t dropped_per_block_max = 512;
+// With link, seal and LMDB's own head it fills whole pages; a few bytes more would take another one.
+constexpr std::size_t group_in_pages_bytes = limits::history_group_bytes - 48;
 
 }  // namespace
 
 StateWriter::StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, LeaseDirectory& leases,
-                         ClientDirectory& clients, std::uint8_t rules)
+                         ClientDirectory& clients, std::uint8_t rules, Changes changes)
     : view_(view),
       overlay_(overlay),
       meta_(meta),
@@ -23,7 +26,7 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, Lea
       clients_(clients),
       reader_(view, meta),
       rules_(rules),
-      changes_(std::make_shared<std::vector<Change>>()) {}
+      changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
 ChangeId StateWriter::next_change() {
     if (!in_operation_) {
@@ -173,12 +176,18 @@ void StateWriter::record(ChangeView change) {
                      Bytes(change.previous->value.begin(), change.previous->value.end()));
         meta_.history_bytes += previous_bytes;
     }
+    if (rules_ >= consensus::execution_rules_lean_results &&
+        group_.size() + change_bytes_max(change) > group_in_pages_bytes) {
+        flush_history();
+    }
     if (!group_first_) {
         group_first_ = change.now.id;
         group_ = encode_history_head(meta_.hlc);
     }
     append_change(group_, change);
-    changes_->push_back(to_change(change));
+    if (changes_) {
+        changes_->push_back(to_change(change));
+    }
     if (group_.size() >= limits::history_group_bytes) {
         flush_history();
     }
@@ -270,7 +279,7 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
 }
 
 std::shared_ptr<const std::vector<Change>> StateWriter::take_changes() {
-    return std::exchange(changes_, std::make_shared<std::vector<Change>>());
+    return std::move(changes_);
 }
 
 }  // namespace loyal::kvstore

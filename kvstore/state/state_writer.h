@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "kvstore/operation/rights.h"
+#include "kvstore/state/executed_block.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/overlay.h"
 #include "kvstore/state/state_view.h"
@@ -20,7 +21,7 @@ class StateWriter {
  public:
     // All outlive it. `meta` is what the block makes of it; its hlc is the block's. `rules`: Header::execution_rules.
     StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, LeaseDirectory& leases, ClientDirectory& clients,
-                std::uint8_t rules);
+                std::uint8_t rules, Changes changes);
 
     // The next change has a revision of its own; until the next call all changes share it.
     void begin_operation() { in_operation_ = false; }
@@ -69,7 +70,7 @@ class StateWriter {
     [[nodiscard]] Result<void> trim_history(std::uint64_t revisions_max);
     // The state after this block is kept readable.
     void mark_snapshot() { meta_.snapshot = meta_.hlc; }
-    // What the block changed.
+    // As ExecutedBlock::changes; once.
     [[nodiscard]] std::shared_ptr<const std::vector<Change>> take_changes();
 
     [[nodiscard]] KeyReader& reader() { return reader_; }

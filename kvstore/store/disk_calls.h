@@ -16,6 +16,10 @@ namespace loyal::kvstore {
 // The last write to a file of this thread.
 [[nodiscard]] bool write_was_cut_short() noexcept;
 
+// From now on what this thread writes goes to the disk in pieces, not all at its next sync: syncs of others wait for
+// one piece at most. A piece that the disk refuses is a failed sync.
+void pace_writes() noexcept;
+
 // What does it instead of the system, in tests of bad disks. Null: nobody does.
 using Sync = int (*)(int file);
 extern std::atomic<Sync> sync_instead;

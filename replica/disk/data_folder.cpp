@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/fast_paths.h"
 #include "base/files.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
@@ -176,7 +177,8 @@ kvstore::LogOptions log_options(const config::Cluster& cluster, bool lost) {
 }
 
 Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& folder, bool lost) {
-    if (kvstore::has_released_log(folder)) {
+    const bool begins_in_lmdb = !takes(FastPath::log_file) && !lost && !TRY(kvstore::FileLogRecords::is_in(folder));
+    if (begins_in_lmdb || kvstore::has_released_log(folder)) {
         return kvstore::open_released_log(folder);
     }
     kvstore::FileLogRecords::Options options;

@@ -37,7 +37,7 @@ void DiskWatch::look(const DiskUse& use) {
     auto& [full, log, state] = alarms_;
     const std::uint64_t reserve = disk_reserve_of(use.total_bytes);
     const std::uint64_t room = use.free_bytes + use.held_bytes;
-    exhausted_ = use.finds_none || room < reserve / 8 * (exhausted_ ? 2 : 1);
+    exhausted_ = (use.finds_none && !use.executes_on) || room < reserve / 8 * (exhausted_ ? 2 : 1);
     full.raised = use.finds_none || room < reserve + (full.raised ? reserve / 8 : 0);
     full.text = use.finds_none ? takes_nothing : nearly_full;
     log.raised = exceeds(use.log_bytes, limits_.log_quota_bytes, log.raised);

@@ -23,7 +23,8 @@ struct DiskUse {
     std::uint64_t kv_largest_bytes = 0;  // of the largest generation: each has a file, and a quota, of its own
     std::vector<consensus::BlockRef> log_damaged = {};  // committed blocks of the own log that cannot be read
     kvstore::LogRepairs log_repairs = {};
-    bool finds_none = false;  // somebody has waited for room for long, whatever the file system says of its free bytes
+    bool finds_none = false;   // somebody has waited for room for long, whatever the file system says of its free bytes
+    bool executes_on = false;  // it is the state alone that waits, and a compaction may be what it waits for
 };
 
 struct DiskLimits {

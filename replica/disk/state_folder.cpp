@@ -209,7 +209,7 @@ Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstor
         if (!block || !*block) {
             break;  // from here on the peers have it: damage of the log is not damage of the state
         }
-        const auto executed = machine.execute(***block);
+        const auto executed = machine.execute(***block, kvstore::Changes::left_out);
         if (!executed) {
             return tl::unexpected(executed.error());
         }
@@ -245,7 +245,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     }
     recovered->executed_digests = state.machine->recent_digests();
     recovered->executed_hlc = state.machine->hlc();
-    recovered->due = state.machine->due();
+    recovered->due = state.machine->due(*recovered);
     recovered->roots = state.checkpoints->roots();
     auto proof = log.checkpoint_proof(log.newest_checkpoint());
     if (proof && *proof) {

@@ -219,7 +219,7 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
     if (links.empty()) {
         return;
     }
-    const wire::ReplicaMessage message = make_reply(reply_context(), replies, crash_model);
+    const wire::ReplicaMessage message = make_reply(reply_context(), replies, crash_model || replies.asked_again);
     for (const LinkId link : links) {
         send(link, replies.client, message);
     }

@@ -18,7 +18,7 @@ struct ReplyContext {
 
 [[nodiscard]] bool sends_in_full(const ReplyContext& context, const consensus::ClientId& client,
                                  const kvstore::Outcome& outcome);
-// `everything`: the stored reply of a retry, or the only replier of the crash model. Who puts it into frames cuts it
+// `everything`: the reply to a retry, or the only replier of the crash model. Who puts it into frames cuts it
 // where it is too long for one (wire::encode_frames).
 [[nodiscard]] wire::Reply make_reply(const ReplyContext& context, const kvstore::Replies& replies, bool everything);
 

@@ -182,6 +182,9 @@ void WatchHub::end(Handle handle, wire::WatchEndReason reason, kvstore::Revision
 
 void WatchHub::executed(const kvstore::ExecutedBlock& block) {
     const ChangeId upto = wire::end_of(block.revision);
+    if (!block.changes && newest_ != upto) {
+        forget_recent();
+    }
     const bool empty = !block.changes || block.changes->empty();
     ChangeId before = upto;
     if (newest_) {
@@ -435,6 +438,11 @@ void WatchHub::restart() {
         watch.ticket = 0;
         queue(handle, watch);
     }
+    forget_recent();
+}
+
+// What comes next does not follow on what was told: everybody is fed from the history.
+void WatchHub::forget_recent() {
     for (auto& [handle, watch] : watches_) {
         if (watch.live) {
             fall_back(handle, watch, newest_ ? *newest_ : watch.told);

@@ -61,6 +61,10 @@ class WatchHub {
     void drop_link(std::uint64_t link);
     // Rights were changed: watches of which `may` says no end, before anything newer is told.
     void recheck(const std::function<bool(std::uint64_t link, const kvstore::ChangeQuery& watched)>& may);
+    // Of a block that is handed to the executor now. A watch that comes later begins with a read behind that block.
+    [[nodiscard]] kvstore::Changes wanted() const {
+        return watches_.empty() ? kvstore::Changes::left_out : kvstore::Changes::listed;
+    }
     void executed(const kvstore::ExecutedBlock& block);
     // `revision`: of the state that was read.
     void changes_read(std::uint64_t ticket, const Result<kvstore::ChangePage>& page, kvstore::Revision revision);
@@ -106,6 +110,7 @@ class WatchHub {
     void queue(Handle handle, Watch& watch);
     void queue_read(Handle handle, Watch& watch);
     void feed();
+    void forget_recent();
     [[nodiscard]] bool feed_one(Handle handle, Watch& watch, Budget& budget);
     void feed_recent(Watch& watch, Budget& budget);
     void begin_reads();

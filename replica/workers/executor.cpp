@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "base/fast_paths.h"
 #include "base/limits.h"
 #include "base/thread_name.h"
+#include "kvstore/store/disk_calls.h"
 #include "replica/disk/fatal_of.h"
 
 namespace loyal::replica {
@@ -36,6 +38,7 @@ Error recovering() {
 ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     constexpr std::uint64_t parts = 256;
     ExecutorOptions options;
+    options.short_tasks_here = takes(FastPath::work_on_loop);
     options.freeze_bytes =
         static_cast<std::size_t>(std::clamp<std::uint64_t>(total_bytes / parts, 256U << 10U, options.freeze_bytes));
     return options;
@@ -184,13 +187,14 @@ void Executor::handle(ExecuteTask& task) {
         return;  // the log has it
     }
     const auto begin = std::chrono::steady_clock::now();
-    Result<kvstore::ExecutedBlock> executed = machine_.execute(*task.block);
+    Result<kvstore::ExecutedBlock> executed = machine_.execute(*task.block, task.changes);
     if (!executed) {
         state_failed("a committed block cannot be executed", executed.error());
         return;
     }
     execute_durations_.add(std::chrono::steady_clock::now() - begin);
     finish(std::move(*executed));
+    may_thaw_ = machine_.may_thaw();
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
     drop_written(false);
     freeze_if_due();
@@ -246,12 +250,12 @@ bool Executor::is_freeze_due() const {
 }
 
 void Executor::freeze_if_due() {
-    if (writing_ || no_room_ || failed_) {
-        return;
+    if (!writing_ && !no_room_ && !failed_ && is_freeze_due()) {
+        freeze();
     }
-    if (!is_freeze_due()) {
-        return;
-    }
+}
+
+void Executor::freeze() {
     last_freeze_ = std::chrono::steady_clock::now();
     const bool at_checkpoint = machine_.freeze_due();  // the log is cut only below what is durable
     if (machine_.freeze()) {
@@ -272,25 +276,38 @@ void Executor::drop_written(bool wait) {
     if (!writing_ || (!wait && written_.size() == 0)) {
         return;
     }
-    const std::deque<bool> written = written_.take();
-    if (!written.empty() && !written.back()) {
-        no_room_ = true;
-        writing_ = false;
-    } else if (!written.empty()) {
-        machine_.drop_frozen();
-        writing_ = false;
-        overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
-        durable_height_.store(machine_.durable_height().value, std::memory_order_relaxed);
+    awaits_writer_ = wait;
+    const std::deque<Written> written = written_.take();
+    awaits_writer_ = false;
+    if (written.empty()) {
+        return;
     }
+    writing_ = false;
+    may_thaw_ = false;
+    switch (written.back()) {
+        case Written::whole: machine_.drop_frozen(); break;
+        case Written::never: no_room_ = true; break;
+        case Written::not_alone:
+            machine_.thaw();
+            if (!failed_) {
+                freeze();
+            }
+            break;
+    }
+    overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
+    durable_height_.store(machine_.durable_height().value, std::memory_order_relaxed);
 }
 
 void Executor::run_writer() {
     name_this_thread("state writer");
+    if (takes(FastPath::paced_state)) {
+        kvstore::pace_writes();
+    }
     while (!to_write_.stopped()) {
         for (const bool synced : to_write_.take()) {
             const auto begin = std::chrono::steady_clock::now();
             const auto durability = synced ? kvstore::Durability::synced : kvstore::Durability::lazy;
-            const bool done = write_frozen(durability);
+            const Written done = write_frozen(durability);
             write_durations_.add(std::chrono::steady_clock::now() - begin);
             written_.push(done);
             submit(WrittenTask{});
@@ -298,26 +315,30 @@ void Executor::run_writer() {
     }
 }
 
-// A full disk is waited for: the transaction is gone as a whole, and the log has what is not written. False: it was
-// still full when the replica had to stop. What checkpoints keep is spared before anybody waits.
-bool Executor::write_frozen(kvstore::Durability durability) {
+// A full disk is waited for: the transaction is gone as a whole, and the log has what is not written. What
+// checkpoints keep is spared before anybody waits. A delete needs room for what it moves into the history, and none
+// once that is compacted: so the compaction must not wait behind it.
+Executor::Written Executor::write_frozen(kvstore::Durability durability) {
     for (bool sparing = sparing_;; sparing = true) {
         const Result<void> done = machine_.write_frozen(durability, sparing);
         if (done) {
             shortage_.ends();
-            return true;
+            return Written::whole;
         }
         if (done.error().code != Errc::disk_full) {
             state_failed("the state store cannot be written", done.error());
-            return false;
+            return Written::never;
         }
         if (stopping_ || failed_) {
-            return false;
+            return Written::never;
         }
         if (!sparing) {
             continue;
         }
         shortage_.goes_on();
+        if (may_thaw_) {
+            return Written::not_alone;
+        }
         room_.wait([this] { return stopping_ || failed_; });
     }
 }
@@ -330,7 +351,7 @@ void Executor::final_write() {
         return;
     }
     if (!no_room_ && machine_.freeze()) {
-        if (!write_frozen(kvstore::Durability::synced)) {
+        if (write_frozen(kvstore::Durability::synced) != Written::whole) {
             return;
         }
         machine_.drop_frozen();

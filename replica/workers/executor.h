@@ -24,6 +24,7 @@ namespace loyal::replica {
 
 struct ExecuteTask {
     consensus::BlockPtr block;
+    kvstore::Changes changes = kvstore::Changes::listed;
 };
 struct AdmitTask {
     std::uint64_t link = 0;
@@ -103,15 +104,25 @@ class Executor {
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_bytes_.load(std::memory_order_relaxed); }
     // The state finds no room on the disk; the log has what is not written.
     [[nodiscard]] const Shortage& shortage() const { return shortage_; }
+    // More can be executed although nothing is written.
+    [[nodiscard]] bool holds_more() const {
+        return !awaits_writer_.load(std::memory_order_relaxed) && overlay_bytes() < overlay_bytes_max();
+    }
     [[nodiscard]] std::uint64_t durable_height() const { return durable_height_.load(std::memory_order_relaxed); }
     [[nodiscard]] const Durations& write_durations() const { return write_durations_; }
     [[nodiscard]] const Durations& execute_durations() const { return execute_durations_; }
 
  private:
+    enum class Written : std::uint8_t {
+        whole,
+        not_alone,  // there is no room for it, but there may be together with what was executed since
+        never,      // there was no room until the end
+    };
+
     void run();
     [[nodiscard]] std::chrono::steady_clock::time_point next_freeze();
     void run_writer();
-    [[nodiscard]] bool write_frozen(kvstore::Durability durability);
+    [[nodiscard]] Written write_frozen(kvstore::Durability durability);
     void state_failed(const char* what, const Error& error);
     void handle(ExecuteTask& task);
     void handle(AdmitTask& task);
@@ -126,6 +137,7 @@ class Executor {
     [[nodiscard]] bool is_short(const WrittenTask&) const { return false; }
     [[nodiscard]] std::size_t overlay_bytes_max() const;
     [[nodiscard]] bool is_freeze_due() const;
+    void freeze();
     void freeze_if_due();
     void freeze_at_checkpoint();
     // Takes over what the writer finished; with `wait`, waits for it.
@@ -147,7 +159,9 @@ class Executor {
     std::chrono::steady_clock::time_point last_freeze_;
     bool writing_ = false;      // a generation is with the writer
     WorkQueue<bool> to_write_;  // a generation is frozen; the value says whether to sync
-    WorkQueue<bool> written_;   // false: there was no room until the end
+    WorkQueue<Written> written_;
+    std::atomic<bool> may_thaw_{false};
+    std::atomic<bool> awaits_writer_{false};
     std::atomic<bool> stopping_{false};
     std::atomic<bool> failed_{false};  // by either thread
     std::atomic<bool> sparing_{false};

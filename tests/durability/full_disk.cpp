@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <thread>
 
 #include <fmt/format.h>
@@ -36,18 +37,31 @@ class Ballast {
     void fill(std::uint64_t leave_bytes) const {
         struct statvfs info {};
         const int file = ::open(path_.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
-        ::fstatvfs(file, &info);
-        const std::uint64_t room = static_cast<std::uint64_t>(info.f_bavail) * info.f_frsize;
-        if (room > leave_bytes) {
+        // It gets all or nothing, and the replica may have taken some meanwhile.
+        for (int error = ENOSPC; (error == ENOSPC || error == EINTR) && ::fstatvfs(file, &info) == 0;) {
+            const std::uint64_t room = static_cast<std::uint64_t>(info.f_bavail) * info.f_frsize;
             const off_t size = ::lseek(file, 0, SEEK_END);
-            (void)::posix_fallocate(file, size, static_cast<off_t>(room - leave_bytes));
+            error = room > leave_bytes ? ::posix_fallocate(file, size, static_cast<off_t>(room - leave_bytes)) : 0;
         }
         ::close(file);
     }
-    void drop() const { fs::remove(path_); }
+    // Until drop(): a replica whose log is cut meanwhile gives back files.
+    void keep_nearly_full() {
+        fill(nearly_full_bytes);
+        keeper_ = std::jthread([this](const std::stop_token& stop) {
+            for (; !stop.stop_requested(); std::this_thread::sleep_for(2ms)) {
+                fill(nearly_full_bytes);
+            }
+        });
+    }
+    void drop() {
+        keeper_ = {};
+        fs::remove(path_);
+    }
 
  private:
     fs::path path_;
+    std::jthread keeper_;
 };
 
 class FullDisks {
@@ -89,9 +103,22 @@ class FullDisks {
     }
 
  private:
-    [[nodiscard]] bool says_full(std::uint16_t id) {
+    [[nodiscard]] bool says_full(std::uint16_t id) { return has_alarm(id, "nearly full") || waits_for_room(id); }
+    [[nodiscard]] bool waits_for_room(std::uint16_t id) { return has_alarm(id, "takes nothing more"); }
+    [[nodiscard]] bool has_stored_all(std::uint16_t id) const {
+        return metric(fleet_->cluster().replicas[id].http_port, "loyal_overlay_bytes") == 0.0;
+    }
+    [[nodiscard]] bool has_alarm(std::uint16_t id, const std::string& words) {
         const json row = fleet_->status()[id];
-        return row.is_object() && row["alarms"].dump().find("disk") != std::string::npos;
+        return row.is_object() && row["alarms"].dump().find(words) != std::string::npos;
+    }
+    template <class Holds>
+    [[nodiscard]] bool of_all(const Holds& holds) const {
+        bool all = true;
+        for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
+            all = holds(id) && all;
+        }
+        return all;
     }
     [[nodiscard]] bool await_alarm(std::uint16_t id, bool on) {
         return system_test::eventually([&] { return says_full(id) == on; }, 10s);
@@ -103,12 +130,7 @@ class FullDisks {
         return load.answered() - before;
     }
     [[nodiscard]] bool all_run() const {
-        for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
-            if (!fleet_->running(id)) {
-                return false;
-            }
-        }
-        return true;
+        return of_all([this](std::uint16_t id) { return fleet_->running(id); });
     }
     void judge(const std::string& what, const RoundCounts& counts) {
         report_.check(
@@ -127,10 +149,10 @@ class FullDisks {
             static_cast<std::uint16_t>(primary ? leads.value_or(0) : (leads.value_or(0) + 1) % fleet_->size());
         LoadRound load(*fleet_, fmt::format("one-{}/", primary), settings_.seed + 1);
         std::this_thread::sleep_for(300ms);
-        ballast_[id].fill(nearly_full_bytes);
+        ballast_[id].keep_nearly_full();
         const bool alarm = await_alarm(id, true);
         const std::uint16_t port = fleet_->cluster().replicas[id].http_port;
-        const bool health = http_get(port, "/health").find("disk") != std::string::npos;
+        const bool health = http_get(port, "/health").find("disk_full") != std::string::npos;
         const bool metrics =
             http_get(port, "/metrics").find("\nloyal_reason{reason=\"disk_full\"") != std::string::npos;
         (void)answered_in(load, primary ? 3s : 500ms);  // a view change
@@ -181,8 +203,8 @@ class FullDisks {
     void all_full() {
         LoadRound load(*fleet_, "all/", settings_.seed + 100);
         std::this_thread::sleep_for(500ms);
-        for (const Ballast& each : ballast_) {
-            each.fill(nearly_full_bytes);
+        for (Ballast& each : ballast_) {
+            each.keep_nearly_full();
         }
         bool alarms = true;
         for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
@@ -192,7 +214,7 @@ class FullDisks {
         puts_are_refused();
         reads_go_on();
         std::this_thread::sleep_for(500ms);
-        for (const Ballast& each : ballast_) {
+        for (Ballast& each : ballast_) {
             each.drop();
         }
         const auto freed = std::chrono::steady_clock::now();
@@ -219,6 +241,14 @@ class FullDisks {
                       fmt::format("{} of {} writes that were surely not applied are there", there, refused_.size()));
     }
 
+    // The state at a checkpoint is stored as it is, so none must come between a delete and the end of its compaction.
+    void pass_checkpoint(client::Client& client) const {
+        const std::uint64_t interval = fleet_->cluster().checkpoint_interval;
+        for (std::uint64_t at = 0, i = 0; (at < 1 || at > 4) && i < 2 * interval; ++i) {
+            at = client.write_sync(kvstore::Put{bytes_of("after"), {}}).outcome.height.value % interval;
+        }
+    }
+
     // The ballast stays: what users delete is the room that the next writes find.
     void way_out() {
         constexpr int values = 36;  // of half a MiB
@@ -228,34 +258,33 @@ class FullDisks {
             const kvstore::Put put{bytes_of(fmt::format("big/{:02}", i)), Bytes(512U << 10U, 'b')};
             written += client->write_sync(put).certainty == client::Certainty::done ? 1 : 0;
         }
+        pass_checkpoint(*client);
         const auto put = [&] { return client->write_sync(kvstore::Put{bytes_of("after"), {}}).certainty; };
-        // What replicas find to give back is filled, too.
-        const bool refused = system_test::eventually(
-            [&] {
-                bool full = true;
-                for (std::uint16_t id = 0; id < fleet_->size(); ++id) {
-                    ballast_[id].fill(0);
-                    full = says_full(id) && full;
-                }
-                return full && put() == client::Certainty::not_applied;
-            },
-            20s);
+        // What replicas find to give back is filled, too; not the reserve, which one gives up that has more to write.
+        const auto is_filled = [&](std::uint16_t id) {
+            if (!has_stored_all(id)) {
+                return false;
+            }
+            ballast_[id].fill(0);
+            return says_full(id);
+        };
+        const bool refused =
+            fleet_->settle().empty() &&
+            system_test::eventually([&] { return of_all(is_filled) && put() == client::Certainty::not_applied; }, 20s);
         const auto begin = std::chrono::steady_clock::now();
-        bool taken = true;
-        // A delete needs room for what it deletes until the one after the next, and the reserve is 12 MiB.
-        for (int i = 0; i < values; i += 5) {
-            const kvstore::Delete some{bytes_of(fmt::format("big/{:02}", i)),
-                                       bytes_of(fmt::format("big/{:02}", i + 5))};
-            // For a moment there may be no room left for it: then it was surely not applied.
-            client::WriteResult erased;
-            taken = system_test::eventually(
-                        [&] { return (erased = client->write_sync(some)).certainty == client::Certainty::done; }, 5s) &&
-                    taken;
-            const kvstore::Compact compact{erased.outcome.revision};
-            taken = system_test::eventually(
-                        [&] { return client->write_sync(compact).certainty == client::Certainty::done; }, 5s) &&
-                    taken;
-        }
+        // For a moment there may be no room left for it: then it was surely not applied.
+        client::WriteResult last;
+        const auto is_taken = [&](const kvstore::Operation& operation) {
+            return system_test::eventually(
+                [&] { return (last = client->write_sync(operation)).certainty == client::Certainty::done; }, 5s);
+        };
+        // The delete moves 18 MiB into the history, and the reserve is 12: it cannot be stored without the compaction,
+        // which has thousands of records of the loads above to drop first.
+        const auto all_wait = [&] {
+            return of_all([&](std::uint16_t id) { return waits_for_room(id) || has_stored_all(id); });
+        };
+        const bool taken = is_taken(kvstore::Delete{bytes_of("big/"), bytes_of("big0")}) &&
+                           system_test::eventually(all_wait, 10s) && is_taken(kvstore::Compact{last.outcome.revision});
         const bool mended = system_test::eventually([&] { return put() == client::Certainty::done; }, 20s);
         report_.check(
             written == values && refused,
@@ -263,7 +292,7 @@ class FullDisks {
         report_.check(taken && mended,
                       fmt::format("nothing else frees room: deletes are {} and writes {} {:.1f} s after the first",
                                   taken ? "taken" : "refused", mended ? "go on" : "are refused", seconds_since(begin)));
-        for (const Ballast& each : ballast_) {
+        for (Ballast& each : ballast_) {
             each.drop();
         }
     }
@@ -290,7 +319,9 @@ class FullDisks {
         const system_test::Ran ran =
             system_test::run({(system_test::program_folder() / "loyal").string(), "--cluster",
                               fleet_->cluster().directory.string(), "put", "refused-by-tool", "no"});
-        refused_.emplace_back("refused-by-tool");
+        if (ran.exit == exit_not_applied) {
+            refused_.emplace_back("refused-by-tool");
+        }
         report_.check(ran.exit == exit_not_applied && ran.error.find("disk_full") != std::string::npos,
                       fmt::format("loyal put ends with {} after {:.0f} ms: {}", ran.exit, seconds_since(begin) * 1e3,
                                   ran.error.substr(0, ran.error.find('\n'))));

@@ -207,5 +207,28 @@ TEST(Signals, a_hangup_is_noted_and_ends_nothing) {
     EXPECT_EQ(cluster.down().exit, 0) << "and SIGTERM still does";
 }
 
+TEST(FastPaths, replicas_without_them_work_with_others_and_take_them_at_their_next_start) {
+    ClusterOfProcesses cluster;
+    ::setenv("LOYAL_WITHOUT",
+             "log-file,bare-appends,fast-commit,waiting-locks,late-signatures,lean-results,quick-seals,"
+             "unlisted-changes,paced-state,aes-links,work-on-loop",
+             1);
+    cluster.up();
+    ::unsetenv("LOYAL_WITHOUT");
+    const auto in_lmdb = cluster.folder() / "data" / "replica-3" / "log" / "data.mdb";
+    EXPECT_TRUE(std::filesystem::exists(in_lmdb));
+    const std::string file = cluster.path("history");
+    const auto load = start_load(cluster, file, "4");
+    await_load(file);
+    cluster.kill(3);
+    cluster.up({"--only", "3"});
+    ASSERT_EQ(load->finish().exit, 0);
+    EXPECT_TRUE(eventually([&] { return cluster.caught_up(3); }));
+    EXPECT_FALSE(std::filesystem::exists(in_lmdb));
+    ASSERT_EQ(cluster.down().exit, 0);
+    cluster.up();
+    expect_nothing_lost(cluster, History::load(file));
+}
+
 }  // namespace
 }  // namespace loyal::system_test

@@ -1,6 +1,6 @@
 loyal_waits_more_than_it_computes()
 
 loyal_test(base_test
-    SOURCES duration_test.cpp fatal_test.cpp files_test.cpp no_rename_flags.cpp
+    SOURCES duration_test.cpp fast_paths_test.cpp fatal_test.cpp files_test.cpp no_rename_flags.cpp
     LINK loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)

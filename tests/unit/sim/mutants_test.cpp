@@ -60,5 +60,22 @@ INSTANTIATE_TEST_SUITE_P(
                       Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", true}),
     [](const auto& one) { return one.param.name; });
 
+class FoundSeeds : public ::testing::TestWithParam<std::uint64_t> {};
+
+TEST_P(FoundSeeds, pass) {
+    crypto::initialize();
+    SwarmOptions options;
+    options.first = GetParam();
+    options.seeds = 1;
+    const SwarmReport report = run_swarm(options);
+    EXPECT_EQ(report.ran, 1U);
+    EXPECT_TRUE(report.failures.empty()) << report.failures.front().reason;
+}
+
+// N10: the leader was more than four windows further before a gap was asked for again.
+INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds, ::testing::Values(2'012'069, 2'030'833));
+// P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
+INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(2'027'867));
+
 }  // namespace
 }  // namespace loyal::sim

@@ -240,5 +240,21 @@ TEST(WatchHub, ten_thousand_watches_cost_a_write_little) {
     EXPECT_EQ(world.told.size(), 10'000U);  // each write told one watch
 }
 
+TEST(WatchHub, reads_from_the_history_what_blocks_did_not_list) {
+    const Committed log = some_writes(30);
+    HubWorld world(log);
+    EXPECT_EQ(world.hub.wanted(), kvstore::Changes::left_out);
+    for (int i = 0; i < 30; ++i) {
+        if (i == 12) {
+            world.hub.ask(link, watch_of(1, "a"));
+            EXPECT_EQ(world.hub.wanted(), kvstore::Changes::listed);
+        }
+        world.lists_changes = i / 5 % 2 == 0;
+        world.execute();
+    }
+    world.answer_reads();
+    EXPECT_EQ(world.changes_told(link, WatchId(1)), test::matching(log.all(), watch_of(1, "a")));
+}
+
 }  // namespace
 }  // namespace loyal::replica

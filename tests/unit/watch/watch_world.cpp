@@ -104,7 +104,7 @@ bool HubWorld::execute() {
     kvstore::ExecutedBlock result;
     result.height = consensus::Height(executed);
     result.revision = block.revision;
-    result.changes = block.changes;
+    result.changes = lists_changes ? block.changes : nullptr;
     hub.executed(result);
     return true;
 }

@@ -82,6 +82,7 @@ class HubWorld final : public replica::WatchPort {
     };
     const Committed& committed;
     std::size_t executed = 0;
+    bool lists_changes = true;
     kvstore::Revision compacted;
     std::set<std::uint64_t> slow, denied;
     std::deque<Read> reads;

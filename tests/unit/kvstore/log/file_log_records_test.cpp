@@ -463,5 +463,22 @@ TEST_F(FileLogRecordsTest, without_room_a_file_is_used_again_as_soon_as_nobody_r
     EXPECT_EQ(found().doubt, "");
 }
 
+TEST_F(FileLogRecordsTest, a_file_that_was_cut_between_long_frames_is_a_doubt) {
+    for (int i = 0; i < 15; ++i) {
+        write(100'000);
+        must(log_->prepare());
+    }
+    const std::uint64_t frames_end = log_->used_bytes();
+    ASSERT_GT(frames_end, LogFile::growth_bytes);
+    write(100'000);
+    open();
+    EXPECT_EQ(found().doubt, "");
+    EXPECT_EQ(numbers(), "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16");
+    log_.reset();
+    fs::resize_file(newest_file(), frames_end);
+    open();
+    EXPECT_NE(found().doubt, "");
+}
+
 }  // namespace
 }  // namespace loyal::kvstore

@@ -144,5 +144,46 @@ TEST_F(LargeValues, of_a_lease_go_block_by_block) {
     EXPECT_EQ(lock.queue.front().lease, next);
 }
 
+void compact_all(Machine& machine) {
+    Submission compaction;
+    compaction.key = test::key_of('o');
+    compaction.operations = {Compact{machine->revision()}};
+    ASSERT_EQ(machine.submit(compaction).at(0).status, Status::ok);
+}
+
+TEST_F(LargeValues, are_deleted_without_room_when_the_delete_is_thawed_for_its_compaction) {
+    put_large(4);
+    machine.flush();
+    const std::uint64_t written = machine.store().written_bytes();
+    machine.one(Delete{bytes_of("alice/"), bytes_of("alice0")});
+    machine.one(put("bob", "1"));
+    machine.one(put("carol", "1"));
+    ASSERT_TRUE(machine->freeze());
+    machine.one(put("bob", "2"));
+    EXPECT_FALSE(machine->may_thaw()) << "it would only be larger";
+    compact_all(machine);
+    ASSERT_TRUE(machine->may_thaw());
+    machine->thaw();
+    machine.flush();
+    EXPECT_LT(machine.store().written_bytes(), written + mib);
+    const auto executed = machine->executed();
+    machine.reopen();
+    EXPECT_EQ(machine->executed(), executed);
+    EXPECT_EQ(left(), 0U);
+    EXPECT_EQ(machine.value("bob"), "2");
+    EXPECT_EQ(machine.value("carol"), "1");
+}
+
+TEST(Thawing, leaves_the_generation_of_a_checkpoint_alone) {
+    StateMachineOptions options = test::two_clients();
+    options.checkpoint_interval = 2;
+    Machine machine(options);
+    machine.one(put("bob", "1"));
+    machine.one(put("bob", "2"));
+    ASSERT_TRUE(machine->freeze());
+    compact_all(machine);
+    EXPECT_FALSE(machine->may_thaw());
+}
+
 }  // namespace
 }  // namespace loyal::kvstore

@@ -369,5 +369,72 @@ TEST(StateMachine, counting_goes_on_where_one_answer_ends) {
     EXPECT_FALSE(page.more);
 }
 
+TEST(ExecutedBlocks, say_when_a_query_is_asked_again) {
+    test::Machine machine;
+    test::Submission query;
+    query.operations = {test::get("sky")};
+    EXPECT_FALSE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
+    EXPECT_TRUE(machine.execute({test::envelope_of(query)}).replies.at(0).asked_again);
+}
+
+TEST(ExecutedBlocks, leave_the_same_history_whether_their_changes_are_listed_or_not) {
+    test::Machine listing, other;
+    test::Submission puts;
+    for (int i = 0; i < 100; ++i) {
+        puts.operations.emplace_back(test::put(std::to_string(i % 10), std::string(300, 'v')));
+    }
+    const ExecutedBlock listed = listing.execute({test::envelope_of(puts)});
+    const ExecutedBlock unlisted = test::must(other->execute(*listing.chain().back(), Changes::left_out));
+    EXPECT_EQ(unlisted.changes, nullptr);
+    EXPECT_EQ(unlisted.digest, listed.digest);
+    ChangeQuery all;
+    all.end = Bytes();
+    ASSERT_EQ(listed.changes->size(), 100U);
+    EXPECT_EQ(test::must(other->changes(all)).changes, *listed.changes);
+}
+
+// Three blocks' worth of records, all compacted; the answer of the last block.
+ExecutedBlock compact_long_history(test::Machine& machine, std::uint8_t rules) {
+    for (int i = 0; i < 1'100; ++i) {
+        machine.one(test::put("key", "value"));
+    }
+    test::Submission compaction;
+    compaction.operations = {Compact{machine->revision()}};
+    return machine.execute(test::block_on(machine.chain().back(), {test::envelope_of(compaction)}, machine.now_ms(),
+                                          consensus::View(0), rules));
+}
+
+std::optional<consensus::Hlc> due_after_restart(test::Machine& machine) {
+    machine.flush();
+    machine.reopen();
+    consensus::Recovered recovered;
+    recovered.blocks = {machine.chain().back()};
+    return machine->due(recovered);
+}
+
+TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
+    test::Machine machine;
+    const ExecutedBlock first = compact_long_history(machine, consensus::execution_rules_newest);
+    EXPECT_EQ(first.due, first.hlc);
+    EXPECT_EQ(due_after_restart(machine), first.hlc);
+    EXPECT_TRUE(machine.execute_at({}, machine.now_ms() + 1).due);
+    EXPECT_FALSE(machine.execute_at({}, machine.now_ms() + 1).due);
+    EXPECT_FALSE(due_after_restart(machine));
+}
+
+TEST(ExecutedBlocks, ask_for_none_that_earlier_releases_would_refuse) {
+    test::Machine machine;
+    EXPECT_FALSE(compact_long_history(machine, consensus::execution_rules_fast_commits).due);
+    EXPECT_FALSE(due_after_restart(machine));
+}
+
+TEST(ExecutedBlocks, ask_for_none_where_a_record_is_compacted_in_part) {
+    test::Machine machine;
+    test::Submission puts;
+    puts.operations = {test::put("a", "1"), test::put("b", "2"), test::put("c", "3"), Compact{Revision(2)}};
+    EXPECT_FALSE(machine.execute({test::envelope_of(puts)}).due);
+    EXPECT_EQ(machine->compacted(), Revision(2));
+}
+
 }  // namespace
 }  // namespace loyal::kvstore

@@ -14,6 +14,7 @@
 #include <csignal>
 #include <cstring>
 #include <set>
+#include <thread>
 
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/store/disk_calls.h"
@@ -499,6 +500,20 @@ TEST(GiveBackRoom, what_was_erased_goes_back_to_the_file_system) {
             ASSERT_EQ(size_of(*store, "again" + std::to_string(i)), value_bytes);
         }
     }
+}
+
+// The sync behind it succeeds.
+TEST(BadDisk, a_piece_that_the_disk_refuses_is_a_failed_sync) {
+    const TemporaryFolder folder;
+    const auto store = open(folder.path(), true);
+    std::thread([&] {
+        pace_writes();
+        must(put(*store, "large", 3U << 20U));
+        sync_instead = fail_with_enospc;
+        const auto written = put(*store, "large", 3U << 20U);
+        ASSERT_FALSE(written);
+        EXPECT_EQ(written.error().code, Errc::io) << written.error().message;
+    }).join();
 }
 
 }  // namespace

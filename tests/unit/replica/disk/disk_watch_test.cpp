@@ -156,5 +156,14 @@ TEST(DiskWatchTest, writes_are_accepted_only_when_every_limit_is_kept) {
     EXPECT_FALSE(watch.refuses_writes());
 }
 
+TEST(DiskWatchTest, a_state_that_waits_for_room_takes_the_compaction_that_makes_it) {
+    DiskWatch watch({8 * gib, 16 * gib});
+    DiskUse use = plenty();
+    use.finds_none = use.executes_on = true;
+    watch.look(use);
+    EXPECT_TRUE(watch.refuses_writes());
+    EXPECT_FALSE(watch.refuses_deletes());
+}
+
 }  // namespace
 }  // namespace loyal::replica

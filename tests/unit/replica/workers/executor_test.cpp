@@ -339,5 +339,33 @@ TEST(ExecutorTest, a_damaged_state_is_told_once_and_nothing_is_executed_read_or_
     EXPECT_TRUE(rig.results.take().empty()) << "told once";
 }
 
+TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compaction) {
+    ExecutorOptions options;
+    options.freeze_bytes = 1;
+    ExecutorRig rig(options);
+    rig.disk.full = true;
+    const auto first = blocks(1);
+    rig.execute(first);
+    rig.await_waiting();
+    kvstore::test::Submission compaction;
+    compaction.key = kvstore::test::key_of('o');
+    compaction.operations = {kvstore::Compact{kvstore::Revision(1)}};
+    rig.execute(
+        {kvstore::test::block_on(first.back(), {kvstore::test::envelope_of(compaction)}, kvstore::test::start_ms + 2)});
+    rig.read(1);
+    ASSERT_EQ(rig.waiter.collect(rig.results, 3).size(), 3U);
+    for (const int attempts = rig.disk.attempts; rig.disk.attempts < attempts + 2; std::this_thread::yield()) {
+        rig.room.tell();
+    }
+    rig.await_waiting();
+    const int writes = rig.disk.writes;
+    for (rig.disk.full = false; rig.disk.writes == writes; std::this_thread::yield()) {
+        rig.room.tell();
+    }
+    rig.executor.stop();
+    EXPECT_EQ(rig.disk.writes, writes + 1);
+    EXPECT_EQ(rig.stored_height(), 2U);
+}
+
 }  // namespace
 }  // namespace loyal::replica

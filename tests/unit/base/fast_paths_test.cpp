@@ -1,0 +1,31 @@
+#include "base/fast_paths.h"
+
+#include <gtest/gtest.h>
+
+namespace loyal {
+namespace {
+
+class FastPathsTest : public ::testing::Test {
+ protected:
+    void TearDown() override { ASSERT_TRUE(leave_out_fast_paths("")); }
+};
+
+TEST_F(FastPathsTest, only_those_that_are_named_are_left_out) {
+    EXPECT_TRUE(takes(FastPath::log_file));
+    ASSERT_TRUE(leave_out_fast_paths("log-file,quick-seals,work-on-loop"));
+    EXPECT_FALSE(takes(FastPath::log_file));
+    EXPECT_FALSE(takes(FastPath::quick_seals));
+    EXPECT_FALSE(takes(FastPath::work_on_loop));
+    EXPECT_TRUE(takes(FastPath::fast_commit));
+}
+
+TEST_F(FastPathsTest, a_rule_of_safety_is_none_and_changes_nothing) {
+    const auto left_out = leave_out_fast_paths("fast-commit,D1");
+    ASSERT_FALSE(left_out);
+    EXPECT_NE(left_out.error().message.find("'D1'"), std::string::npos);
+    EXPECT_NE(left_out.error().message.find("choose from: log-file"), std::string::npos);
+    EXPECT_TRUE(takes(FastPath::fast_commit));
+}
+
+}  // namespace
+}  // namespace loyal
