@@ -32,6 +32,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("part", nargs="*", choices=[*PARTS, "quick", []], help="which (default: all); see below")
     parser.add_argument("--rounds", type=int, help="how many times each contender has its turn")
     parser.add_argument("--seconds", type=float, help="how long each measurement takes")
+    parser.add_argument("--only", default="", help="of the part traitors or paths: these, with commas between them")
     parser.add_argument("--bin", type=Path, default=TREE / "build/release/bin", help="programs of another build")
     parser.add_argument(
         "--out", type=Path, default=TREE / "build/bench", help="folder for bench.json and bench.html"
@@ -65,6 +66,7 @@ def run_part(name: str, place: Place, chosen: argparse.Namespace, quick: bool) -
     part = PARTS[name]
     effort = part.quick if quick else part.effort
     effort = replace(effort, rounds=chosen.rounds or effort.rounds, seconds=chosen.seconds or effort.seconds)
+    effort = replace(effort, only=tuple(filter(None, chosen.only.split(","))))
     say(f"{name}: {part.what}")
     begin = time.monotonic()
     figures = part.run(place, effort)

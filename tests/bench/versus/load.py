@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from versus.machine import cpu_seconds
 
 BEFORE_S = 0.5  # of the same load, not counted
-MORE_TIME_S = 900  # for storing keys, and for what is under way at the end
+MORE_TIME_S = 3600  # for storing keys, and for what is under way at the end
 
 
 @dataclass(frozen=True)
@@ -18,6 +18,7 @@ class Load:
     value_bytes: int = 256
     zipf: float = 0.0  # 0: all keys alike
     history: str = ""  # a file for every operation
+    warm: bool = True  # a short run goes before it
 
     def options(self) -> list[str]:
         options = f"--clients {self.clients} --mix {self.mix} --seconds {self.seconds} --keys {self.keys}".split()
@@ -72,6 +73,8 @@ class Loader:
 
     def run(self, command: list[str], load: Load) -> Measured:
         """A short run stores the keys where the mix reads, and warms up; the second one counts."""
+        if not load.warm:
+            return run_once(command, load, self.pids, "")
         stored = (load.keys, load.value_bytes) if load.mix != "write" else (0, 0)
         first = run_once(
             command, replace(load, seconds=BEFORE_S, history=""), self.pids, self.prefixes.get(stored, "")

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from versus.figures import Figures
 from versus.parts.against_etcd import clients, crash, values, ycsb
 from versus.parts.effort import Effort
+from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
 from versus.parts.small_things import commands, idle, simulator
@@ -36,6 +37,7 @@ PARTS = {
     "replicas": Part("7 replicas beside 4", replicas, Effort(3, 5), Effort(1, 2, True)),
     "values": Part("values of 16 B to 64 KiB, beside etcd", values, Effort(3, 4), Effort(1, 1, True), beside_etcd=True),
     "keys": Part("10 million keys beside 100 thousand", keys, Effort(3, 10), Effort(1, 5, True)),
+    "paths": Part("each fast path beside a cluster without it", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part("each lie beside a healthy run", traitors, Effort(1, 60), Effort(1, 6, True)),
     "pauses": Part("after 5 s without network, disks or primary", pauses, Effort(3, 5), Effort(1, 5, True)),
     "idle": Part(

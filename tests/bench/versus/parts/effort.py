@@ -1,4 +1,6 @@
 """How much time a part may take."""
+import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 
@@ -7,6 +9,12 @@ class Effort:
     rounds: int
     seconds: float  # of one measurement
     quick: bool = False  # fewer points
+    only: tuple[str, ...] = ()  # of the lies or fast paths; none: all
+
+    def chosen(self, known: Sequence[str]) -> Sequence[str]:
+        if unknown := [name for name in self.only if name not in known]:
+            sys.exit(f"--only: there is no {', '.join(unknown)}; choose from {', '.join(known)}")
+        return self.only or known
 
     def words(self) -> str:
         return "1 round" if self.rounds == 1 else f"{self.rounds} rounds"

@@ -1,20 +1,17 @@
-"""Each lie that a replica can be told to tell, and a healthy run of the same cluster beside it."""
+"""Each lie that a replica can be told to tell, and a healthy cluster beside it."""
 import re
 import subprocess
-from dataclasses import replace
 
 from versus.figures import Figures
 from versus.load import Load, LoadFailed
-from versus.loyal_cluster import LoyalCluster, loyal_cluster
+from versus.loyal_cluster import loyal_cluster
 from versus.parts.effort import Effort
 from versus.progress import say
 from versus.systems import Place
 
-# By the form that `loyal traitor --help` names. What stands in brackets there can be left out. {other} is an honest
-# replica's number.
-ARGUMENTS = {"IDS": "{other}", "OFFSET": "+10s", "P": "0.001", "client:CLIENT|key:PREFIX": "key:bench"}
-HEALTHY_SHARE = 1 / 3  # of a traitor's time
-ROLES = ("backup", "primary")
+PRIMARY, HONEST, BACKUP = 0, 2, 3  # of a new cluster; that backup is the last to lead
+# By the form that `loyal traitor --help` names. What stands in brackets there can be left out.
+ARGUMENTS = {"IDS": str(HONEST), "OFFSET": "+10s", "P": "0.001", "client:CLIENT|key:PREFIX": "key:bench"}
 QUICKLY = ("silent", "equivocate", "slow-primary")
 
 
@@ -25,44 +22,40 @@ def behaviours(loyal: str) -> dict[str, str]:
     return dict(re.findall(r"^ +([a-z][a-z-]*)(?:=(\S+))?  *\S", listed, re.MULTILINE))
 
 
-def order(name: str, form: str, other: int) -> str | None:
+def order(name: str, form: str) -> str | None:
     """None: nobody has said yet what it can be given."""
     if not form or form.startswith("["):
         return name
-    return f"{name}={ARGUMENTS[form].format(other=other)}" if form in ARGUMENTS else None
+    return f"{name}={ARGUMENTS[form]}" if form in ARGUMENTS else None
 
 
-def healthy_and_not(
-    cluster: LoyalCluster, role: str, name: str, form: str, effort: Effort, figures: Figures
-) -> None:
-    load = Load(seconds=effort.seconds)
-    for _ in range(effort.rounds):
-        healthy = cluster.bench(replace(load, seconds=effort.seconds * HEALTHY_SHARE))
-        primary = cluster.primary()
-        traitor = primary if role == "primary" else (primary + 1) % len(cluster.replicas)
-        words = order(name, form, (traitor + 1) % len(cluster.replicas))
-        if words is None:
-            say(f"  {name}={form} is left out: parts/traitors.py does not know what to give it")
-            return
-        cluster.run("traitor", str(traitor), words)
+def rate_with(place: Place, load: Load, traitor: int, words: str) -> float:
+    """A new cluster each time: its first seconds are its fastest, and some lies leave a mark. No words: no lie."""
+    with loyal_cluster(place, experiments=True) as cluster:
+        if words:
+            cluster.run("traitor", str(traitor), words)
         try:
-            rate = cluster.bench(load).per_second
+            return cluster.bench(load).per_second
         except LoadFailed as error:
             say(f"  {error}")
-            rate = 0.0
-        cluster.run("fault", "clear")
-        say(f"  {role:8} {words:28} {rate:9,.0f}/s  healthy {healthy.per_second:9,.0f}/s")
-        figures.add(f"writes a second, {role} is a traitor", name, "/s", "traitor", rate)
-        figures.add(f"writes a second, {role} is a traitor", name, "/s", "healthy", healthy.per_second)
+            return 0.0
 
 
 def traitors(place: Place, effort: Effort) -> Figures:
     figures = Figures()
-    for name, form in behaviours(place.program("loyal")).items():
-        if effort.quick and name not in QUICKLY:
+    load = Load(seconds=effort.seconds, warm=False)  # or a bad primary were deposed before anything counts
+    forms = behaviours(place.program("loyal"))
+    for name in effort.chosen(QUICKLY if effort.quick and not effort.only else list(forms)):
+        words = order(name, forms[name])
+        if words is None:
+            say(f"  {name}={forms[name]} is left out: parts/traitors.py does not know what to give it")
             continue
-        for role in ROLES:
-            # A new one each time: some lies leave a mark on the liar's own disk.
-            with loyal_cluster(place, experiments=True) as cluster:
-                healthy_and_not(cluster, role, name, form, effort, figures)
+        for _ in range(effort.rounds):
+            backup = rate_with(place, load, BACKUP, words)
+            healthy = rate_with(place, load, BACKUP, "")
+            primary = rate_with(place, load, PRIMARY, words)
+            say(f"  {words:24} backup {backup:7,.0f}/s  healthy {healthy:7,.0f}/s  primary {primary:7,.0f}/s")
+            for role, rate in (("backup", backup), ("primary", primary)):
+                figures.add(f"writes a second, {role} is a traitor", name, "/s", "traitor", rate)
+                figures.add(f"writes a second, {role} is a traitor", name, "/s", "healthy", healthy)
     return figures
