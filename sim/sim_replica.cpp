@@ -172,6 +172,13 @@ void SimReplica::disarm() {
     ++armed_;
 }
 
+void SimReplica::end_faults() {
+    if (dying_ && up()) {
+        crash();
+    }
+    disarm();
+}
+
 void SimReplica::refuse_writes(bool refuse) {
     writes_refused_ = refuse;
     if (up()) {

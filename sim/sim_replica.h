@@ -82,6 +82,8 @@ class SimReplica final : private replica::NodePort {
     void fail_next_sync(bool of_state);
     // No crash that was asked for and has not come yet comes any more.
     void disarm();
+    // The same between two steps. A crash that has begun outside of one is over now, not when nobody restarts it.
+    void end_faults();
     void pause_until(TimeUs time);
     void resume();
     void behave(const faults::Fault& told);  // Lies, or their end; now and after every restart

@@ -289,7 +289,7 @@ void World::recover() {
     heal_all();
     network_.set_quality(scenario_.calm);
     for (const auto& replica : replicas_) {
-        replica->disarm();
+        replica->end_faults();
         replica->resume();
         start_replica(*replica);
     }
@@ -312,7 +312,7 @@ void World::read_back() {
     adversary_.leave();
     heal_all();
     for (const auto& replica : replicas_) {
-        replica->disarm();
+        replica->end_faults();
         if (!is_correct(replica->id())) {
             replica->behave(faults::Mend{});
         }

@@ -120,7 +120,7 @@ std::uint64_t FileLogRecords::file_bytes() const {
 Result<void> FileLogRecords::go_to_next_file() {
     if (!next_) {
         TRY(prepare_file());
-        write_receipt();
+        TRY(write_receipt());
     }
     files_.push_back({std::move(next_)});
     next_.reset();
@@ -167,19 +167,20 @@ Result<void> FileLogRecords::prepare() {
     if (!next_ && used > file_bytes() / 2) {
         TRY(unless_full(prepare_file()));
     }
-    write_receipt();
+    TRY(write_receipt());
     count_used();
     return {};
 }
 
 // After the next file was made: that one may be gone later, and the last frame does not know of it.
-void FileLogRecords::write_receipt() {
+Result<void> FileLogRecords::write_receipt() {
     const Used& last = files_.back();
     if (newest_->file == last.file) {
         const std::uint32_t newest_file = next_ ? next_->number() : last.file->number();
-        last.file->write_lazily(last.sectors,
-                                encode_receipt(newest_->group, last.file->number(), last.sectors, newest_file));
+        return unless_full(last.file->write_lazily(
+            last.sectors, encode_receipt(newest_->group, last.file->number(), last.sectors, newest_file)));
     }
+    return {};
 }
 
 // From the oldest on, so that a record is never found again whose deletion or replacement is not.

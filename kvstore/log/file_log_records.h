@@ -84,7 +84,7 @@ class FileLogRecords final : public LogRecords {
     [[nodiscard]] std::uint64_t file_bytes() const;
     [[nodiscard]] Result<void> go_to_next_file();
     [[nodiscard]] Result<void> prepare_file();
-    void write_receipt();
+    [[nodiscard]] Result<void> write_receipt();
     void count_used();
 
     std::filesystem::path folder_;

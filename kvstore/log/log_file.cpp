@@ -118,11 +118,13 @@ Result<void> LogFile::write(std::uint64_t sector, ByteView content) {
     return {};
 }
 
-void LogFile::write_lazily(std::uint64_t sector, ByteView content) {
+Result<void> LogFile::write_lazily(std::uint64_t sector, ByteView content) {
     const std::uint64_t at = sector * sector_bytes;
-    if (write_at(file_.get(), content, at, path()) && at + content.size() > bytes()) {
+    TRY(write_at(file_.get(), content, at, path()));
+    if (at + content.size() > bytes()) {
         bytes_.store(at + content.size(), std::memory_order_relaxed);
     }
+    return {};
 }
 
 Result<void> LogFile::grow(std::uint64_t more) {

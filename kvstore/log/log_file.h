@@ -39,7 +39,7 @@ class LogFile {
     // Durable when it returns.
     [[nodiscard]] Result<void> write(std::uint64_t sector, ByteView content);
     // On disk at some time, if it goes well.
-    void write_lazily(std::uint64_t sector, ByteView content);
+    [[nodiscard]] Result<void> write_lazily(std::uint64_t sector, ByteView content);
     // By at least `bytes` of zeros.
     [[nodiscard]] Result<void> grow(std::uint64_t bytes);
     // The same with zeros that the file system only notes: quicker now, slower for each write to them.

@@ -77,5 +77,8 @@ INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds, ::testing::Values(2'012'069, 2'030
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(2'027'867));
 
+// The simulator's own: a crash that began just before the end of the faults.
+INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(5'677));
+
 }  // namespace
 }  // namespace loyal::sim

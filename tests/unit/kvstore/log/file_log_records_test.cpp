@@ -480,5 +480,21 @@ TEST_F(FileLogRecordsTest, a_file_that_was_cut_between_long_frames_is_a_doubt) {
     EXPECT_NE(found().doubt, "");
 }
 
+TEST_F(FileLogRecordsTest, a_receipt_may_find_no_room_but_not_a_failing_disk) {
+    static int refusal = 0;
+    write(10);
+    write_instead = [](int, const void*, std::size_t, off_t) -> ssize_t {
+        errno = refusal;
+        return -1;
+    };
+    refusal = ENOSPC;
+    EXPECT_TRUE(log_->prepare());
+    refusal = EIO;
+    const auto prepared = log_->prepare();
+    write_instead = nullptr;
+    ASSERT_FALSE(prepared);
+    EXPECT_EQ(prepared.error().code, Errc::io);
+}
+
 }  // namespace
 }  // namespace loyal::kvstore

@@ -688,8 +688,8 @@ TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
 
 TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for_a_newer_checkpoint) {
     const consensus::ReplicaId dead(1), alive(2);
-    const FetchPeerLimits bounds;
-    FetchPeers peers(consensus::ReplicaId(0), 3, bounds);
+    const kvstore::FetchPeerLimits bounds;
+    kvstore::FetchPeers peers(consensus::ReplicaId(0), 3, bounds);
     peers.asked(alive, 1);
     peers.answered(alive, 1, 0, 0);
     for (int i = 0; i < 3; ++i) {
