@@ -21,7 +21,10 @@ class GenerationWriter {
     }
 
     Result<void> put(StateTable table, ByteView key, ByteView content) { return change(table, key, content); }
-    Result<void> erase(StateTable table, ByteView key) { return change(table, key, std::nullopt); }
+    // `then`: the key of this table that the next call erases, if it does.
+    Result<void> erase(StateTable table, ByteView key, ByteView then = {}) {
+        return change(table, key, std::nullopt, then);
+    }
     // After all of them.
     Result<void> finish() {
         if (kept_ == 0) {
@@ -33,18 +36,27 @@ class GenerationWriter {
     }
 
  private:
-    Result<void> change(StateTable id, ByteView key, std::optional<ByteView> content) {
+    Result<void> change(StateTable id, ByteView key, std::optional<ByteView> content, ByteView then = {}) {
         const LinkedTable& table = linked_table(id);
         const auto before = TRY(table.get(txn_, key));
+        const std::optional<Link> inherited = std::exchange(inherited_, std::nullopt);
+        if (!before && inherited) {
+            return table.damaged(key, "a record that follows its neighbour is not found by its key");
+        }
         if (!before && !content) {
             return table.prove_absent(txn_, key);
         }
-        const std::optional<Link> link = before ? std::optional<Link>(before->link) : std::nullopt;
+        const std::optional<Link> link = before ? std::optional(inherited.value_or(before->link)) : std::nullopt;
         TRY(keep(id, key, before));
         if (!link) {
             return table.insert(txn_, key, *content);
         }
-        return content ? table.overwrite(txn_, key, *link, *content) : table.remove(txn_, key, *link);
+        if (content) {
+            return table.overwrite(txn_, key, *link, *content);
+        }
+        const bool next_inherits = TRY(table.remove_before(txn_, key, *link, then));
+        inherited_ = next_inherits ? link : std::nullopt;
+        return {};
     }
 
     // The first change after a checkpoint.
@@ -115,6 +127,7 @@ class GenerationWriter {
     consensus::Height snapshot_;
     std::optional<Revision> base_revision_;
     std::uint64_t kept_ = 0;
+    std::optional<Link> inherited_;  // by the record that is erased next
 };
 
 }  // namespace
@@ -138,9 +151,12 @@ Result<void> write_generation(WriteTxn& txn, const Generation& generation, conse
     }
     GenerationWriter writer(txn, from, snapshot, base_revision, options, sparing);
     for (const RootedTable& rooted : rooted_tables) {
-        for (const ChangedRecords::Record* record : generation.table(rooted.id).ordered()) {
+        const ChangedRecords::Ordered& records = generation.table(rooted.id).ordered();
+        for (std::size_t i = 0; i < records.size(); ++i) {
+            const ChangedRecords::Record* record = records[i];
+            const ByteView then = i + 1 < records.size() && !records[i + 1]->content ? records[i + 1]->key : ByteView();
             auto done = record->content ? writer.put(rooted.id, record->key, *record->content)
-                                        : writer.erase(rooted.id, record->key);
+                                        : writer.erase(rooted.id, record->key, then);
             if (!done) {
                 return done;
             }

@@ -162,6 +162,10 @@ Result<void> LinkedTable::insert(WriteTxn& txn, ByteView key, ByteView content) 
 }
 
 Result<void> LinkedTable::remove(WriteTxn& txn, ByteView key, const Link& link) const {
+    return remove_before(txn, key, link, {}).map([](bool) {});
+}
+
+Result<bool> LinkedTable::remove_before(WriteTxn& txn, ByteView key, const Link& link, ByteView then) const {
     const auto raw = TRY(txn.seek(index_, key, true));
     if (!raw || !key_less(key, raw->key)) {
         return damaged(key, "the record after it is not found");
@@ -170,9 +174,14 @@ Result<void> LinkedTable::remove(WriteTxn& txn, ByteView key, const Link& link) 
     if (next.link != link_of(key)) {
         return damaged(key, "records after it are hidden");
     }
-    const Bytes next_key(next.key.begin(), next.key.end());
-    const Bytes next_content(next.content.begin(), next.content.end());
-    return write(txn, next_key, link, next_content).and_then([&] { return txn.erase(index_, key); });
+    const bool goes_too = std::equal(then.begin(), then.end(), next.key.begin(), next.key.end());
+    if (!goes_too) {
+        const Bytes next_key(next.key.begin(), next.key.end());
+        const Bytes next_content(next.content.begin(), next.content.end());
+        TRY(write(txn, next_key, link, next_content));
+    }
+    TRY(txn.erase(index_, key));
+    return goes_too;
 }
 
 // ---- LinkedAppender

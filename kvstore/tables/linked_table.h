@@ -59,6 +59,9 @@ class LinkedTable {
     // `key` is there, with that link.
     [[nodiscard]] Result<void> overwrite(WriteTxn& txn, ByteView key, const Link& link, ByteView content) const;
     [[nodiscard]] Result<void> remove(WriteTxn& txn, ByteView key, const Link& link) const;
+    // The same for who removes `then` next. True: that is the record behind `key`, and was not written again only to
+    // go; it has to be removed with this `link` before the table is used otherwise.
+    [[nodiscard]] Result<bool> remove_before(WriteTxn& txn, ByteView key, const Link& link, ByteView then) const;
     // `key` is not there, which is proved.
     [[nodiscard]] Result<void> insert(WriteTxn& txn, ByteView key, ByteView content) const;
 
