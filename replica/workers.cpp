@@ -27,12 +27,15 @@ std::size_t verify_threads() {
 }  // namespace
 
 Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& verifier, kvstore::ConsensusLog& log,
-                 KeeperOptions keeper)
+                 const KeeperOptions& keeper)
     : bell(std::move(wake)),
       executor_options(ExecutorOptions::for_disk(total_bytes(keeper.setup.data))),
       log_writer(log, durable, room),
       pool(verifier, verified, verify_threads()),
-      background(log, std::move(keeper), served, keeper_events, disk, room) {}
+      background(log, keeper, served, keeper_events, disk, room) {
+    executor_options.checkpoint_interval = keeper.setup.checkpoints.interval;
+    executor_options.keeper_works = &background.keeper_works();
+}
 
 void Workers::open_state(OpenState& state) {
     executor.emplace(*state.machine, *state.store, executor_results, room, executor_options);

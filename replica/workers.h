@@ -24,7 +24,7 @@ struct Overload {
 struct Workers {
     // `wake` is called from any thread when results are there. References outlive the object.
     Workers(std::function<void()> wake, const consensus::MessageVerifier& verifier, kvstore::ConsensusLog& log,
-            KeeperOptions keeper);
+            const KeeperOptions& keeper);
 
     // This state is in force from now on; nothing is executed while there is none.
     void open_state(OpenState& state);
@@ -45,10 +45,10 @@ struct Workers {
     DiskSpace room;
 
     ExecutorOptions executor_options;
-    std::optional<Executor> executor;  // none: the state is being recovered
     LogWriter log_writer;
     VerifyPool pool;
     Background background;
+    std::optional<Executor> executor;  // none: the state is being recovered
 };
 
 }  // namespace loyal::replica

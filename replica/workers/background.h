@@ -75,6 +75,7 @@ class Background {
     // Written once a second, and by whoever asks for it when the thread has ended.
     [[nodiscard]] ClockRecordFile& clock_record() { return clock_record_; }
     [[nodiscard]] KeeperStatus state() const { return keeper_.status(); }
+    [[nodiscard]] const std::atomic<bool>& keeper_works() const { return keeper_.works(); }
     [[nodiscard]] std::uint64_t log_scrubbed() const { return log_scrubbed_.load(std::memory_order_relaxed); }
     [[nodiscard]] std::uint64_t log_scrubs() const { return log_scrubs_.load(std::memory_order_relaxed); }
 

@@ -7,6 +7,7 @@
 #include "base/thread_name.h"
 #include "kvstore/store/disk_calls.h"
 #include "replica/disk/fatal_of.h"
+#include "replica/workers/write_pace.h"
 
 namespace loyal::replica {
 namespace {
@@ -18,6 +19,7 @@ constexpr std::size_t short_task_bytes = 4U << 10U, short_block_operations = 4;
 constexpr std::size_t short_freeze_bytes = std::size_t{1} << 20U;  // of a generation that is put in order at once
 constexpr std::chrono::milliseconds waited_for_disk{1};
 constexpr std::chrono::seconds not_here_for{1};
+constexpr std::chrono::milliseconds long_write{100}, look_at_keeper_every{5};
 
 bool changes_single_keys(const consensus::Envelope& envelope) {
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -187,6 +189,7 @@ void Executor::handle(ExecuteTask& task) {
         return;  // the log has it
     }
     const auto begin = std::chrono::steady_clock::now();
+    const std::size_t bytes_before = machine_.overlay_bytes();
     Result<kvstore::ExecutedBlock> executed = machine_.execute(*task.block, task.changes);
     if (!executed) {
         state_failed("a committed block cannot be executed", executed.error());
@@ -196,12 +199,25 @@ void Executor::handle(ExecuteTask& task) {
     finish(std::move(*executed));
     may_thaw_ = machine_.may_thaw();
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
+    slow_down(bytes_before);
     drop_written(false);
     freeze_if_due();
     while (writing_ && machine_.overlay_bytes() > overlay_bytes_max()) {
         drop_written(true);  // the disk is slower than the cluster: execution waits, nothing else does
         freeze_if_due();
     }
+}
+
+// Not while the writer waits for room: the compaction that brings some may be among the next blocks.
+void Executor::slow_down(std::size_t bytes_before) {
+    if (!writing_ || here_ || stopping_ || written_.size() > 0 || shortage_.is_there()) {
+        return;
+    }
+    const std::size_t bytes = machine_.overlay_bytes();
+    const BlocksLeft left{bytes - std::min(bytes, bytes_before), bytes - std::min(bytes, frozen_bytes_),
+                          overlay_bytes_max(), machine_.executed().value, options_.checkpoint_interval};
+    std::this_thread::sleep_until(last_block_ + block_spacing(std::chrono::steady_clock::now() - last_freeze_, left));
+    last_block_ = std::chrono::steady_clock::now();
 }
 
 void Executor::handle(AdmitTask& task) {
@@ -260,6 +276,7 @@ void Executor::freeze() {
     const bool at_checkpoint = machine_.freeze_due();  // the log is cut only below what is durable
     if (machine_.freeze()) {
         writing_ = true;
+        frozen_bytes_ = machine_.overlay_bytes();
         to_write_.push(++generations_ % sync_every == 0 || at_checkpoint);
     }
 }
@@ -303,15 +320,29 @@ void Executor::run_writer() {
     if (takes(FastPath::paced_state)) {
         kvstore::pace_writes();
     }
+    std::chrono::steady_clock::time_point keepers_turn_ends;
     while (!to_write_.stopped()) {
         for (const bool synced : to_write_.take()) {
+            give_way_to_keeper(keepers_turn_ends);
             const auto begin = std::chrono::steady_clock::now();
             const auto durability = synced ? kvstore::Durability::synced : kvstore::Durability::lazy;
             const Written done = write_frozen(durability);
-            write_durations_.add(std::chrono::steady_clock::now() - begin);
+            const auto took = std::chrono::steady_clock::now() - begin;
+            write_durations_.add(took);
+            keepers_turn_ends = took < long_write ? begin : begin + 2 * took;
             written_.push(done);
             submit(WrittenTask{});
         }
+    }
+}
+
+// The store has one writer at a time. With one short step between two long writes a checkpoint would not be taken
+// before its root is due, and the cluster would stand still until it is. So the keeper gets as much time as a write
+// took.
+void Executor::give_way_to_keeper(std::chrono::steady_clock::time_point until) const {
+    while (options_.keeper_works != nullptr && *options_.keeper_works && !stopping_ &&
+           std::chrono::steady_clock::now() < until) {
+        std::this_thread::sleep_for(look_at_keeper_every);
     }
 }
 

@@ -74,6 +74,8 @@ struct ExecutorOptions {
     std::uint64_t freeze_ms = 2'000;
     std::size_t overlay_bytes_max = 0;  // 0: limits
     bool short_tasks_here = true;       // false: run_here() does nothing
+    std::uint64_t checkpoint_interval = 0;
+    const std::atomic<bool>* keeper_works = nullptr;  // StateKeeper::works
 };
 
 class Executor {
@@ -122,6 +124,8 @@ class Executor {
     void run();
     [[nodiscard]] std::chrono::steady_clock::time_point next_freeze();
     void run_writer();
+    void give_way_to_keeper(std::chrono::steady_clock::time_point until) const;
+    void slow_down(std::size_t bytes_before);
     [[nodiscard]] Written write_frozen(kvstore::Durability durability);
     void state_failed(const char* what, const Error& error);
     void handle(ExecuteTask& task);
@@ -157,6 +161,8 @@ class Executor {
     bool here_ = false;                                   // the loop has it
     std::chrono::steady_clock::time_point not_here_yet_;  // the loop waited for the disk
     std::chrono::steady_clock::time_point last_freeze_;
+    std::chrono::steady_clock::time_point last_block_;
+    std::size_t frozen_bytes_ = 0;
     bool writing_ = false;      // a generation is with the writer
     WorkQueue<bool> to_write_;  // a generation is frozen; the value says whether to sync
     WorkQueue<Written> written_;

@@ -408,8 +408,11 @@ void StateKeeper::note_progress() {
 StateKeeper::Clock::time_point StateKeeper::step() {
     const auto now = Clock::now();
     if (!lost_) {
-        return take_and_scrub(now);
+        const auto again = take_and_scrub(now);
+        works_ = again == now;
+        return again;
     }
+    works_ = false;
     auto next = now;
     switch (phase_) {
         case Phase::none:

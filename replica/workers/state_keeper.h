@@ -3,10 +3,11 @@
 // records are right, from the peers otherwise (PROTOCOL.md §13 S2 to S6). Every call is one bounded step but for the
 // one of a transfer that puts the whole state in its place.
 //
-// Threads: all calls from one thread, but for status(). It reads the state that it was told to keep while others read
-// and write it; what it builds is its own until it is handed over (StateRebuilt).
+// Threads: all calls from one thread, but for status() and works(). It reads the state that it was told to keep while
+// others read and write it; what it builds is its own until it is handed over (StateRebuilt).
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <functional>
@@ -115,6 +116,8 @@ class StateKeeper {
     [[nodiscard]] Clock::time_point step();
 
     [[nodiscard]] KeeperStatus status() const;  // any thread
+    // It takes or forgets a checkpoint, and wants the store for that. Any thread.
+    [[nodiscard]] const std::atomic<bool>& works() const { return works_; }
 
  private:
     enum class Phase : std::uint8_t { none, fetching, opening, executing, waiting, handed_over };
@@ -159,6 +162,7 @@ class StateKeeper {
 
     mutable std::mutex mutex_;
     KeeperStatus status_;
+    std::atomic<bool> works_{false};
 };
 
 }  // namespace loyal::replica

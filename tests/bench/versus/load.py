@@ -19,10 +19,12 @@ class Load:
     zipf: float = 0.0  # 0: all keys alike
     history: str = ""  # a file for every operation
     warm: bool = True  # a short run goes before it
+    timeout: str = ""  # of one operation; for LoyalKV alone
 
     def options(self) -> list[str]:
         options = f"--clients {self.clients} --mix {self.mix} --seconds {self.seconds} --keys {self.keys}".split()
         options += f"--value-bytes {self.value_bytes} --zipf {self.zipf}".split()
+        options += ["--timeout", self.timeout] if self.timeout else []
         return options + (["--history", self.history] if self.history else [])
 
 

@@ -1,6 +1,6 @@
 """What more replicas and more keys cost."""
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 
 from versus.figures import Figures
 from versus.load import Load
@@ -14,7 +14,8 @@ from versus.turns import Point, add_measured, in_turns
 FEW_KEYS = 100_000
 MANY_KEYS = 10_000_000
 MANY_KEYS_QUICKLY = 1_000_000
-SMALL_VALUE = 64  # ten million keys fit in the memory of a usual machine, four times over
+SMALL_VALUE = 64  # ten million keys still take 30 GB of disk for four replicas
+FILL_TIMEOUT = "30s"  # as of `loyal import`; docs/DURABILITY.md has the pauses under such a load
 
 
 def replicas(place: Place, effort: Effort) -> Figures:
@@ -28,19 +29,18 @@ def replicas(place: Place, effort: Effort) -> Figures:
 def filled_cluster(place: Place, count: int) -> Iterator[LoyalCluster]:
     with loyal_cluster(place) as cluster:
         say(f"  storing {count:,} keys")
-        cluster.bench(Load(clients=1_000, mix="read", seconds=0.5, keys=count, value_bytes=SMALL_VALUE))
+        fill = Load(clients=1_000, mix="read", seconds=0.5, keys=count, value_bytes=SMALL_VALUE, timeout=FILL_TIMEOUT)
+        cluster.bench(fill)
         yield cluster
 
 
 def keys(place: Place, effort: Effort) -> Figures:
-    """Both clusters stay for all rounds, because ten million keys take a while to store; the idle one costs little."""
-    many = MANY_KEYS_QUICKLY if effort.quick else MANY_KEYS
+    """One after the other: the large cluster goes on with its checkpoint for minutes, and would slow the small one."""
     figures = Figures()
-    with ExitStack() as stack:
-        filled = {count: stack.enter_context(filled_cluster(place, count)) for count in (many, FEW_KEYS)}
-        for _ in range(effort.rounds):
-            for what, mix in (("writes", "0/100"), ("reads", "read")):  # "write" would begin with keys of its own
-                for count, cluster in filled.items():
+    for count in (MANY_KEYS_QUICKLY if effort.quick else MANY_KEYS, FEW_KEYS):
+        with filled_cluster(place, count) as cluster:
+            for _ in range(effort.rounds):
+                for what, mix in (("writes", "0/100"), ("reads", "read")):  # "write" would begin with keys of its own
                     load = Load(mix=mix, seconds=effort.seconds, keys=count, value_bytes=SMALL_VALUE)
                     measured = cluster.bench(load)
                     say(f"  {count:>12,} keys  {what:6}  {measured.per_second:9,.0f}/s  {measured.p50_ms:8.2f} ms")

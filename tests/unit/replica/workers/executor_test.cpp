@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/limits.h"
+#include "replica/workers/write_pace.h"
 #include "tests/unit/kvstore/support.h"
 #include "tests/unit/replica/workers/waiter.h"
 
@@ -365,6 +366,39 @@ TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compactio
     rig.executor.stop();
     EXPECT_EQ(rig.disk.writes, writes + 1);
     EXPECT_EQ(rig.stored_height(), 2U);
+}
+
+TEST(ExecutorTest, after_a_long_write_a_keeper_with_work_has_the_store_for_as_long) {
+    const std::atomic<bool> keeper_works{true};
+    ExecutorOptions options;
+    options.freeze_bytes = 1;
+    options.keeper_works = &keeper_works;
+    ExecutorRig rig(options);
+    rig.disk.write_takes = 150ms;
+    const auto begin = std::chrono::steady_clock::now();
+    for (const consensus::BlockPtr& block : blocks(2)) {
+        const int writes = rig.disk.writes;
+        rig.execute({block});
+        while (rig.disk.writes == writes) {
+            std::this_thread::yield();
+        }
+    }
+    EXPECT_GE(std::chrono::steady_clock::now() - begin, 3 * 150ms);
+}
+
+// Blocks of 100 KB come every 10 ms, and would fill the overlay, or reach the checkpoint, in a fraction of the write.
+TEST(WritePace, execution_slows_down_so_that_it_never_has_to_stop) {
+    for (const std::uint64_t height : {0U, 8'000U}) {
+        BlocksLeft left{100'000, 0, limits::overlay_bytes_max, height, 8'192};
+        EXPECT_EQ(block_spacing(400ms, left), 0ms);
+        for (std::chrono::nanoseconds writing_for{}; writing_for < 8s; ++left.height) {
+            left.active_bytes += left.block_bytes;
+            writing_for += std::max<std::chrono::nanoseconds>(10ms, block_spacing(writing_for, left));
+        }
+        EXPECT_LT(left.active_bytes, limits::overlay_bytes_max / 2);
+        EXPECT_LT(left.height, 8'192U);
+        EXPECT_GT(left.height, height + 150);
+    }
 }
 
 }  // namespace
