@@ -41,6 +41,7 @@ pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(zstd REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
+find_library(CSV_LIBRARY csv REQUIRED)
 
 # What every target of ours is compiled with.
 add_library(loyal_flags INTERFACE)
@@ -106,7 +107,8 @@ function(loyal_test name)
                 "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};GTEST_FILTER=-${long_tests};RC_PARAMS=max_success=20")
         endforeach()
     else()
-        gtest_discover_tests(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+        list(GET ARG_LABELS 0 stage)  # a list would be taken for further properties
+        gtest_discover_tests(${name} PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
     endif()
     foreach(label ${ARG_LABELS})
         add_dependencies(tests_${label} ${name})

@@ -7,7 +7,7 @@ list(REMOVE_ITEM sources main.cpp)
 loyal_library(loyal_cli
     SOURCES ${sources}
     PUBLIC loyal_client loyal_processes loyal_config loyal_control nlohmann_json::nlohmann_json
-    PRIVATE loyal_backup loyal_lab loyal_proof loyal_proof_collect CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers protobuf::libprotobuf PkgConfig::sodium PkgConfig::lmdb PkgConfig::edit)
+    PRIVATE loyal_backup loyal_lab loyal_proof loyal_proof_collect CLI11::CLI11 fmt::fmt tomlplusplus::tomlplusplus Boost::headers protobuf::libprotobuf PkgConfig::sodium PkgConfig::lmdb PkgConfig::edit ${CSV_LIBRARY})
 set_source_files_properties(version_command.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")
 # A type of an unnamed namespace within a named one.
 set_source_files_properties(bench/engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

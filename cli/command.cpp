@@ -12,6 +12,7 @@
 
 #include "base/duration.h"
 #include "cli/terminal/choice.h"
+#include "cli/terminal/unknown_word.h"
 #include "crypto/identity.h"
 
 namespace loyal::cli {
@@ -221,10 +222,12 @@ int run(const std::vector<std::string>& arguments, const ShellScope* scope) {
         } catch (const CLI::Success& asked) {
             return print_help(*app, asked, scope);
         } catch (const CLI::ParseError& error) {
-            return report({Exit::usage, "bad_usage", fmt::format("{}; `--help` shows what there is", error.what())},
+            return report({Exit::usage, "bad_usage",
+                           fmt::format("{}; `--help` shows what there is", unknown_word(*app).value_or(error.what()))},
                           as_json, scope);
         }
         settle_identity(*app, context.globals);
+        context.globals.format_given |= app->count("--write-out") > 0;
         return run_action(context, scope);
     } catch (const std::exception& error) {
         return report({Exit::internal, "internal", error.what()}, as_json, scope);

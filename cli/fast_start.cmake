@@ -1,5 +1,6 @@
 # A command lives for a few milliseconds, and looking up its symbols in 15 shared libraries takes four. So `loyal` has all
-# but the C library inside. Where an archive is missing, or with another linker, it is linked as other programs are.
+# inside but the C library and libcsv, which are under the LGPL. Where an archive is missing, or with another linker, it is
+# linked as other programs are.
 #
 # The archives come before the shared libraries that loyal_cli names: LLD takes a symbol from the first that has it and
 # leaves out what is not needed any more.

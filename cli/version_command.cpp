@@ -50,6 +50,7 @@ Answer<Exit> show_version(const Globals& globals) {
 
 void add_version_command(CLI::App& app, CommandContext& context) {
     CLI::App* command = add_command(app, "version", "Versions of the program and of its libraries", "loyal version");
+    app.set_version_flag("--version", "loyal " LOYAL_VERSION);
     when_chosen(command, context, [&context] { return show_version(context.globals); });
 }
 

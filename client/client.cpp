@@ -50,10 +50,10 @@ namespace {
 constexpr const char* closed_text = "the client is closed";
 }
 
-void Client::write(kvstore::Operation operation, OnWrite done) {
+void Client::write(kvstore::Operation operation, OnWrite done, Order order) {
     auto shared = std::make_shared<OnWrite>(std::move(done));
-    if (!state_->submit([state = state_.get(), operation = std::move(operation), shared]() mutable {
-            state->write(std::move(operation), std::move(*shared));
+    if (!state_->submit([state = state_.get(), operation = std::move(operation), shared, order]() mutable {
+            state->write(std::move(operation), std::move(*shared), order);
         })) {
         (*shared)({Certainty::not_applied, {}, {}, std::string("not applied: ") + closed_text, false});
     }

@@ -70,7 +70,7 @@ class Client {
     using OnStatePart = std::function<void(const Result<consensus::StateChunk>&)>;
 
     // ---- Callbacks
-    void write(kvstore::Operation operation, OnWrite done);
+    void write(kvstore::Operation operation, OnWrite done, Order order = Order::any);
     // Linearizable.
     void read(kvstore::Query query, OnRead done);
     // The same as an operation in the order of writes: its revision is exact.

@@ -291,16 +291,17 @@ bool Client::State::take_place(const char*& why) {
     return true;
 }
 
-void Client::State::write(kvstore::Operation operation, OnWrite done) {
+void Client::State::write(kvstore::Operation operation, OnWrite done, Order order) {
     const char* why = nullptr;
     if (!take_place(why)) {
         done({Certainty::not_applied, {}, {}, std::string("not applied: ") + why, false});
         return;
     }
-    session.write(std::move(operation), now_ms(), [this, done = std::move(done)](const WriteResult& result) {
+    OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
         --under_way;
         done(result);
-    });
+    };
+    session.write(std::move(operation), now_ms(), std::move(counted), order);
 }
 
 void Client::State::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from, bool in_order) {

@@ -55,7 +55,7 @@ struct Client::State final : LinkObserver {
     void fail_what_nobody_took();
     [[nodiscard]] std::string links_text() const;
 
-    void write(kvstore::Operation operation, OnWrite done);
+    void write(kvstore::Operation operation, OnWrite done, Order order);
     void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
     void read_from_somebody(const kvstore::Query& query, const OnRead& done, std::size_t attempts,
                             std::uint64_t deadline_ms);

@@ -29,6 +29,7 @@ struct Asked {
     std::uint64_t asked_ms = 0;
     std::uint64_t deadline_ms = 0;
     OnWrite done;
+    Order order = Order::any;
 };
 
 [[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {

@@ -21,9 +21,9 @@ Session::Session(const consensus::Membership& membership, const crypto::Signer* 
 
 // ---- What the caller asks for
 
-void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done) {
+void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, Order order) {
     cluster_.now_is(now_ms);
-    writes_.write(std::move(operation), now_ms + options_.timeout_ms, std::move(done));
+    writes_.write(std::move(operation), now_ms + options_.timeout_ms, std::move(done), order);
 }
 
 void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaId> stale_from) {

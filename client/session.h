@@ -34,7 +34,7 @@ class Session {
     using OnRead = client::OnRead;
 
     // Completions run inside receive() or tick(), once each.
-    void write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done);
+    void write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, Order order = Order::any);
     // Linearizable (R1 to R4). With `stale_from`: one replica's word, as it is.
     void read(kvstore::Query query, std::uint64_t now_ms, OnRead done,
               std::optional<consensus::ReplicaId> stale_from = {});

@@ -33,6 +33,12 @@ struct SessionOptions {
     }
 };
 
+// Writes that are under way together may take effect in any order: one envelope can pass another.
+enum class Order : std::uint8_t {
+    any,
+    after_earlier_puts,  // it shares their envelope, or waits until they are answered or given up
+};
+
 enum class Certainty : std::uint8_t {
     done,           // w replicas agree on the outcome
     not_applied,    // surely not applied

@@ -41,7 +41,7 @@ SessionWrites::SessionWrites(const SessionOptions& options, const crypto::Signer
     streams_.emplace_back().id = options.session;
 }
 
-void SessionWrites::write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done) {
+void SessionWrites::write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done, Order order) {
     if (closed_) {
         outbox_.answer(std::move(done), not_applied("the session is closed"));
         return;
@@ -67,10 +67,14 @@ void SessionWrites::write(kvstore::Operation operation, std::uint64_t deadline_m
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
     waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, false, cluster_.now_ms(),
-                             deadline_ms, std::move(done)});
+                             deadline_ms, std::move(done), order});
 }
 
 // ---- Launching
+
+bool SessionWrites::could_pass_earlier(const Asked& asked) const {
+    return asked.order == Order::after_earlier_puts && in_flight() > 0;
+}
 
 // An envelope needs the cluster's time and somebody to hear of its fate from: w links.
 bool SessionWrites::may_launch() {
@@ -112,7 +116,7 @@ void SessionWrites::launch() {
                          (deletes_too ? "" : "; delete keys or compact the history, which they still take"),
                      deletes_too);
     }
-    while (!waiting_.empty() && may_launch()) {
+    while (!waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
         launch(next_batch());
     }
 }
@@ -134,7 +138,7 @@ std::vector<Asked> SessionWrites::next_batch() {
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
         const bool same_kind =
             next.is_query == queries && (cluster_.full() == 0 || next.takes_no_room == takes_no_room);
-        if (!same_kind || !fits || (next.alone && !batch.empty())) {
+        if (!same_kind || !fits || (next.alone && !batch.empty()) || could_pass_earlier(next)) {
             break;
         }
         bytes += next.encoded.size();

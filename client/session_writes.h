@@ -42,7 +42,7 @@ class SessionWrites {
     SessionWrites(const SessionOptions& options, const crypto::Signer* signer, ClusterView& cluster,
                   SessionOutbox& outbox);
 
-    void write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done);
+    void write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done, Order order = Order::any);
     // Signs and sends what waits, as far as it may go now.
     void launch();
 
@@ -70,6 +70,7 @@ class SessionWrites {
         bool stuck = false;  // nothing new goes on it
     };
 
+    [[nodiscard]] bool could_pass_earlier(const Asked& asked) const;
     [[nodiscard]] bool may_launch();
     [[nodiscard]] std::vector<Asked> next_batch();
     void launch(std::vector<Asked> batch);

@@ -49,11 +49,12 @@ lab/run             : lab/plan lab/judge
 lab/report          : lab/plan lab/judge
 cli                 : base crypto consensus kvstore config faults client lab
 cli/terminal        :
-cli/data            : cli cli/terminal
+cli/records         : cli/terminal
+cli/data            : cli cli/terminal cli/records
 cli/cluster         : cli cli/terminal cli/data
 cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench
-cli/shell           : cli cli/terminal cli/data
+cli/shell           : cli cli/terminal cli/records
 """
 
 # Rooms that only their own folder includes.

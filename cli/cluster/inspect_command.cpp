@@ -42,7 +42,7 @@ void say_structure(const kvstore::StoreCheck& check, Json& found) {
 }
 
 Json json_of_block(const consensus::BlockRef& block) {
-    return Json{{"height", block.height.value}, {"id", block.id.hex()}};
+    return Json{{"height", block.height.value}, {"sequence", block.height.value}, {"id", block.id.hex()}};
 }
 
 Json json_of_voting(const consensus::VotingState& voting) {
@@ -144,7 +144,10 @@ void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
     }
     found["checkpoints"] = Json::array();
     for (const kvstore::StateRoot& root : (*checkpoints)->roots()) {
-        found["checkpoints"].push_back({{"height", root.height.value}, {"root", root.root.hex()}});
+        found["checkpoints"].push_back({{"height", root.height.value},
+                                        {"sequence", root.height.value},
+                                        {"root", root.root.hex()},
+                                        {"state_root", root.root.hex()}});
     }
     for (bool wrapped = false; !wrapped && found["damage"].size() < damage_shown_max;) {
         const auto step = (*checkpoints)->scrub(scrubbed_at_once);

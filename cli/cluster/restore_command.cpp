@@ -65,6 +65,7 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
                         {"genesis_state", made.genesis_state.hex()},
                         {"from", Json{{"cluster_id", from.cluster.cluster_id.hex()},
                                       {"height", from.meta.height.value},
+                                      {"sequence", from.meta.height.value},
                                       {"proved_by_signatures", from.proved_by_signatures()}}},
                         {"keys", from.keys},
                         {"revision", from.meta.revision.value},

@@ -10,8 +10,9 @@
 
 #include "cli/command.h"
 #include "cli/data/export_file.h"
-#include "cli/data/record_format.h"
 #include "cli/data/transfer_progress.h"
+#include "cli/records/record_format.h"
+#include "cli/records/tsv_survey.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
@@ -66,6 +67,7 @@ struct Exported {
     std::uint64_t bytes = 0;
     std::optional<kvstore::Revision> first;
     kvstore::Revision last;
+    TsvSurvey survey;
 };
 
 // Page after page, to the end of the range or to what stops it.
@@ -121,7 +123,11 @@ class Exporter {
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
         for (const kvstore::Item& item : page.range.items) {
-            text += write_record(item.key, item.value, format_);
+            const std::string line = write_record(item.key, item.value, format_);
+            if (format_ == RecordFormat::tsv) {
+                exported.survey.take(line, ++lines_);
+            }
+            text += line;
             text += '\n';
         }
         exported.first = exported.first.value_or(page.revision);
@@ -161,6 +167,7 @@ class Exporter {
     client::Client& client_;
     Sink& sink_;
     RecordFormat format_;
+    std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
     ProgressLine progress_;
@@ -184,7 +191,9 @@ Answer<Exit> export_records(const Globals& globals, const ExportOptions& options
         return refuse_input("--resume goes with the name of the file to continue");
     }
     const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
-    const RecordFormat format = options.format.value_or(detect_format(options.path, ""));
+    const bool prints_json = options.path.empty() && globals.format == OutputFormat::json;
+    const RecordFormat format =
+        options.format.value_or(prints_json ? RecordFormat::jsonl : detect_format(options.path, ""));
     // Signing in can fail, and then there should be no file.
     Connection connection =
         TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));
@@ -198,6 +207,9 @@ Answer<Exit> export_records(const Globals& globals, const ExportOptions& options
     }
     const Exported exported = TRY(Exporter(*connection.client, sink, format).run(range));
     note_moments(exported, sink.records_before());
+    if (!exported.survey.reads_back()) {
+        print_error("note: these records look like another program's file; import them with --exact\n");
+    }
     if (sink.is_file() && globals.format == OutputFormat::json) {
         print_json(Json{{"file", options.path},
                         {"records", sink.records_before() + exported.records},
@@ -219,7 +231,9 @@ void add_export_command(CLI::App& app, CommandContext& context) {
     command->add_option("file", options->path, "A new file (default: standard output)");
     command->add_flag("--resume", options->resume, "Go on behind the last complete record of the file");
     command->add_option("--prefix", options->prefix, "Only keys that begin with this");
-    command->add_option("--format", options->format, "tsv or jsonl (default: by extension, else tsv)")
+    command
+        ->add_option("--format", options->format,
+                     "tsv or jsonl (default: by extension, else tsv; with -w json and no file jsonl)")
         ->type_name("FORMAT")
         ->transform(
             choice(std::map<std::string, RecordFormat>{{"tsv", RecordFormat::tsv}, {"jsonl", RecordFormat::jsonl}}));

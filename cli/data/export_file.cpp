@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "cli/records/line_reader.h"
+
 namespace loyal::cli {
 
 namespace {
@@ -60,7 +62,7 @@ Answer<void> ExportFile::check(RecordFormat format, ByteView prefix) {
     for (;;) {
         const Answer<std::optional<std::string_view>> line = lines.next();
         if (!line) {
-            return wrong(line.error().message);
+            return refuse_input(fmt::format("{}, {}; nothing was changed in it", path_.string(), line.error().message));
         }
         if (!*line) {
             break;

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/files.h"
-#include "cli/data/record_format.h"
+#include "cli/records/record_format.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {

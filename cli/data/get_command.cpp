@@ -75,9 +75,7 @@ Answer<Exit> print_one(const Globals& globals, const GetOptions& options, const 
     } else if (globals.format == OutputFormat::table) {
         print(item_table(read.range.items, options.form, options.keys_only));
     } else {
-        // The value alone, byte for byte, so that a redirection holds exactly what was put.
-        print(text_in_form(options.keys_only ? item.key : item.value, options.form));
-        print(output_is_terminal() || options.form != TextForm::plain ? "\n" : "");
+        print_value(globals, options.keys_only ? item.key : item.value, options.form);
     }
     return Exit::done;
 }

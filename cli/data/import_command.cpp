@@ -1,7 +1,7 @@
 // import: records into the store. A file is read and checked once as a whole before its first record is sent, so that a
-// bad line is found while nothing has happened yet. A pipe is sent as it comes; at a bad line it ends, and the error
-// says how many records before it were imported. With --resume a small file says how far the import of a file has come
-// (cli/data/import_state.h).
+// bad line is found while nothing has happened yet. A pipe of plain lines is sent as it comes; at a bad line it ends,
+// and the error says how many records before it were imported. With --resume a small file says how far the import of a
+// file has come (cli/data/import_state.h).
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +10,6 @@
 #include <chrono>
 #include <cstring>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 
@@ -20,12 +19,12 @@
 
 #include "base/files.h"
 #include "cli/command.h"
+#include "cli/data/dialect_options.h"
 #include "cli/data/import_state.h"
-#include "cli/data/record_format.h"
 #include "cli/data/transfer_progress.h"
 #include "cli/data/write_pipeline.h"
+#include "cli/records/record_input.h"
 #include "cli/terminal/bytes_argument.h"
-#include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
 
@@ -34,121 +33,92 @@ namespace loyal::cli {
 namespace {
 
 constexpr std::uint64_t import_timeout_ms = 30'000;  // of one record; long enough for several changes of primary
+constexpr std::size_t dry_run_records = 10;
 constexpr std::chrono::milliseconds state_interval(250);
 // How long an interrupted import waits for the answers that are still to come.
 constexpr std::chrono::seconds interrupted_wait(2);
 
 struct ImportOptions {
     std::string path;
-    std::optional<RecordFormat> format;
+    Dialect dialect;
+    bool dry_run = false;
     std::string resume;  // the state file; empty: none
 };
 
 struct Input {
     FileHandle file;
-    int descriptor = STDIN_FILENO;
     std::string name = "standard input";
-    std::optional<std::uint64_t> size;     // of a file
-    std::optional<std::uint64_t> records;  // of a file, from `begin` on: all of them were checked
-    std::optional<RecordFormat> format;
-    std::uint64_t begin = 0;       // what is before it is stored already
-    std::uint64_t begin_line = 0;  // so many lines
+    RecordInput source;
+    std::uint64_t stored_lines = 0;        // by an earlier run
+    std::optional<std::uint64_t> records;  // of a file, behind those: all of them were checked
+    std::vector<Record> first_records;
+
+    // What the numbers of `source` count.
+    [[nodiscard]] const char* unit() const { return source.converted ? "record" : "line"; }
+    [[nodiscard]] Failure named(Failure failure) const {
+        failure.message.insert(0, name + (failure.message.starts_with("line ") ? ", " : ": "));
+        return failure;
+    }
+    [[nodiscard]] tl::unexpected<Failure> unsent(Failure failure) const {
+        failure.message += stored_lines == 0
+                               ? "; nothing was sent, 0 records were stored"
+                               : fmt::format(
+                                     "; nothing more was sent, the {} lines before were stored: correct the line "
+                                     "and run the same command again",
+                                     stored_lines);
+        return tl::unexpected(named(std::move(failure)));
+    }
 };
 
-Failure at_line(const Failure& failure, const std::string& name, std::uint64_t line) {
-    Failure located = failure;
-    located.message = fmt::format("{}, line {}: {}", name, line, failure.message);
-    return located;
-}
-
-// Next record, or nothing at the end. The first line decides on the format if nothing did before.
-Answer<std::optional<Record>> next_record(LineReader& lines, Input& input) {
-    const Answer<std::optional<std::string_view>> line = lines.next();
-    if (!line) {
-        return tl::unexpected(at_line(line.error(), input.name, lines.number()));
-    }
-    if (!*line) {
-        return std::optional<Record>();
-    }
-    if (!input.format) {
-        input.format = detect_format(input.name, **line);
-    }
-    Answer<Record> record = read_record(**line, *input.format);
-    // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.
-    if (record && !lines.terminated() && *input.format == RecordFormat::tsv) {
-        record = refuse_input("the line does not end with a newline, so it may be cut short; add one if it is whole");
-    }
-    if (!record) {
-        return tl::unexpected(at_line(record.error(), input.name, lines.number()));
-    }
-    return std::optional<Record>(std::move(*record));
-}
-
-bool stand_at(const Input& input, std::uint64_t offset) {
-    return ::lseek(input.descriptor, static_cast<off_t>(offset), SEEK_SET) >= 0;
-}
-
-// Reads the rest of a file, counts its records and goes back to where it began.
-Answer<void> check_all(Input& input) {
-    LineReader lines(input.descriptor, input.begin, input.begin_line);
+// Reads the rest of the input and counts its records.
+Answer<void> check_all(Input& input, const Dialect& dialect) {
+    RecordReader reader = TRY(RecordReader::open(input.source));
     ProgressLine progress;
-    std::uint64_t records = 0;
-    for (;;) {
-        const Answer<std::optional<Record>> record = next_record(lines, input);
+    for (input.records = 0;; ++*input.records) {
+        Answer<std::optional<Record>> record = reader.next();
         if (!record) {
-            Failure failure = record.error();
-            failure.message +=
-                input.begin == 0
-                    ? "; nothing was sent, 0 records were stored: correct the line and import again"
-                    : fmt::format(
-                          "; nothing more was sent, the {} lines before were stored: correct the line and run the "
-                          "same command again",
-                          input.begin_line);
-            return tl::unexpected(std::move(failure));
+            return input.unsent(record.error());
         }
         if (!*record) {
-            break;
+            reader.add_warnings(input.source.reading, dialect);
+            return {};
         }
-        ++records;
-        if (progress.due() && input.size) {
-            progress.show("checking " +
-                          ProgressLine::bar(static_cast<double>(lines.offset()) / static_cast<double>(*input.size)));
+        if (input.first_records.size() < dry_run_records) {
+            input.first_records.push_back(std::move(**record));
+        }
+        if (progress.due() && input.source.size) {
+            progress.show("checking " + ProgressLine::bar(static_cast<double>(reader.lines().offset()) /
+                                                          static_cast<double>(*input.source.size)));
         }
     }
-    if (!stand_at(input, input.begin)) {
-        return refuse(Exit::internal, "io", fmt::format("{}: {}", input.name, std::strerror(errno)));
-    }
-    input.records = records;
-    return {};
 }
 
 Answer<Input> open_input(const ImportOptions& options) {
+    TRY(check_dialect(options.dialect));
     Input input;
-    input.format = options.format;
+    int descriptor = STDIN_FILENO;
     if (options.path == "-") {
         TRY(check_standard_input());
     } else {
         input.name = options.path;
         input.file = FileHandle(::open(options.path.c_str(), O_RDONLY | O_CLOEXEC));
-        input.descriptor = input.file.get();
+        descriptor = input.file.get();
     }
     struct stat status {};
-    if (input.descriptor < 0 || ::fstat(input.descriptor, &status) != 0) {
+    if (descriptor < 0 || ::fstat(descriptor, &status) != 0) {
         return refuse_input(fmt::format("{} cannot be opened: {}", input.name, std::strerror(errno)));
     }
     if (S_ISDIR(status.st_mode)) {
         return refuse_input(input.name + " is a folder");
     }
-    if (S_ISREG(status.st_mode)) {
-        const off_t at = ::lseek(input.descriptor, 0, SEEK_CUR);
-        if (at < 0) {
-            return refuse(Exit::internal, "io", fmt::format("{}: {}", input.name, std::strerror(errno)));
-        }
-        input.begin = static_cast<std::uint64_t>(at);
-        input.size = static_cast<std::uint64_t>(status.st_size);
-    } else if (!options.resume.empty()) {
+    if (!S_ISREG(status.st_mode) && !options.resume.empty()) {
         return refuse_input(fmt::format("--resume needs a file; {} is none", input.name));
     }
+    Answer<RecordInput> source = open_records(descriptor, input.name, options.dialect);
+    if (!source) {
+        return input.unsent(source.error());
+    }
+    input.source = std::move(*source);
     return input;
 }
 
@@ -156,19 +126,20 @@ Answer<Input> open_input(const ImportOptions& options) {
 class Resumption {
  public:
     Resumption(std::string path, const Input& input, std::string cluster_id)
-        : path_(std::move(path)), digest_(input.descriptor) {
+        : path_(std::move(path)), digest_(input.source.text.descriptor) {
         state_.cluster_id = std::move(cluster_id);
         state_.input = input.name;
-        descriptor_ = input.descriptor;
+        state_.format = input.source.format;
+        descriptor_ = input.source.text.descriptor;
     }
 
     // Goes on where the state says, if there is one: `input` then begins there. Exit 2 when it is of another cluster or
     // of another file.
-    [[nodiscard]] Answer<void> take_up(Input& input, const std::optional<RecordFormat>& format_given);
+    [[nodiscard]] Answer<void> take_up(Input& input);
     void submitted(std::uint64_t line, std::uint64_t offset) { submitted_.push_back({line, offset}); }
     [[nodiscard]] bool due() const { return std::chrono::steady_clock::now() - written_ >= state_interval; }
     // All lines below `done_below` are stored.
-    [[nodiscard]] Answer<void> write(std::uint64_t done_below, RecordFormat format);
+    [[nodiscard]] Answer<void> write(std::uint64_t done_below);
     // Everything is stored: there is nothing to go on with.
     void remove() const { (void)::unlink(path_.c_str()); }
 
@@ -188,7 +159,7 @@ class Resumption {
     std::chrono::steady_clock::time_point written_ = std::chrono::steady_clock::now();
 };
 
-Answer<void> Resumption::take_up(Input& input, const std::optional<RecordFormat>& format_given) {
+Answer<void> Resumption::take_up(Input& input) {
     const std::optional<ImportState> found = TRY(read_import_state(path_));
     if (!found) {
         return {};
@@ -203,26 +174,24 @@ Answer<void> Resumption::take_up(Input& input, const std::optional<RecordFormat>
     if (state.cluster_id != state_.cluster_id) {
         return differs("it went into another cluster");
     }
-    if (format_given && *format_given != state.format) {
+    if (state.format != state_.format) {
         return differs("its records are of the other format");
     }
     const Answer<void> read = digest_.advance_to(state.offset);
     if (!read || digest_.digest() != state.prefix) {
         return differs(fmt::format("of {} ({} bytes then, {} now) the first {} bytes are not those that were stored",
-                                   state.input, state.size, input.size.value_or(0), state.offset));
+                                   state.input, state.size, input.source.size.value_or(0), state.offset));
     }
-    input.begin = state.offset;
-    input.begin_line = state.line;
-    input.format = state.format;
+    if (state.line > 0) {
+        input.source.text = {descriptor_, state.offset, state.line};
+    }
+    input.stored_lines = state.line;
     state_.offset = state.offset;
     state_.line = state.line;
-    if (!stand_at(input, input.begin)) {
-        return refuse(Exit::internal, "io", fmt::format("{}: {}", input.name, std::strerror(errno)));
-    }
     return {};
 }
 
-Answer<void> Resumption::write(std::uint64_t done_below, RecordFormat format) {
+Answer<void> Resumption::write(std::uint64_t done_below) {
     written_ = std::chrono::steady_clock::now();
     for (; !submitted_.empty() && submitted_.front().line < done_below; submitted_.pop_front()) {
         state_.line = submitted_.front().line;
@@ -234,7 +203,6 @@ Answer<void> Resumption::write(std::uint64_t done_below, RecordFormat format) {
         state_.size = static_cast<std::uint64_t>(status.st_size);
         state_.modified_ns = status.st_mtim.tv_sec * 1'000'000'000 + status.st_mtim.tv_nsec;
     }
-    state_.format = format;
     state_.prefix = digest_.digest();
     return write_import_state(path_, state_);
 }
@@ -250,15 +218,15 @@ struct Sent {
 // One run: from the first record that is not stored yet to the last one, or to what stops it.
 class Sender {
  public:
-    Sender(Input& input, client::Client& client, Resumption* resumption)
+    Sender(const Input& input, RecordReader& reader, client::Client& client, Resumption* resumption)
         : input_(input),
           client_(client),
           resumption_(resumption),
           stop_(catch_interrupt(SecondInterrupt::ends_program)),
           pipeline_(client),
-          lines_(input.descriptor, input.begin, input.begin_line) {
+          reader_(reader) {
         pipeline_.stop_when(stop_);
-        lines_.stop_when(stop_);
+        reader_.lines().stop_when(stop_);
     }
 
     Sent send() {
@@ -283,20 +251,20 @@ class Sender {
  private:
     // False at the end, whatever the reason.
     bool send_next() {
-        Answer<std::optional<Record>> record = next_record(lines_, input_);
+        Answer<std::optional<Record>> record = reader_.next();
         if (!record) {
-            sent_.bad_line = record.error();
+            sent_.bad_line = input_.named(record.error());
             return false;
         }
         if (!*record || sent_.no_state) {
             return false;
         }
-        const std::uint64_t line = lines_.number();
+        const std::uint64_t line = reader_.lines().number();
         if (!pipeline_.submit(kvstore::Put{std::move((*record)->key), std::move((*record)->value)}, line)) {
             return false;
         }
         if (resumption_ != nullptr) {
-            resumption_->submitted(line, lines_.offset());
+            resumption_->submitted(line, reader_.lines().offset());
         }
         return true;
     }
@@ -305,8 +273,7 @@ class Sender {
         if (resumption_ == nullptr || sent_.no_state) {
             return;
         }
-        const Answer<void> written =
-            resumption_->write(pipeline_.done_below(), input_.format.value_or(RecordFormat::tsv));
+        const Answer<void> written = resumption_->write(pipeline_.done_below());
         if (!written) {
             sent_.no_state = written.error();
         }
@@ -315,10 +282,10 @@ class Sender {
     [[nodiscard]] TransferProgress progress_now() const {
         TransferProgress now;
         now.records = pipeline_.answered();
-        now.bytes = lines_.offset() - input_.begin;
-        now.done = lines_.offset();
-        now.done_before = input_.begin;
-        now.all = input_.size;
+        now.bytes = reader_.lines().offset() - input_.source.text.begin;
+        now.done = reader_.lines().offset();
+        now.done_before = input_.source.text.begin;
+        now.all = input_.source.size;
         now.seconds = elapsed();
         return now;
     }
@@ -327,24 +294,24 @@ class Sender {
         return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin_).count();
     }
 
-    Input& input_;
+    const Input& input_;
     client::Client& client_;
     Resumption* resumption_;
     const std::atomic<bool>& stop_;
     Sent sent_;
     WritePipeline pipeline_;
-    LineReader lines_;
+    RecordReader& reader_;
     ProgressLine progress_;
     std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
 };
 
 // How to go on after what stopped the import.
-std::string remedy(const Resumption* resumption) {
+std::string remedy(const Input& input, const Resumption* resumption) {
     if (resumption == nullptr) {
         return "The same import may simply be run again.";
     }
-    return fmt::format("Lines 1 to {} are stored; run the same command again to go on behind them.",
-                       resumption->line());
+    return fmt::format("{} 1 to {} are stored; run the same command again to go on behind them.",
+                       input.source.converted ? "Records" : "Lines", resumption->line());
 }
 
 // What ended the import before the input did, if anything.
@@ -352,15 +319,15 @@ std::optional<Failure> failure_in(const Sent& sent, const Input& input, const Re
     const PipelineSummary& summary = sent.summary;
     if (summary.failure && !sent.interrupted) {
         Failure failure = *summary.failure;
-        failure.message =
-            fmt::format("{} records were imported, {} may have been; the first that failed is line {}: {} {}",
-                        summary.done, summary.unknown, summary.failed_tag, failure.message, remedy(resumption));
+        failure.message = fmt::format(
+            "{} records were imported, {} may have been; the first that failed is {} {}: {} {}", summary.done,
+            summary.unknown, input.unit(), summary.failed_tag, failure.message, remedy(input, resumption));
         return failure;
     }
     if (sent.interrupted) {
         return Failure{Exit::negative, "interrupted",
                        fmt::format("interrupted: {} records were imported, {} may have been. {}", summary.done,
-                                   summary.unknown, remedy(resumption))};
+                                   summary.unknown, remedy(input, resumption))};
     }
     if (sent.bad_line) {
         Failure failure = *sent.bad_line;
@@ -383,38 +350,80 @@ std::optional<Failure> failure_in(const Sent& sent, const Input& input, const Re
     return std::nullopt;
 }
 
+std::string read_as(const Input& input) {
+    return fmt::format("{}", fmt::join(input.source.reading.as, "; "));
+}
+
+void print_with_reading(Json document, const Input& input) {
+    document["read_as"] = read_as(input);
+    document["warnings"] = input.source.reading.warnings;
+    print_json(document);
+}
+
+void print_warnings(const Input& input) {
+    for (const std::string& warning : input.source.reading.warnings) {
+        print_error(fmt::format("warning: {}, {}\n", input.name, warning));
+    }
+}
+
+void show_dry_run(const Globals& globals, const Input& input) {
+    Json items = Json::array();
+    std::vector<std::vector<std::string>> rows = {{"KEY", "VALUE"}};
+    for (const Record& record : input.first_records) {
+        items.push_back({{"key", json_of(record.key)}, {"value", json_of(record.value)}});
+        rows.push_back({printable(record.key, TextForm::plain), printable(record.value, TextForm::plain)});
+    }
+    if (globals.format == OutputFormat::json) {
+        print_with_reading({{"records", *input.records}, {"items", items}}, input);
+        return;
+    }
+    print_warnings(input);
+    print(fmt::format("read as {}\n\n{}\n{} records would be imported; nothing was sent\n", read_as(input),
+                      table(rows, cell_columns_max), *input.records));
+}
+
 Answer<Exit> import_records(const Globals& globals, const ImportOptions& options) {
     Input input = TRY(open_input(options));
     std::optional<Resumption> resumption;
     if (!options.resume.empty()) {
         const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
         resumption.emplace(options.resume, input, cluster.cluster_id.hex());
-        TRY(resumption->take_up(input, options.format));
+        TRY(resumption->take_up(input));
     }
-    if (input.size) {
-        TRY(check_all(input));
+    if (input.source.size || options.dry_run) {
+        TRY(check_all(input, options.dialect));
+    }
+    if (options.dry_run) {
+        show_dry_run(globals, input);
+        return Exit::done;
     }
     Connection connection =
         TRY(connect(globals, {.fallback_key = "default", .timeout_ms = import_timeout_ms, .fail_fast = true}));
-    const Sent sent = Sender(input, *connection.client, resumption ? &*resumption : nullptr).send();
+    RecordReader reader = TRY(RecordReader::open(input.source));
+    const Sent sent = Sender(input, reader, *connection.client, resumption ? &*resumption : nullptr).send();
     if (std::optional<Failure> failure = failure_in(sent, input, resumption ? &*resumption : nullptr)) {
         return tl::unexpected(std::move(*failure));
     }
     if (resumption) {
         resumption->remove();
     }
+    reader.add_warnings(input.source.reading, options.dialect);
     const std::uint64_t done = sent.summary.done;
     const double rate = sent.seconds > 0.0 ? static_cast<double>(done) / sent.seconds : 0.0;
     if (globals.format == OutputFormat::json) {
         Json document = {{"records", done}, {"seconds", sent.seconds}, {"records_per_s", rate}};
         if (resumption) {
-            document["resumed_after_line"] = input.begin_line;
+            document["resumed_after_line"] = input.stored_lines;
         }
-        print_json(document);
+        print_with_reading(std::move(document), input);
         return Exit::done;
     }
+    if (input.source.converted) {
+        print_error(fmt::format("note: {} was read as {}\n", input.name, read_as(input)));
+    }
+    print_warnings(input);
     print(fmt::format("{} records imported in {:.2f} s, {:.0f} per second{}\n", done, sent.seconds, rate,
-                      input.begin_line == 0 ? "" : fmt::format(", behind line {}", input.begin_line)));
+                      input.stored_lines == 0 ? "" : fmt::format(", behind {} {}", input.unit(), input.stored_lines)));
     return Exit::done;
 }
 
@@ -422,14 +431,15 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
 
 void add_import_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ImportOptions>();
-    CLI::App* command = add_command(app, "import", "Put every record of a TSV or JSON-lines file",
-                                    "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
-                                    "  loyal import large.jsonl --resume large.state");
+    CLI::App* command =
+        add_command(app, "import", "Put every record of a file: TSV, CSV, JSON, or the output of get or etcdctl get",
+                    "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
+                    "  loyal import cities.csv --columns city,population --dry-run\n"
+                    "  etcdctl get --prefix app/ -w json | loyal import -\n"
+                    "  loyal import large.jsonl --resume large.state");
     command->add_option("file", options->path, "The file; - reads standard input")->required();
-    command->add_option("--format", options->format, "tsv or jsonl (default: by extension, else by the first line)")
-        ->type_name("FORMAT")
-        ->transform(
-            choice(std::map<std::string, RecordFormat>{{"tsv", RecordFormat::tsv}, {"jsonl", RecordFormat::jsonl}}));
+    command->add_flag("--dry-run", options->dry_run, "Check all of it and show the first records; needs no cluster");
+    add_dialect_options(command, options->dialect);
     command
         ->add_option("--resume", options->resume,
                      "Note in this file how far the import has come, and go on from there when it exists")

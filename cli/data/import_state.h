@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "cli/data/record_format.h"
+#include "cli/records/record_format.h"
 #include "cli/terminal/failure.h"
 #include "crypto/digest.h"
 

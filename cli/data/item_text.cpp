@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "cli/data/record_format.h"
+#include "cli/records/record_format.h"
 
 namespace loyal::cli {
 
@@ -21,6 +21,11 @@ std::string value_line(ByteView value, TextForm form) {
         return text_in_form(value, form);
     }
     return write_record({}, value, RecordFormat::tsv).substr(1);
+}
+
+void print_value(const Globals& globals, ByteView value, TextForm form) {
+    print(text_in_form(value, form));
+    print(output_is_terminal() || form != TextForm::plain || globals.session != nullptr ? "\n" : "");
 }
 
 std::string item_line(const kvstore::Item& item, TextForm form, bool keys_only) {

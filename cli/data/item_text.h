@@ -6,6 +6,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "cli/terminal/connection.h"
 #include "cli/terminal/output.h"
 #include "client/client.h"
 
@@ -17,6 +18,8 @@ namespace loyal::cli {
 [[nodiscard]] std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, bool keys_only);
 // The value alone, escaped as in item_line.
 [[nodiscard]] std::string value_line(ByteView value, TextForm form);
+// Byte for byte, so that a redirection holds exactly what was put; for a person and in a shell with a newline.
+void print_value(const Globals& globals, ByteView value, TextForm form);
 
 // {"revision","timestamp","sequence","view","replicas"} of a write that was done.
 [[nodiscard]] Json write_json(const client::WriteResult& result);

@@ -40,8 +40,10 @@ Answer<Exit> grant(const Globals& globals, const std::string& text) {
         Json document = {{"lease", id}, {"ttl_ms", ttl_ms}};
         document.update(write_json(result));
         print_json(document);
-    } else {
+    } else if (globals.format_given) {
         print(fmt::format("lease {} granted with TTL({})\n", id, seconds_text(ttl_ms)));
+    } else {
+        print(fmt::format("{}\n", id));
     }
     return Exit::done;
 }
@@ -114,7 +116,8 @@ Json state_json(const kvstore::LeaseState& lease) {
                 {"ttl_ms", lease.ttl_ms},
                 {"left_ms", lease.left_ms},
                 {"keys", lease.keys},
-                {"owner", to_hex(lease.owner.bytes)}};
+                {"owner", to_hex(lease.owner.bytes)},
+                {"client_id", to_hex(lease.owner.bytes)}};
 }
 
 void print_ttl(const kvstore::LeaseReport& report, bool with_keys, OutputFormat format) {
@@ -207,7 +210,9 @@ void add_lease_commands(CLI::App& app, CommandContext& context) {
     auto text = std::make_shared<std::string>();
     auto flag = std::make_shared<bool>(false);
 
-    CLI::App* grant_command = add_command(*group, "grant", "Make a lease; prints its id", "loyal lease grant 60s");
+    CLI::App* grant_command =
+        add_command(*group, "grant", "Make a lease; prints its id, with -w simple in a sentence",
+                    "loyal lease grant 60s\n  loyal put session me --lease \"$(loyal lease grant 60s)\"");
     grant_command->add_option("ttl", *text, "Time to live: 1s to 366d; a number alone is of seconds")
         ->required()
         ->type_name("TTL");

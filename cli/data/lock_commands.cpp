@@ -149,6 +149,7 @@ void print_leader(const Globals& globals, const LockOptions& options, const kvst
                         {"value", json_of(leader.value)},
                         {"lease", leader.lease.value},
                         {"client", to_hex(leader.client.bytes)},
+                        {"client_id", to_hex(leader.client.bytes)},
                         {"waiting", report.queue.size() - 1}});
     } else if (options.observe || globals.format == OutputFormat::table) {
         print(fmt::format("{}\t{}\n", report.token, printable(leader.value, TextForm::plain)));

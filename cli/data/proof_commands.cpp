@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/data/item_text.h"
 #include "client/proof/collect.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/verify_proof.h"
@@ -48,8 +49,7 @@ Answer<Exit> print_item(const Globals& globals, const Json& document, const std:
                      {printable(item->key, form), std::to_string(item->revision.value), std::to_string(item->version),
                       rfc3339(item->timestamp.wall_ms()), printable(item->value, form)}}));
     } else if (item) {
-        print(text_in_form(item->value, form));
-        print(output_is_terminal() || form != TextForm::plain ? "\n" : "");
+        print_value(globals, item->value, form);
     }
     return item ? Answer<Exit>(Exit::done) : refuse(Exit::negative, "not_found", "key not found");
 }

@@ -12,8 +12,8 @@
 
 #include "cli/command.h"
 #include "cli/data/item_text.h"
-#include "cli/data/record_format.h"
 #include "cli/data/txn_script.h"
+#include "cli/records/line_reader.h"
 
 namespace loyal::cli {
 
@@ -169,7 +169,8 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "=, "
         "!=, < or >.\nRequests: put K V [--lease ID] [--ttl D] [--fence NAME=TOKEN]; get K [END] [--prefix] [--to B]\n"
         "[--limit N] [--rev R] [--keys-only] [--count] [--reverse]; del K [END] [--prefix] [--to B].\n"
-        "Quotes as in a shell: \"...\" with \\n, \\t, \\\", \\\\, \\xHH, or '...'");
+        "Quotes as in a shell: \"...\" with \\n, \\t, \\\", \\\\, \\xHH, or '...'.\n"
+        "A value @FILE without quotes, or --value-file FILE, is the bytes of that file");
     command->add_option("--file", options->file, "Read it from here instead of standard input")->type_name("F");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return run_txn(context.globals, *options); });

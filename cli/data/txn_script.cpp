@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/limits.h"
+#include "cli/records/encoding.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/connection.h"
 #include "cli/terminal/model_arguments.h"
@@ -27,6 +28,7 @@ class Cursor {
     explicit Cursor(std::string_view text) : rest_(text) { skip_spaces(); }
 
     [[nodiscard]] bool at_end() const { return rest_.empty(); }
+    [[nodiscard]] bool at_quote() const { return rest_.starts_with('"') || rest_.starts_with('\''); }
     [[nodiscard]] std::string_view rest() const { return rest_; }
     void skip_spaces() {
         while (!rest_.empty() && is_space(rest_.front())) {
@@ -113,9 +115,13 @@ class Cursor {
     std::string_view rest_;
 };
 
-Answer<void> read_operand(kvstore::Compare& compare, const std::string& operand, TextForm form) {
+Answer<Bytes> script_value(const std::string& word, bool literal, TextForm form) {
+    return literal ? value_text(word, form) : text_or_file(word, form, "put it in quotes");
+}
+
+Answer<void> read_operand(kvstore::Compare& compare, const std::string& operand, bool quoted, TextForm form) {
     if (compare.target == kvstore::CompareTarget::value) {
-        compare.value = TRY(value_text(operand, form));
+        compare.value = TRY(script_value(operand, quoted, form));
         return {};
     }
     const auto [end, error] = std::from_chars(operand.data(), operand.data() + operand.size(), compare.number);
@@ -129,6 +135,7 @@ Answer<void> read_operand(kvstore::Compare& compare, const std::string& operand,
 struct Request {
     std::string key;
     std::string value;
+    std::string value_file;
     std::string end;
     std::string to;
     std::string revision;
@@ -136,6 +143,7 @@ struct Request {
     std::string ttl;
     std::string fence;
     std::uint32_t limit = 0;
+    bool literal = false;
     bool prefix = false;
     bool keys_only = false;
     bool count = false;
@@ -150,7 +158,8 @@ struct RequestParser {
             command->set_help_flag();
             command->add_option("key", request.key)->required();
         }
-        put->add_option("value", request.value)->required();
+        put->add_option("--value-file", request.value_file)->excludes(put->add_option("value", request.value));
+        put->add_flag("--literal", request.literal);
         put->add_option("--lease", request.lease)->excludes(put->add_option("--ttl", request.ttl));
         for (CLI::App* command : {put, del}) {
             command->add_option("--fence", request.fence);
@@ -191,7 +200,8 @@ Answer<std::optional<Bytes>> end_of(const Request& request, const Bytes& key, Te
 Answer<kvstore::TxnOperation> put_of_request(const Request& request, TextForm form) {
     kvstore::Put put;
     put.key = TRY(key_argument(request.key, form));
-    put.value = TRY(value_text(request.value, form));
+    put.value = TRY(request.value_file.empty() ? script_value(request.value, request.literal, form)
+                                               : value_file(request.value_file));
     put.fence = TRY(optional_fence(request.fence));
     if (!request.lease.empty()) {
         const std::uint64_t lease = TRY(number_argument(request.lease, "--lease: a lease"));
@@ -226,16 +236,20 @@ Answer<kvstore::TxnOperation> range_or_delete_of(const Request& request, bool de
 
 }  // namespace
 
-Answer<std::vector<std::string>> words_of_request(std::string_view line) {
+Answer<RequestWords> words_of_request(std::string_view line) {
     Cursor cursor(line);
-    std::vector<std::string> words;
+    RequestWords words;
     while (!cursor.at_end()) {
+        const bool quoted = cursor.at_quote();
         std::string word = TRY(cursor.word(" \t"));
         if (!cursor.at_end() && !is_space(cursor.rest().front())) {
             return refuse_input("a quotation mark is followed by a space");
         }
         cursor.skip_spaces();
-        words.push_back(std::move(word));
+        if (quoted) {
+            words.quoted.insert(word);
+        }
+        words.all.push_back(std::move(word));
     }
     return words;
 }
@@ -277,18 +291,19 @@ Answer<kvstore::Compare> parse_compare(std::string_view line, TextForm form) {
         return refuse_input(fmt::format("\"{}\" begins with no operator; there are =, !=, < and >", cursor.rest()));
     }
     const bool has_operand = !cursor.at_end();
+    const bool quoted = cursor.at_quote();
     const std::string operand = TRY(cursor.word(" \t"));
     cursor.skip_spaces();
     if (!has_operand || !cursor.at_end()) {
         return refuse_input(std::string(form_text));
     }
     compare.key = TRY(key_argument(key, form));
-    TRY(read_operand(compare, operand, form));
+    TRY(read_operand(compare, operand, quoted, form));
     return compare;
 }
 
 Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form) {
-    std::vector<std::string> words = TRY(words_of_request(line));
+    const auto [words, quoted] = TRY(words_of_request(line));
     if (words.empty() || (words.front() != "put" && words.front() != "get" && words.front() != "del")) {
         return refuse_input("a request is put K V, get K or del K, with their options");
     }
@@ -298,8 +313,15 @@ Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form
     } catch (const CLI::ParseError& error) {
         return refuse_input(error.what());
     }
-    return parser->put->parsed() ? put_of_request(parser->request, form)
-                                 : range_or_delete_of(parser->request, parser->del->parsed(), form);
+    Request& request = parser->request;
+    if (!parser->put->parsed()) {
+        return range_or_delete_of(request, parser->del->parsed(), form);
+    }
+    if (parser->put->count("value") == 0 && request.value_file.empty()) {
+        return refuse_input("value is required, or --value-file");
+    }
+    request.literal = request.literal || quoted.contains(request.value);
+    return put_of_request(request, form);
 }
 
 Answer<void> TxnScript::add(std::string_view line) {
@@ -324,10 +346,8 @@ Answer<void> TxnScript::add(std::string_view line) {
 }
 
 Answer<void> TxnScript::take(std::string_view line, std::uint64_t number) {
-    const bool blank = std::all_of(line.begin(), line.end(), [](char c) { return is_space(c) || c == '\r'; });
-    if (line.ends_with('\r')) {
-        line.remove_suffix(1);
-    }
+    line = TRY(script_line(line, number));
+    const bool blank = std::all_of(line.begin(), line.end(), is_space);
     Answer<void> taken;
     if (blank) {
         part_ = part_ == Part::end ? Part::end : static_cast<Part>(static_cast<int>(part_) + 1);
@@ -337,9 +357,7 @@ Answer<void> TxnScript::take(std::string_view line, std::uint64_t number) {
         taken = add(line);
     }
     if (!taken) {
-        Failure failure = taken.error();
-        failure.message = fmt::format("line {}: {}", number, failure.message);
-        return tl::unexpected(std::move(failure));
+        return tl::unexpected(in_line(number, taken.error()));
     }
     return {};
 }

@@ -10,8 +10,10 @@
 //
 // A comparison is TARGET("key") OP "operand" with the targets value, version, create, mod and lease and the operators
 // =, !=, < and >. Words may be in double quotes, with \n, \r, \t, \", \\ and \xHH, or in single ones, as they are.
+// A value @FILE is the bytes of that file. One in quotes is always text, so that text from elsewhere reads no files.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,7 +45,11 @@ class TxnScript {
 };
 
 // Words of a line, with the quotes off.
-[[nodiscard]] Answer<std::vector<std::string>> words_of_request(std::string_view line);
+struct RequestWords {
+    std::vector<std::string> all;
+    std::set<std::string> quoted;
+};
+[[nodiscard]] Answer<RequestWords> words_of_request(std::string_view line);
 [[nodiscard]] Answer<kvstore::Compare> parse_compare(std::string_view line, TextForm form);
 // put K V, get K, del K with their options.
 [[nodiscard]] Answer<kvstore::TxnOperation> parse_request(std::string_view line, TextForm form);

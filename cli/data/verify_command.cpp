@@ -108,6 +108,7 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
     document["view"] = outcome.view.value;
     const std::string name = name_of_client(cluster, proven.client);
     document["client"] = Json{{"id", to_hex(proven.client.bytes)}, {"name", name.empty() ? Json() : Json(name)}};
+    document["client_id"] = to_hex(proven.client.bytes);
     document["block"] = proven.block.hex();
     return document;
 }

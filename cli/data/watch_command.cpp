@@ -12,7 +12,7 @@
 
 #include "cli/command.h"
 #include "cli/data/key_range.h"
-#include "cli/data/record_format.h"
+#include "cli/records/record_format.h"
 #include "cli/terminal/interrupt.h"
 
 namespace loyal::cli {
@@ -66,6 +66,7 @@ Json json_of_change(const kvstore::Change& change, bool with_previous) {
                      {"version", change.now.version},
                      {"timestamp", json_of(change.now.timestamp)},
                      {"lease", change.now.lease.value == 0 ? Json() : Json(change.now.lease.value)}};
+    document["create_revision"] = Json(document["created"]);
     if (with_previous) {
         document["previous"] = change.previous ? json_of_record(*change.previous) : Json();
     }

@@ -55,9 +55,19 @@ void add_fence(CLI::App* command, std::string& fence) {
         ->type_name("NAME=TOKEN");
 }
 
+CLI::Option* add_literal(CLI::App* command, bool& literal) {
+    return command->add_flag("--literal", literal, "Values are the text itself, also - and what begins with @");
+}
+
+Answer<Bytes> given_value(const std::string& text, bool literal, TextForm form) {
+    return literal ? value_text(text, form) : value_argument(text, form);
+}
+
 struct PutOptions {
     std::string key;
     std::string value;
+    std::string value_file;
+    bool literal = false;
     std::string ttl;
     std::string lease;
     std::string fence;
@@ -76,7 +86,8 @@ Answer<kvstore::Put> put_of(const PutOptions& options) {
     }
     put.fence = TRY(optional_fence(options.fence));
     put.key = TRY(key_argument(options.key, options.form));
-    put.value = TRY(value_argument(options.value, options.form));
+    put.value = TRY(options.value_file.empty() ? given_value(options.value, options.literal, options.form)
+                                               : value_file(options.value_file));
     return put;
 }
 
@@ -210,6 +221,7 @@ struct CasOptions {
     std::string fence;
     bool absent = false;
     bool remove = false;
+    bool literal = false;
     std::string proof;
     TextForm form = TextForm::plain;
 };
@@ -224,13 +236,13 @@ Answer<Exit> cas(const Globals& globals, const CasOptions& options) {
             "cas takes OLD and NEW; --absent stands for OLD, --delete for NEW: {} value{} wanted here, {} given",
             wanted, wanted == 1 ? "" : "s", options.values.size()));
     }
-    if (wanted == 2 && options.values[0] == "-" && options.values[1] == "-") {
+    if (wanted == 2 && !options.literal && options.values[0] == "-" && options.values[1] == "-") {
         return refuse_input("only one of OLD and NEW can come from standard input");
     }
     Bytes key = TRY(key_argument(options.key, options.form));
     std::vector<Bytes> values;
     for (const std::string& text : options.values) {
-        Bytes value = TRY(value_argument(text, options.form));
+        Bytes value = TRY(given_value(text, options.literal, options.form));
         values.push_back(std::move(value));
     }
     std::optional<kvstore::Fence> fence = TRY(optional_fence(options.fence));
@@ -254,11 +266,14 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
         add_command(app, "put", "Store a value under a key",
                     "loyal put greeting hello\n  loyal put photo @photo.jpg\n  date | loyal put now -\n"
                     "  loyal put --hex 00ff 01\n  loyal put -- -key- -value-\n  loyal put session me --ttl 30s\n"
-                    "  loyal put job done --fence worker=7");
+                    "  loyal put --literal handle @anna\n  loyal put job done --fence worker=7");
     put_command->add_option("key", put_options->key, "The key, 1 to 480 bytes")->required();
-    put_command
-        ->add_option("value", put_options->value, "The value, at most 1 MiB; - reads standard input, @FILE a file")
-        ->required();
+    CLI::Option* value = put_command->add_option("value", put_options->value,
+                                                 "The value, at most 1 MiB; - reads standard input, @FILE a file");
+    put_command->add_option("--value-file", put_options->value_file, "Instead of the value: the bytes of this file")
+        ->type_name("FILE")
+        ->excludes(value)
+        ->excludes(add_literal(put_command, put_options->literal));
     auto* ttl = put_command
                     ->add_option("--ttl", put_options->ttl,
                                  "The key goes after this time, such as 30s or 7d, unless it is put again")
@@ -269,7 +284,12 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
     add_fence(put_command, put_options->fence);
     add_proof_option(put_command, put_options->proof);
     add_text_form(put_command, put_options->form);
-    when_chosen(put_command, context, [&context, put_options] { return put(context.globals, *put_options); });
+    when_chosen(put_command, context, [&context, put_options, value]() -> Answer<Exit> {
+        if (value->count() == 0 && put_options->value_file.empty()) {
+            return refuse(Exit::usage, "bad_usage", "value is required, or --value-file; `--help` shows what there is");
+        }
+        return put(context.globals, *put_options);
+    });
 
     auto del_options = std::make_shared<DelOptions>();
     CLI::App* del_command = add_command(
@@ -304,6 +324,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
         cas_command->add_option("new", (*given)[1], "NEW, as the value of put")};
     cas_command->add_flag("--absent", cas_options->absent, "Instead of OLD: the key must not exist");
     cas_command->add_flag("--delete", cas_options->remove, "Instead of NEW: delete the key");
+    add_literal(cas_command, cas_options->literal);
     add_fence(cas_command, cas_options->fence);
     add_proof_option(cas_command, cas_options->proof);
     add_text_form(cas_command, cas_options->form);

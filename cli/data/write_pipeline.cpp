@@ -5,25 +5,7 @@
 #include <mutex>
 #include <set>
 
-#include "base/assert.h"
-
 namespace loyal::cli {
-
-namespace {
-
-const Bytes& key_of(const kvstore::Operation& operation) {
-    const auto* put = std::get_if<kvstore::Put>(&operation);
-    LOYAL_ASSERT(put != nullptr || std::holds_alternative<kvstore::Delete>(operation),
-                 "the pipeline keeps the order of puts and deletes");
-    return put != nullptr ? put->key : std::get<kvstore::Delete>(operation).key;
-}
-
-std::size_t size_of(const kvstore::Operation& operation) {
-    const auto* put = std::get_if<kvstore::Put>(&operation);
-    return key_of(operation).size() + (put == nullptr ? 0 : put->value.size());
-}
-
-}  // namespace
 
 struct WritePipeline::State {
     State(std::size_t operations_limit, std::size_t bytes_limit)
@@ -34,7 +16,7 @@ struct WritePipeline::State {
     mutable std::mutex mutex;
     std::condition_variable changed;
     const std::atomic<bool>* stop = nullptr;
-    std::set<Bytes> keys;               // under way
+    std::multiset<Bytes> keys;          // under way
     std::multiset<std::uint64_t> tags;  // under way
     std::size_t bytes = 0;
     PipelineSummary summary;
@@ -42,7 +24,7 @@ struct WritePipeline::State {
     void complete(const Bytes& key, std::size_t size, std::uint64_t tag, const client::WriteResult& result) {
         const Answer<void> answer = judge(result);
         const std::lock_guard lock(mutex);
-        keys.erase(key);
+        keys.erase(keys.find(key));
         tags.erase(tags.find(tag));
         bytes -= size;
         if (answer) {
@@ -70,16 +52,17 @@ WritePipeline::~WritePipeline() {
     (void)finish();
 }
 
-bool WritePipeline::submit(kvstore::Operation operation, std::uint64_t tag) {
-    const Bytes key = key_of(operation);
-    const std::size_t size = size_of(operation);
+bool WritePipeline::submit(kvstore::Put put, std::uint64_t tag) {
+    const Bytes key = put.key;
+    const std::size_t size = key.size() + put.value.size();
+    client::Order order = client::Order::any;
     {
         std::unique_lock lock(state_->mutex);
         const auto stopped = [&] { return state_->stop != nullptr && *state_->stop; };
         const auto ready = [&] {
             const bool room = state_->keys.size() < state_->operations_max &&
                               (state_->bytes + size <= state_->bytes_max || state_->keys.empty());
-            return stopped() || state_->summary.failure || (room && !state_->keys.contains(key));
+            return stopped() || state_->summary.failure || room;
         };
         // A signal handler that sets the flag cannot wake anybody.
         while (!state_->changed.wait_for(lock, std::chrono::milliseconds(100), ready)) {
@@ -87,13 +70,17 @@ bool WritePipeline::submit(kvstore::Operation operation, std::uint64_t tag) {
         if (stopped() || state_->summary.failure) {
             return false;
         }
+        if (state_->keys.contains(key)) {
+            order = client::Order::after_earlier_puts;
+        }
         state_->keys.insert(key);
         state_->tags.insert(tag);
         state_->bytes += size;
     }
-    client_.write(std::move(operation), [state = state_, key, size, tag](const client::WriteResult& result) {
+    auto complete = [state = state_, key, size, tag](const client::WriteResult& result) {
         state->complete(key, size, tag, result);
-    });
+    };
+    client_.write(std::move(put), std::move(complete), order);
     return true;
 }
 

@@ -1,5 +1,5 @@
-// Many writes under way at once, within bounds, for `import`. Operations on one key never overlap, so that they take
-// effect in the order in which they were submitted. Used by one thread; completions come on the client's.
+// Many puts under way at once, within bounds, for `import`. Those of one key take effect in the order in which they
+// were submitted. Used by one thread; completions come on the client's.
 #pragma once
 
 #include <atomic>
@@ -31,8 +31,8 @@ class WritePipeline {
 
     // Once `stop` is true, submit() waits for nothing any more and says no.
     void stop_when(const std::atomic<bool>& stop);
-    // A put, or a delete of one key (asserted). Waits for room. False, and not sent, once an operation has failed.
-    bool submit(kvstore::Operation operation, std::uint64_t tag);
+    // Waits for room. False, and not sent, once an operation has failed.
+    bool submit(kvstore::Put put, std::uint64_t tag);
     // Answered so far.
     [[nodiscard]] std::uint64_t answered() const;
     // Of tags that were submitted in ascending order, all below this one are done; UINT64_MAX: all of them.

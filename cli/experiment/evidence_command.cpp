@@ -68,6 +68,7 @@ Json evidence_json(const Evidence& evidence) {
                 {"culprit", evidence.culprit.value},
                 {"view", subject ? Json(subject->view.value) : Json()},
                 {"height", subject && subject->height.value != 0 ? Json(subject->height.value) : Json()},
+                {"sequence", subject && subject->height.value != 0 ? Json(subject->height.value) : Json()},
                 {"explanation", consensus::explanation_of(evidence.kind)}};
 }
 

@@ -14,7 +14,7 @@
 
 #include "base/files.h"
 #include "cli/command.h"
-#include "cli/data/record_format.h"
+#include "cli/records/encoding.h"
 #include "cli/shell/completion.h"
 #include "cli/shell/line_editor.h"
 #include "cli/shell/words.h"
@@ -189,16 +189,12 @@ Answer<Exit> run_script(Shell& shell) {
     int first_failure = 0;
     LineReader lines(script.get());
     while (!shell.over()) {
-        const Answer<std::optional<std::string_view>> line = lines.next();
+        const std::optional<std::string_view> line = TRY(lines.next());
         if (!line) {
-            Failure failure = line.error();
-            failure.message.insert(0, fmt::format("line {}: ", lines.number()));
-            return tl::unexpected(std::move(failure));
-        }
-        if (!*line) {
             break;
         }
-        const int exit = shell.run_line(**line, fmt::format("line {}: ", lines.number()));
+        const std::string_view command = TRY(script_line(*line, lines.number()));
+        const int exit = shell.run_line(command, fmt::format("line {}: ", lines.number()));
         first_failure = first_failure == 0 ? exit : first_failure;
     }
     return static_cast<Exit>(first_failure);

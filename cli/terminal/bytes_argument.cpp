@@ -82,20 +82,30 @@ Answer<Bytes> value_text(const std::string& text, TextForm form) {
     return value;
 }
 
+Answer<Bytes> value_file(const std::string& path) {
+    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
+    if (file == nullptr) {
+        return refuse_input(fmt::format("{} cannot be opened: {}", path, std::strerror(errno)));
+    }
+    return read_all(file.get(), path);
+}
+
+Answer<Bytes> text_or_file(const std::string& text, TextForm form, std::string_view literally) {
+    if (!text.starts_with('@')) {
+        return value_text(text, form);
+    }
+    return value_file(text.substr(1)).map_error([&](Failure failure) {
+        failure.message += fmt::format("; @ names a file: for the text {} itself, {}", text, literally);
+        return failure;
+    });
+}
+
 Answer<Bytes> value_argument(const std::string& text, TextForm form) {
     if (text == "-") {
         TRY(check_standard_input());
         return read_all(stdin, "standard input");
     }
-    if (text.starts_with('@')) {
-        const std::string path = text.substr(1);
-        const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
-        if (file == nullptr) {
-            return refuse_input(fmt::format("{} cannot be opened: {}", path, std::strerror(errno)));
-        }
-        return read_all(file.get(), path);
-    }
-    return value_text(text, form);
+    return text_or_file(text, form, "give --literal");
 }
 
 Answer<void> check_standard_input() {

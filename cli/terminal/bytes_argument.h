@@ -15,7 +15,11 @@ namespace loyal::cli {
 [[nodiscard]] Answer<Bytes> key_argument(const std::string& text, TextForm form);
 // Text alone, within the limit of a value.
 [[nodiscard]] Answer<Bytes> value_text(const std::string& text, TextForm form);
-// Reads at most value_bytes_max + 1 bytes of a file or of standard input, and refuses what is longer.
+// Reads at most value_bytes_max + 1 bytes and refuses what is longer.
+[[nodiscard]] Answer<Bytes> value_file(const std::string& path);
+// Text or @file. `literally`: what to do for a text that begins with @.
+[[nodiscard]] Answer<Bytes> text_or_file(const std::string& text, TextForm form, std::string_view literally);
+// Text, @file or -.
 [[nodiscard]] Answer<Bytes> value_argument(const std::string& text, TextForm form);
 
 // Standard input, for a command that was told to read it (`-`). Exit 2 when it is the script of a shell, which has been

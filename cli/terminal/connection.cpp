@@ -20,8 +20,10 @@ Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
     if (!cluster) {
         Failure failure = input_failure_of(cluster.error());
         if (cluster.error().code == Errc::not_found) {
-            failure.message +=
-                "; name the cluster with --cluster DIR (or LOYAL_CLUSTER), or make one with `loyal cluster init DIR`";
+            const bool is_default = path == Globals().cluster;
+            const std::filesystem::path folder = path.extension() == ".toml" ? path.parent_path() : path;
+            failure.message = fmt::format("there is no cluster at {}; name one with --cluster DIR (or LOYAL_CLUSTER), or start a new one with `loyal cluster up {}--replicas 4`", path.string(),
+                is_default ? "" : fmt::format("'{}' ", folder.empty() ? "." : folder.string()));
         }
         return tl::unexpected(std::move(failure));
     }

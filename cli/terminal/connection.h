@@ -22,6 +22,7 @@ struct Globals {
     std::string key;                          // or a key file
     std::string timeout;                      // a duration, as given; checked when the arguments are parsed
     OutputFormat format = OutputFormat::simple;
+    bool format_given = false;
     std::shared_ptr<SessionClients> session;  // in a shell
 
     [[nodiscard]] std::uint64_t timeout_or(std::uint64_t default_ms) const;

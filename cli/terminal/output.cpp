@@ -50,20 +50,6 @@ Json json_of(ByteView bytes) {
     return Json{{"base64", crypto::to_base64(bytes)}};
 }
 
-Answer<Bytes> bytes_of_json(const Json& value, std::string_view what) {
-    if (value.is_string()) {
-        return bytes_of(value.get_ref<const std::string&>());
-    }
-    if (value.is_object() && value.size() == 1 && value.contains("base64") && value["base64"].is_string()) {
-        const Result<Bytes> decoded = crypto::from_base64(value["base64"].get_ref<const std::string&>());
-        if (!decoded) {
-            return refuse_input(fmt::format("{}: {}", what, decoded.error().message));
-        }
-        return *decoded;
-    }
-    return refuse_input(fmt::format("{} must be a string or {{\"base64\": \"...\"}}", what));
-}
-
 Json json_of(consensus::Hlc timestamp) {
     return Json{{"hlc", fmt::format("{}.{}", timestamp.wall_ms(), timestamp.counter())},
                 {"rfc3339", rfc3339(timestamp.wall_ms())}};

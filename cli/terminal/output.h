@@ -24,8 +24,6 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 
 // UTF-8 strings where the bytes are valid UTF-8, otherwise {"base64": "..."}.
 [[nodiscard]] Json json_of(ByteView bytes);
-// The inverse.
-[[nodiscard]] Answer<Bytes> bytes_of_json(const Json& value, std::string_view what);
 // {"hlc":"<wall ms>.<counter>","rfc3339":"..."}
 [[nodiscard]] Json json_of(consensus::Hlc timestamp);
 [[nodiscard]] Json json_of(const std::vector<consensus::ReplicaId>& replicas);

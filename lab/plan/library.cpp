@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/edit_distance.h"
 #include "base/files.h"
 #include "lab/plan/scenario.h"
 
@@ -12,28 +13,11 @@ namespace loyal::lab {
 
 namespace {
 
-// Edit distance (Levenshtein), for "did you mean".
-std::size_t distance(std::string_view a, std::string_view b) {
-    std::vector<std::size_t> row(b.size() + 1);
-    for (std::size_t j = 0; j <= b.size(); ++j) {
-        row[j] = j;
-    }
-    for (std::size_t i = 1; i <= a.size(); ++i) {
-        std::size_t diagonal = row[0];
-        row[0] = i;
-        for (std::size_t j = 1; j <= b.size(); ++j) {
-            const std::size_t above = row[j];
-            row[j] = std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0U : 1U)});
-            diagonal = above;
-        }
-    }
-    return row.back();
-}
-
 std::string close_names(const std::string& name) {
     std::vector<std::string> close;
     for (const ShippedScenario& each : shipped_scenarios()) {
-        if (distance(name, each.name) <= 3 || (name.size() > 3 && each.name.find(name) != std::string_view::npos)) {
+        if (edit_distance(name, each.name) <= 3 ||
+            (name.size() > 3 && each.name.find(name) != std::string_view::npos)) {
             close.emplace_back(each.name);
         }
     }

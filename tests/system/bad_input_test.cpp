@@ -64,7 +64,7 @@ TEST(BadInput, a_word_that_is_no_choice_is_named_with_those_that_are) {
         EXPECT_THAT(ran.error, ::testing::HasSubstr(remedy));
     };
     refused({"export", "--format", "xml"}, "there is no xml; give jsonl or tsv");
-    refused({"import", "-", "--format", "xml"}, "give jsonl or tsv");
+    refused({"import", "-", "--format", "xml"}, "give csv or etcdctl or json or jsonl or tsv");
     refused({"get", "k", "--consistency", "some"}, "give linearizable or stale");
     refused({"get", "k", "-w", "xml"}, "give json or simple or table");
     refused({"cluster", "init", cluster.path("c"), "--fault-model", "gullible"}, "give byzantine or crash");

@@ -68,6 +68,24 @@ TEST_F(ResumeTest, an_import_that_was_killed_goes_on_where_it_was) {
     expect_round_trip(text);
 }
 
+TEST_F(ResumeTest, a_converted_file_goes_on_only_as_it_was_read) {
+    std::string sheet = "key;value\r\n";
+    std::string text;
+    for (int i = 100'000; i < 200'000; ++i) {
+        sheet += std::to_string(i) + ";\"two\nlines\"\r\n";
+        text += std::to_string(i) + "\ttwo\\nlines\n";
+    }
+    write_text(input_, sheet);
+    const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
+    ASSERT_TRUE(under_way());
+    import->signal(SIGKILL);
+    ASSERT_EQ(import->finish().exit, 128 + SIGKILL);
+    EXPECT_THAT(cluster_.loyal({"import", input_, "--resume", state_, "--no-header"}).error,
+                HasSubstr("another import"));
+    EXPECT_THAT(cluster_.loyal({"import", input_, "--resume", state_}).out, HasSubstr("behind record "));
+    expect_round_trip(text);
+}
+
 TEST_F(ResumeTest, an_import_that_was_interrupted_or_lost_its_quorum_goes_on) {
     const std::string text = records(60'000);
     write_text(input_, text);

@@ -359,5 +359,26 @@ TEST_F(ArgumentsTest, version_names_program_and_libraries) {
     EXPECT_TRUE(document["libraries"].contains("libsodium"));
 }
 
+TEST_F(ArgumentsTest, an_unknown_word_is_named_with_the_nearest_one) {
+    EXPECT_THAT(loyal({"gte", "a"}).error, HasSubstr("no command `loyal gte`, the nearest is `loyal get`"));
+    EXPECT_THAT(loyal({"set", "a", "1"}).error, HasSubstr("the nearest is `loyal put`"));
+    EXPECT_THAT(loyal({"--as", "x", "delete", "a"}).error, HasSubstr("the nearest is `loyal del`"));
+    EXPECT_THAT(loyal({"lease", "grand", "5"}).error, HasSubstr("the nearest is `loyal lease grant`"));
+    EXPECT_THAT(loyal({"clutser", "up"}).error, HasSubstr("the nearest is `loyal cluster`"));
+    EXPECT_THAT(loyal({"gte", "status"}).error, HasSubstr("gte"));
+    EXPECT_THAT(loyal({"get", "--prefx=a"}).error, HasSubstr("no option --prefx, the nearest is --prefix"));
+}
+
+TEST_F(ArgumentsTest, the_version_is_an_option_as_well) {
+    const Ran ran = loyal({"--version"});
+    EXPECT_EQ(ran.exit, 0);
+    EXPECT_THAT(ran.out, ::testing::MatchesRegex("loyal [0-9.]+\n"));
+}
+
+TEST_F(ArgumentsTest, a_line_is_completed_for_a_unix_shell) {
+    EXPECT_EQ(loyal({"complete", "loyal cluster u"}).out, "up\n");
+    EXPECT_EQ(loyal({"complete", "loyal import x --format j"}).out, "json\njsonl\n");
+}
+
 }  // namespace
 }  // namespace loyal::cli

@@ -26,13 +26,6 @@ TEST_F(OutputTest, bytes_are_json_strings_where_they_are_utf8) {
     EXPECT_EQ(json_of(view_of("\xED\xA0\x80")).dump(), R"({"base64":"7aCA"})") << "a surrogate is no UTF-8";
 }
 
-RC_GTEST_FIXTURE_PROP(OutputTest, json_of_bytes_reads_back, (const std::vector<std::uint8_t>& bytes)) {
-    const auto text = json_of(ByteView(bytes)).dump();
-    const Answer<Bytes> back = bytes_of_json(nlohmann::ordered_json::parse(text), "it");
-    RC_ASSERT(back.has_value());
-    RC_ASSERT(*back == bytes);
-}
-
 RC_GTEST_FIXTURE_PROP(OutputTest, hexadecimal_and_base64_arguments_read_back,
                       (const std::vector<std::uint8_t>& bytes)) {
     for (const TextForm form : {TextForm::hex, TextForm::base64}) {

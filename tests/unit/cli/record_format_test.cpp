@@ -1,6 +1,5 @@
-#include "cli/data/record_format.h"
+#include "cli/records/record_format.h"
 
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <gmock/gmock.h>
@@ -8,8 +7,10 @@
 #include <rapidcheck/gtest.h>
 
 #include "base/limits.h"
+#include "cli/records/line_reader.h"
 #include "client/client.h"
 #include "crypto/identity.h"
+#include "tests/unit/cli/memory_file.h"
 
 namespace loyal::cli {
 namespace {
@@ -19,24 +20,8 @@ class RecordFormatTest : public ::testing::Test {
     static void SetUpTestSuite() { crypto::initialize(); }
 };
 
-// A file in memory that holds `text`.
-class Input {
- public:
-    explicit Input(std::string_view text) : descriptor_(::memfd_create("input", MFD_CLOEXEC)) {
-        EXPECT_EQ(::write(descriptor_, text.data(), text.size()), static_cast<ssize_t>(text.size()));
-        ::lseek(descriptor_, 0, SEEK_SET);
-    }
-    ~Input() { ::close(descriptor_); }
-    Input(const Input&) = delete;
-    Input& operator=(const Input&) = delete;
-    [[nodiscard]] int descriptor() const { return descriptor_; }
-
- private:
-    int descriptor_;
-};
-
 std::vector<std::string> lines_of(std::string_view text) {
-    const Input input(text);
+    const MemoryFile input(text);
     LineReader reader(input.descriptor());
     std::vector<std::string> lines;
     for (;;) {
@@ -124,7 +109,7 @@ TEST_F(RecordFormatTest, bad_lines_are_named) {
     EXPECT_THAT(why_not("{\"key\":\"a\"}", RecordFormat::jsonl), ::testing::HasSubstr("exactly the fields"));
     EXPECT_THAT(why_not(R"({"key":"a","value":"b","ttl":1})", RecordFormat::jsonl),
                 ::testing::HasSubstr("exactly the fields"));
-    EXPECT_THAT(why_not(R"({"key":"a","value":7})", RecordFormat::jsonl), ::testing::HasSubstr("\"value\" must be"));
+    EXPECT_THAT(why_not(R"({"key":"a","value":null})", RecordFormat::jsonl), ::testing::HasSubstr("\"value\" is null"));
     EXPECT_THAT(why_not(R"({"key":{"base64":"*"},"value":""})", RecordFormat::jsonl), ::testing::HasSubstr("\"key\""));
     EXPECT_THAT(why_not("[1,2]", RecordFormat::jsonl), ::testing::HasSubstr("not a JSON object"));
     EXPECT_THAT(why_not("{\"key\":\"a\",\"value\":\"\xFF\"}", RecordFormat::jsonl),
@@ -161,7 +146,7 @@ TEST_F(RecordFormatTest, lines_end_with_a_newline_or_with_the_file) {
 }
 
 TEST_F(RecordFormatTest, a_line_beyond_every_record_is_refused_with_its_number) {
-    const Input input("a\n" + std::string(line_bytes_max + 1, 'x'));
+    const MemoryFile input("a\n" + std::string(line_bytes_max + 1, 'x'));
     LineReader reader(input.descriptor());
     ASSERT_TRUE(reader.next().has_value());
     const auto second = reader.next();

@@ -12,6 +12,7 @@
 #include "cli/data/export_file.h"
 #include "cli/data/import_state.h"
 #include "cli/data/transfer_progress.h"
+#include "cli/records/line_reader.h"
 #include "crypto/identity.h"
 
 namespace loyal::cli {

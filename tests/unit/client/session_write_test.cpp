@@ -404,5 +404,25 @@ TEST_F(SessionWrite, an_operation_beyond_the_limits_is_refused_before_it_is_sent
     EXPECT_TRUE(cluster.take_envelopes().empty());
 }
 
+TEST_F(SessionWrite, what_has_to_follow_earlier_puts_waits_for_their_envelope_and_shares_the_next) {
+    const consensus::Envelope first = launched();
+    const OnWrite ignore = [](const WriteResult&) {};
+    cluster.session.write(put("other"), cluster.now_ms, ignore);
+    for (const char* value : {"2", "3", "4"}) {
+        cluster.session.write(put("k", value), cluster.now_ms, ignore, Order::after_earlier_puts);
+    }
+    const auto beside = cluster.take_envelopes();
+    ASSERT_EQ(beside.size(), 1U);
+    EXPECT_EQ(beside[0].second.count, 1U);
+    for (const consensus::Envelope& envelope : {beside[0].second, first}) {
+        EXPECT_TRUE(cluster.take_envelopes().empty());
+        cluster.reply_all_operations(0, envelope);
+        cluster.reply_all_operations(1, envelope);
+    }
+    const auto after = cluster.take_envelopes();
+    ASSERT_EQ(after.size(), 1U);
+    EXPECT_EQ(after[0].second.count, 3U);
+}
+
 }  // namespace
 }  // namespace loyal::client

@@ -1,6 +1,4 @@
-// Records of `import` and `export`: one key and value a line, as TSV (key TAB value; tab, newline and backslash are
-// written \t, \n, \\) or as JSON lines ({"key":..,"value":..}, bytes that are no UTF-8 as {"base64":".."}). Both carry
-// arbitrary bytes; what `export` writes, `import` reads back to the same bytes. No threads, no network.
+// Input line by line, within bounds.
 #pragma once
 
 #include <atomic>
@@ -9,29 +7,17 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
-#include "base/bytes.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {
 
-enum class RecordFormat : std::uint8_t { tsv, jsonl };
+// "line 3: " and what is wrong there.
+[[nodiscard]] Failure in_line(std::uint64_t line, Failure failure);
+[[nodiscard]] tl::unexpected<Failure> refuse_in_line(std::uint64_t line, const std::string& why);
 
-struct Record {
-    Bytes key;
-    Bytes value;
-    friend bool operator==(const Record&, const Record&) = default;
-};
-
-// Without the newline at the end.
-[[nodiscard]] std::string write_record(ByteView key, ByteView value, RecordFormat format);
-// `line` without its newline. Checks the limits of keys and values too. Errors say what is wrong, not where.
-[[nodiscard]] Answer<Record> read_record(std::string_view line, RecordFormat format);
-
-// From the file's extension (.tsv, .jsonl, .ndjson, .json), else from its first line.
-[[nodiscard]] RecordFormat detect_format(std::string_view path, std::string_view first_line);
-
-// The longest line of either format within the limits (a JSON escape takes 6 bytes for one), with room for spaces.
+// The longest line of a record within the limits (a JSON escape takes 6 bytes for one), with room for spaces.
 inline constexpr std::size_t line_bytes_max = 8U << 20U;
 
 // Lines of a file or a pipe, each as soon as it has come. A line over line_bytes_max is an error, before it is held in
@@ -41,10 +27,12 @@ class LineReader {
     // The descriptor stays the caller's. `offset` and `line`: where it stands, when that is not the beginning.
     explicit LineReader(int descriptor, std::uint64_t offset = 0, std::uint64_t line = 0)
         : descriptor_(descriptor), number_(line), offset_(offset) {}
+    // `head` was read from it already. With a descriptor of -1 that is all.
+    LineReader(int descriptor, std::string head) : LineReader(descriptor) { buffer_ = std::move(head); }
 
     // Once `stop` is true, a signal ends the wait for more input, as an error.
     void stop_when(const std::atomic<bool>& stop) { stop_ = &stop; }
-    // Empty at the end of the input. What it gives is valid until the next call.
+    // Empty at the end of the input. What it gives is valid until the next call. Errors name the line.
     [[nodiscard]] Answer<std::optional<std::string_view>> next();
     // Of the line that next() gave last, from 1.
     [[nodiscard]] std::uint64_t number() const { return number_; }

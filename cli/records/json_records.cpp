@@ -1,0 +1,200 @@
+#include "cli/records/json_records.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cli/records/header_row.h"
+#include "cli/records/json_tree.h"
+#include "cli/terminal/bytes_argument.h"
+
+namespace loyal::cli {
+
+namespace {
+
+using JsonKind = JsonNode::Kind;
+
+bool has_member(const JsonNode& object, std::string_view name, JsonKind kind) {
+    const JsonNode* member = object.find(name);
+    return member != nullptr && member->kind == kind;
+}
+
+// An object or an array, but not {"base64": ...}.
+bool is_nested(const JsonNode& node) {
+    return node.kind == JsonKind::array ||
+           (node.kind == JsonKind::object && (node.children.size() != 1 || node.find("base64") == nullptr));
+}
+
+Answer<Bytes> base64_in(const JsonNode& node, const std::string& name) {
+    if (node.kind != JsonKind::string) {
+        return refuse_input(fmt::format("\"{}\": base64 must be a string", name));
+    }
+    return decode_text(node.text, TextForm::base64, fmt::format("\"{}\"", name));
+}
+
+Answer<Bytes> scalar_in(const JsonNode& node) {
+    if (node.kind == JsonKind::null) {
+        return refuse_input(
+            fmt::format(R"("{}" is null; write "" for an empty value, or leave the record out)", node.name));
+    }
+    if (is_nested(node)) {
+        return refuse_input(
+            fmt::format(R"("{}" must be a string, a number or {{"base64": "..."}}; nested JSON is stored )"
+                        R"(only as the value in {{"key": ..., "value": ...}})",
+                        node.name));
+    }
+    return node.kind == JsonKind::object ? base64_in(node.children.front(), node.name) : bytes_of(node.text);
+}
+
+// `printed`: by `loyal get`, which says more of a key than can be put.
+Answer<Record> record_in(const JsonNode& object, bool printed) {
+    if (object.kind != JsonKind::object) {
+        return refuse_input(R"(not a JSON object such as {"key": "a", "value": "1"})");
+    }
+    const JsonNode* key = object.find("key");
+    const JsonNode* value = object.find("value");
+    if (key == nullptr || value == nullptr || (object.children.size() != 2 && !printed)) {
+        return refuse_input(R"(a record has exactly the fields "key" and "value")");
+    }
+    Bytes key_bytes = TRY(scalar_in(*key));
+    Bytes value_bytes = TRY(is_nested(*value) ? bytes_of(value->dump()) : scalar_in(*value));
+    return checked_record(std::move(key_bytes), std::move(value_bytes));
+}
+
+// etcd leaves an empty value out.
+Answer<Record> etcd_record_in(const JsonNode& object) {
+    const auto field = [&](const std::string& name) {
+        const JsonNode* member = object.find(name);
+        return member == nullptr ? Bytes() : base64_in(*member, name);
+    };
+    Bytes key = TRY(field("key"));
+    Bytes value = TRY(field("value"));
+    return checked_record(std::move(key), std::move(value));
+}
+
+class JsonRecords {
+ public:
+    JsonRecords(FileFormat format, const OnRecord& on_record) : format_(format), on_record_(on_record) {}
+
+    [[nodiscard]] Answer<Reading> read(const TextFile& text) {
+        Chunks chunks(text);
+        line_ = text.lines_before + 1;
+        const Answer<void> parsed =
+            parse_json([&] { return chunks.next(); }, line_,
+                       [this](const JsonNode& node, std::span<const JsonNode> parents) { return take(node, parents); });
+        if (!parsed) {
+            return tl::unexpected(in_line(line_, parsed.error()));
+        }
+        if (leased_ > 0) {
+            reading_.warnings.push_back(fmt::format("keys that had a lease are stored without one: {}", leased_));
+        }
+        reading_.as = {as_};
+        return reading_;
+    }
+
+ private:
+    static bool is_list_of_answer(const JsonNode& node) {
+        return node.kind == JsonKind::array && (node.name == "items" || node.name == "kvs");
+    }
+
+    [[nodiscard]] Answer<bool> take(const JsonNode& node, std::span<const JsonNode> parents) {
+        if (was_map_) {
+            return refuse_input(R"(where there are several objects, each has exactly the fields "key" and "value")");
+        }
+        if (parents.empty()) {
+            TRY(take_document(node));
+            ++documents_;
+        } else if ((parents.size() == 1 && parents[0].kind == JsonKind::array) ||
+                   (parents.size() == 2 && is_list_of_answer(parents[1]))) {
+            TRY(take_record(node, parents.back().name == "kvs"));
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    [[nodiscard]] Answer<void> hand_over(const JsonNode& node, const Answer<Record>& record) {
+        line_ = record ? line_ : node.line;
+        return record.and_then(on_record_);
+    }
+
+    [[nodiscard]] Answer<void> take_record(const JsonNode& node, bool in_kvs) {
+        const bool of_etcd = node.find("mod_revision") != nullptr;
+        const bool printed = node.find("revision") != nullptr && has_member(node, "timestamp", JsonKind::object);
+        if (in_kvs && !of_etcd) {
+            return hand_over(node,
+                             refuse_input(R"(without "mod_revision" this is not from etcd, and may be base64 or not)"));
+        }
+        if (of_etcd || printed) {
+            as_ = of_etcd ? "the output of `etcdctl get -w json`" : "the output of `loyal get -w json`";
+            const JsonNode* lease = node.find("lease");
+            leased_ += lease != nullptr && lease->kind != JsonKind::null && lease->text != "0" ? 1 : 0;
+        }
+        return hand_over(node, of_etcd ? etcd_record_in(node) : record_in(node, printed));
+    }
+
+    [[nodiscard]] Answer<void> take_document(const JsonNode& node) {
+        const auto has = [&](const auto& such) {
+            return std::any_of(node.children.begin(), node.children.end(), such);
+        };
+        if (node.kind == JsonKind::array) {
+            return {};
+        }
+        const JsonNode* header = node.find("header");
+        if ((header != nullptr && header->find("cluster_id") != nullptr) ||
+            (has(is_list_of_answer) && (node.find("count") != nullptr || node.children.size() == 1))) {
+            if (const JsonNode* more = node.find("more"); more != nullptr && more->text == "true") {
+                reading_.warnings.push_back(
+                    fmt::format("line {}: the answer says that there were more keys", more->line));
+            }
+            return {};
+        }
+        if (node.kind != JsonKind::object || format_ == FileFormat::jsonl || documents_ > 0 ||
+            has([](const JsonNode& member) {
+                return is_named(member.name, "key") || is_named(member.name, "value");
+            })) {
+            return take_record(node, false);
+        }
+        was_map_ = true;
+        as_ = "a JSON object whose names are the keys";
+        for (const JsonNode& member : node.children) {
+            const auto with_key = [&](const Bytes& value) { return checked_record(bytes_of(member.name), value); };
+            TRY(hand_over(member, scalar_in(member).and_then(with_key)));
+        }
+        return {};
+    }
+
+    FileFormat format_;
+    const OnRecord& on_record_;
+    std::uint64_t line_ = 0;
+    std::uint64_t documents_ = 0;
+    std::uint64_t leased_ = 0;
+    bool was_map_ = false;
+    const char* as_ = "JSON objects with key and value";
+    Reading reading_;
+};
+
+}  // namespace
+
+Answer<Record> read_json_line(std::string_view line) {
+    std::optional<Record> record;
+    const auto take = [&](const JsonNode& node, std::span<const JsonNode> parents) -> Answer<bool> {
+        if (record) {
+            return refuse_input("something follows the record; each has a line of its own");
+        }
+        if (parents.empty()) {
+            record = TRY(record_in(node, false));
+        }
+        return false;
+    };
+    std::uint64_t number = 0;
+    TRY(parse_json([&] { return std::exchange(line, {}); }, number, take));
+    return record ? std::move(*record) : record_in({}, false);
+}
+
+Answer<Reading> read_json(const TextFile& text, FileFormat format, const OnRecord& on_record) {
+    return JsonRecords(format, on_record).read(text);
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,159 @@
+#include "cli/records/json_tree.h"
+
+#include <algorithm>
+#include <istream>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/terminal/output.h"
+
+namespace loyal::cli {
+
+namespace {
+
+constexpr std::size_t json_depth_max = 100;
+
+// Gives the parser one line at a time, and counts them.
+class CountedLines : public std::streambuf {
+ public:
+    CountedLines(const JsonSource& source, std::uint64_t& line) : source_(source), line_(line) {}
+    [[nodiscard]] const Answer<std::string_view>& rest() const { return rest_; }
+
+ private:
+    int_type underflow() override {
+        if (rest_ && rest_->empty()) {
+            rest_ = source_();
+        }
+        if (!rest_ || rest_->empty()) {
+            return traits_type::eof();
+        }
+        line_ += piece_.ends_with('\n') ? 1 : 0;
+        piece_ = rest_->substr(0, std::min(rest_->find('\n'), rest_->size() - 1) + 1);
+        rest_->remove_prefix(piece_.size());
+        setg(piece_.data(), piece_.data(), piece_.data() + piece_.size());
+        return traits_type::to_int_type(piece_.front());
+    }
+
+    const JsonSource& source_;
+    std::uint64_t& line_;
+    Answer<std::string_view> rest_;
+    std::string piece_;
+};
+
+// The parser's words, without its own count of lines and what it read, which may be long.
+std::string syntax_error_text(std::string_view what) {
+    if (what.find("ill-formed UTF-8") != std::string_view::npos) {
+        return "the text is not UTF-8; give the --encoding that it was saved in, such as windows-1252";
+    }
+    const std::size_t dash = what.find(" - ");
+    what.remove_prefix(dash != std::string_view::npos ? dash + 3 : what.find("] ") + 2);
+    what = what.substr(0, std::min<std::size_t>(what.find("; last read"), 200));
+    return what == "invalid literal" ? "JSON has no comments, and its strings stand in double quotes"
+                                     : std::string(what);
+}
+
+class TreeBuilder final : public Json::json_sax_t {
+ public:
+    using Kind = JsonNode::Kind;
+    TreeBuilder(const std::uint64_t& line, const OnJsonNode& on_node) : line_(line), on_node_(on_node) {}
+    [[nodiscard]] const Failure& failure() const { return failure_; }
+
+    bool null() override { return add(begun(Kind::null, "null")); }
+    bool boolean(bool value) override { return add(begun(Kind::literal, value ? "true" : "false")); }
+    // Only those with a minus come here.
+    bool number_integer(number_integer_t value) override {
+        return add(begun(Kind::literal, value == 0 ? "-0" : std::to_string(value)));
+    }
+    bool number_unsigned(number_unsigned_t value) override { return add(begun(Kind::literal, std::to_string(value))); }
+    bool number_float(number_float_t /*value*/, const string_t& text) override {
+        return add(begun(Kind::literal, text));
+    }
+    bool string(string_t& text) override { return add(begun(Kind::string, text)); }
+    bool binary(binary_t& /*bytes*/) override { return false; }
+    bool start_object(std::size_t /*size*/) override { return enter(Kind::object); }
+    bool start_array(std::size_t /*size*/) override { return enter(Kind::array); }
+    bool end_object() override { return leave(); }
+    bool end_array() override { return leave(); }
+    bool key(string_t& name) override {
+        name_ = name;
+        return names_.back().insert(name).second ||
+               stop(fmt::format("{} is twice in one object; remove one", Json(name).dump()));
+    }
+    bool parse_error(std::size_t /*position*/, const std::string& /*token*/, const Json::exception& error) override {
+        return stop("not a JSON object or array: " + syntax_error_text(error.what()));
+    }
+
+ private:
+    JsonNode begun(Kind kind, std::string text) { return {kind, line_, std::exchange(name_, {}), std::move(text), {}}; }
+    bool stop(std::string why) {
+        failure_ = refuse_input(std::move(why)).value();
+        return false;
+    }
+    bool enter(Kind kind) {
+        open_.push_back(begun(kind, ""));
+        names_.emplace_back();
+        return open_.size() <= json_depth_max || stop(fmt::format("it is nested more than {} deep", json_depth_max));
+    }
+    bool leave() {
+        JsonNode node = std::move(open_.back());
+        open_.pop_back();
+        names_.pop_back();
+        return add(std::move(node));
+    }
+    bool add(JsonNode node) {
+        const Answer<bool> dealt_with = on_node_(node, open_);
+        if (!dealt_with) {
+            failure_ = dealt_with.error();
+        } else if (!*dealt_with && !open_.empty()) {
+            open_.back().children.push_back(std::move(node));
+        }
+        return dealt_with.has_value();
+    }
+
+    const std::uint64_t& line_;
+    const OnJsonNode& on_node_;
+    std::vector<JsonNode> open_;
+    std::vector<std::set<std::string>> names_;  // in each of them
+    std::string name_;
+    Failure failure_;
+};
+
+}  // namespace
+
+const JsonNode* JsonNode::find(std::string_view member) const {
+    const auto found =
+        std::find_if(children.begin(), children.end(), [&](const JsonNode& child) { return child.name == member; });
+    return found == children.end() ? nullptr : &*found;
+}
+
+std::string JsonNode::dump() const {
+    if (kind != Kind::array && kind != Kind::object) {
+        return kind == Kind::string ? Json(text).dump() : text;
+    }
+    std::string inside;
+    for (const JsonNode& child : children) {
+        inside += inside.empty() ? "" : ",";
+        inside += kind == Kind::object ? Json(child.name).dump() + ":" : "";
+        inside += child.dump();
+    }
+    return kind == Kind::object ? "{" + inside + "}" : "[" + inside + "]";
+}
+
+Answer<void> parse_json(const JsonSource& source, std::uint64_t& line, const OnJsonNode& on_node) {
+    CountedLines lines(source, line);
+    std::istream stream(&lines);
+    TreeBuilder builder(line, on_node);
+    bool sound = true;
+    while (sound && !(stream >> std::ws).eof()) {
+        sound = Json::sax_parse(stream, &builder, Json::input_format_t::json, false);
+    }
+    if (!lines.rest() || !sound) {
+        return tl::unexpected(lines.rest() ? builder.failure() : lines.rest().error());
+    }
+    return {};
+}
+
+}  // namespace loyal::cli

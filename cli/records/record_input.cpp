@@ -1,0 +1,275 @@
+#include "cli/records/record_input.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "cli/records/encoding.h"
+#include "cli/records/etcdctl_lines.h"
+#include "cli/records/json_records.h"
+#include "cli/records/table_records.h"
+
+namespace loyal::cli {
+
+namespace {
+
+std::optional<std::uint64_t> size_of_file(int descriptor) {
+    struct stat status {};
+    const bool regular = ::fstat(descriptor, &status) == 0 && S_ISREG(status.st_mode);
+    return regular ? std::optional(static_cast<std::uint64_t>(status.st_size)) : std::nullopt;
+}
+
+void go_on_with(RecordInput& input, FileHandle copy) {
+    input.copy = std::move(copy);
+    input.text = {input.copy.get()};
+    input.size = size_of_file(input.copy.get());
+}
+
+// The first line that is not blank; empty when there is none, or it is longer than any record.
+std::string first_line_in(LineReader lines) {
+    for (auto line = lines.next(); line && *line; line = lines.next()) {
+        if (!is_blank_line(**line)) {
+            return std::string(**line);
+        }
+    }
+    return "";
+}
+
+bool is_json(FileFormat format) {
+    return format == FileFormat::json || format == FileFormat::jsonl;
+}
+
+// Nothing: neither its name nor its first line says.
+std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& told) {
+    if (told.delimiter && told.format.value_or(FileFormat::tsv) == FileFormat::tsv) {
+        return *told.delimiter == '\t' ? FileFormat::tsv : FileFormat::csv;
+    }
+    if (told.format) {
+        return told.format;
+    }
+    const std::string extension = std::filesystem::path(name).extension().string();
+    if (is_named(extension, ".jsonl") || is_named(extension, ".ndjson")) {
+        return FileFormat::jsonl;
+    }
+    const auto has = [](std::string_view text, std::string_view part) {
+        return text.find(part) != std::string_view::npos;
+    };
+    const bool named_csv = is_named(extension, ".csv");
+    const bool opens = line.find_first_of("{[") == line.find_first_not_of(' ') && !line.empty();
+    if (is_named(extension, ".json") ||
+        (opens && !named_csv && (!has(line, "\t") || detect_format(name, line) == RecordFormat::jsonl))) {
+        return FileFormat::json;
+    }
+    const std::string_view before_tab = line.substr(0, line.find('\t'));
+    const bool tab_in_quotes = named_csv && (has(before_tab, ",\"") || has(before_tab, ";\""));
+    if (line.empty() || (has(line, "\t") && !tab_in_quotes)) {
+        return FileFormat::tsv;
+    }
+    return named_csv || has(line, ",") || has(line, ";") ? std::optional(FileFormat::csv) : std::nullopt;
+}
+
+Answer<TsvVerdict> survey_all(LineReader lines, const Dialect& told) {
+    TsvSurvey survey;
+    for (;;) {
+        const std::optional<std::string_view> line = TRY(lines.next());
+        if (!line) {
+            return survey.verdict(told);
+        }
+        survey.take(*line, lines.number(), lines.terminated());
+    }
+}
+
+// The format of a pipe whose head is lines of records.
+std::optional<RecordFormat> streamed_format(const std::string& head, const std::string& name, const Dialect& told) {
+    const LineReader lines(-1, head.substr(0, head.rfind('\n') + 1));
+    const std::string first = first_line_in(lines);
+    const std::optional<FileFormat> format = format_by(name, first, told);
+    if (first.empty() || !format || told.skip > 0 || !told.encoding.empty() ||
+        !encoding_of(head).value_or("no text").empty()) {
+        return std::nullopt;
+    }
+    if (*format == FileFormat::tsv) {
+        const Answer<TsvVerdict> verdict = survey_all(lines, told);
+        return verdict && verdict->plain ? std::optional(RecordFormat::tsv) : std::nullopt;
+    }
+    return is_json(*format) && !told.speaks_of_table() && read_json_line(first) ? std::optional(RecordFormat::jsonl)
+                                                                                : std::nullopt;
+}
+
+// A mark says more surely what the file is than the user does.
+Answer<void> decode_input(RecordInput& input, Dialect& dialect) {
+    Chunks chunks(input.text);
+    const std::string marked = TRY(chunks.next().and_then(encoding_of));
+    dialect.encoding = marked.empty() ? dialect.encoding : marked;
+    if (!dialect.encoding.empty()) {
+        FileHandle decoded = TRY(decoded_copy(input.text, dialect.encoding));
+        go_on_with(input, std::move(decoded));
+    }
+    return {};
+}
+
+Answer<void> skip_lines(TextFile& text, std::uint64_t count) {
+    LineReader lines = TRY(text.lines());
+    for (std::uint64_t skipped = 0; skipped < count; ++skipped) {
+        const std::optional<std::string_view> line = TRY(lines.next());
+        if (!line) {
+            return refuse_input(fmt::format("it has {} lines, fewer than --skip leaves out", skipped));
+        }
+    }
+    text = {text.descriptor, lines.offset(), lines.number()};
+    return {};
+}
+
+// Excel's first line "sep=;".
+Answer<void> heed_sep_line(TextFile& text, Dialect& dialect) {
+    Chunks chunks(text);
+    const std::string_view head = TRY(chunks.next());
+    if (!head.starts_with("sep=") || head.find_first_of("\r\n") != 5) {
+        return {};
+    }
+    dialect.delimiter = dialect.delimiter.value_or(head[4]);
+    return skip_lines(text, 1);
+}
+
+Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& dialect) {
+    Chunks chunks(text);
+    const std::string head(TRY(chunks.next()));
+    std::optional<FileFormat> format = format_by(name, first_line_in(LineReader(-1, head)), dialect);
+    if (!format && looks_like_etcdctl_lines(text)) {
+        format = FileFormat::etcdctl;
+    }
+    if (!format) {
+        return refuse_in_line(
+            text.lines_before + 1,
+            "no tab, comma or semicolon between key and value; --delimiter names another sign, --skip "
+            "N leaves a title out, --format etcdctl reads keys and values on lines of their own");
+    }
+    if (dialect.speaks_of_table() && (is_json(*format) || *format == FileFormat::etcdctl)) {
+        return refuse_input(
+            "it is read as no table, so the options for tables do not apply; leave them out, or give --format csv");
+    }
+    return *format;
+}
+
+Answer<void> convert_input(RecordInput& input, FileFormat format, const Dialect& dialect) {
+    ScratchFile records = TRY(ScratchFile::create());
+    const OnRecord keep = [&](const Record& record) {
+        return records.append(write_record(record.key, record.value, RecordFormat::tsv) + "\n");
+    };
+    const Reading reading = TRY(is_json(format)                 ? read_json(input.text, format, keep)
+                                : format == FileFormat::etcdctl ? read_etcdctl_lines(input.text, keep)
+                                                                : read_table(input.text, dialect, keep));
+    input.reading.as = reading.as;
+    input.reading.warnings.insert(input.reading.warnings.end(), reading.warnings.begin(), reading.warnings.end());
+    if (!dialect.encoding.empty()) {
+        input.reading.as.push_back("in " + dialect.encoding);
+    }
+    input.converted = true;
+    FileHandle converted = TRY(records.finish());
+    go_on_with(input, std::move(converted));
+    return {};
+}
+
+void take_as_it_is(RecordInput& input, RecordFormat format) {
+    input.format = format;
+    input.reading.as = {format == RecordFormat::tsv ? "TSV as `export` writes it" : "JSON lines"};
+}
+
+Answer<void> understand_file(RecordInput& input, const std::string& name, Dialect dialect) {
+    TRY(decode_input(input, dialect));
+    TRY(skip_lines(input.text, dialect.skip));
+    TRY(heed_sep_line(input.text, dialect));
+    const FileFormat format = TRY(format_of_file(input.text, name, dialect));
+    LineReader lines = TRY(input.text.lines());
+    if (format == FileFormat::tsv) {
+        const TsvVerdict verdict = TRY(survey_all(std::move(lines), dialect));
+        input.reading.warnings = verdict.warnings;
+        if (verdict.plain) {
+            take_as_it_is(input, RecordFormat::tsv);
+            return {};
+        }
+        dialect.delimiter = '\t';
+        dialect.quotes = verdict.quotes;
+        dialect.escapes = verdict.escapes;
+    } else if (is_json(format) && dialect.encoding.empty() && read_json_line(first_line_in(std::move(lines)))) {
+        take_as_it_is(input, RecordFormat::jsonl);
+        return {};
+    }
+    return convert_input(input, format, dialect);
+}
+
+}  // namespace
+
+Answer<RecordInput> open_records(int descriptor, const std::string& name, const Dialect& told) {
+    RecordInput input;
+    input.text.descriptor = descriptor;
+    input.size = size_of_file(descriptor);
+    if (input.size) {
+        input.text.begin = static_cast<std::uint64_t>(::lseek(descriptor, 0, SEEK_CUR));
+    }
+    if (told.exact) {
+        take_as_it_is(input, RecordFormat::tsv);
+        return input;
+    }
+    if (!input.size) {
+        input.head = TRY(head_of_pipe(descriptor));
+        if (const std::optional<RecordFormat> format = streamed_format(input.head, name, told)) {
+            take_as_it_is(input, *format);
+            return input;
+        }
+        FileHandle copy = TRY(copy_of_pipe(descriptor, std::exchange(input.head, {})));
+        go_on_with(input, std::move(copy));
+    }
+    TRY(understand_file(input, name, told));
+    return input;
+}
+
+Answer<RecordReader> RecordReader::open(const RecordInput& input) {
+    LineReader lines = TRY(input.size ? input.text.lines() : LineReader(input.text.descriptor, input.head));
+    RecordReader reader(std::move(lines), input.format);
+    if (!input.head.empty() && input.format == RecordFormat::tsv) {
+        reader.survey_.emplace();
+    }
+    return reader;
+}
+
+Answer<std::optional<Record>> RecordReader::next() {
+    std::optional<std::string_view> line;
+    do {
+        line = TRY(lines_.next());
+    } while (line && is_blank_line(*line));
+    if (!line) {
+        return std::nullopt;
+    }
+    if (survey_) {
+        survey_->take(*line, lines_.number(), lines_.terminated());
+    }
+    Answer<Record> record = read_record(*line, format_);
+    // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.
+    if (record && !lines_.terminated() && format_ == RecordFormat::tsv) {
+        record = refuse_input("the line does not end with a newline, so it may be cut short; add one if it is whole");
+    }
+    if (!record) {
+        return tl::unexpected(in_line(lines_.number(), record.error()));
+    }
+    return std::move(*record);
+}
+
+void RecordReader::add_warnings(Reading& reading, const Dialect& told) const {
+    if (!survey_) {
+        return;
+    }
+    const Answer<TsvVerdict> verdict = survey_->verdict(told);
+    if (verdict && verdict->plain) {
+        reading.warnings = verdict->warnings;
+        return;
+    }
+    reading.warnings = {
+        "it began as `export` writes, and all was taken so, but " +
+        (verdict ? "the rest looks like a spreadsheet's; import it from a file" : verdict.error().message)};
+}
+
+}  // namespace loyal::cli

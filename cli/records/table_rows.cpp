@@ -1,0 +1,146 @@
+#include "cli/records/table_rows.h"
+
+#include <csv.h>
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/records/encoding.h"
+
+namespace loyal::cli {
+
+namespace {
+
+// libcsv cannot do without a quote. This one is in no UTF-8.
+constexpr char unused_quote = '\xFF';
+
+class RowParser {
+ public:
+    RowParser(const RowSyntax& syntax, std::uint64_t first_line, const OnRow& on_row)
+        : syntax_(syntax), on_row_(on_row), line_(first_line) {
+        ::csv_init(&parser_, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
+        ::csv_set_blk_size(&parser_, 64U << 10U);
+        ::csv_set_delim(&parser_, static_cast<unsigned char>(syntax.delimiter));
+        ::csv_set_quote(&parser_, static_cast<unsigned char>(syntax.quotes ? '"' : unused_quote));
+        ::csv_set_space_func(
+            &parser_,
+            syntax.trim ? +[](unsigned char c) { return c == ' ' ? 1 : 0; } : +[](unsigned char) { return 0; });
+    }
+    ~RowParser() { ::csv_free(&parser_); }
+    RowParser(const RowParser&) = delete;
+    RowParser& operator=(const RowParser&) = delete;
+
+    // Not empty, and with no end of a line but in its last byte.
+    [[nodiscard]] Answer<void> take(std::string_view piece) {
+        if (row_bytes_ == 0) {
+            row_.line = line_;
+        }
+        row_bytes_ += piece.size();
+        if (row_bytes_ > line_bytes_max) {
+            return refuse_input("the row is longer than any record; is a quote not closed?");
+        }
+        if (piece.find(unused_quote) != std::string_view::npos) {
+            return refuse_input(ask_for_encoding(piece));
+        }
+        if (::csv_parse(&parser_, piece.data(), piece.size(), add_field, end_row, this) != piece.size()) {
+            return refuse_input(
+                "a quote stands inside of a field, or is not closed; put the field in quotes and double "
+                "those in it, or give --no-quotes, or --trim for blanks around quotes");
+        }
+        const bool ends_crlf = after_return_ && piece == "\n";
+        after_return_ = piece.back() == '\r';
+        line_ += after_return_ || (piece.back() == '\n' && !ends_crlf) ? 1 : 0;
+        return row_bytes_ == 0 ? hand_over() : Answer<void>();
+    }
+
+    [[nodiscard]] Answer<void> finish() {
+        if (::csv_fini(&parser_, add_field, end_row, this) != 0) {
+            return refuse_input("a quote is not closed; is the file cut short?");
+        }
+        return hand_over();
+    }
+
+    [[nodiscard]] std::uint64_t row_line() const { return row_.line; }
+
+ private:
+    static void add_field(void* bytes, std::size_t size, void* self) {
+        static_cast<RowParser*>(self)->row_.fields.emplace_back(static_cast<const char*>(bytes), size);
+    }
+    static void end_row(int /*terminator*/, void* self) { static_cast<RowParser*>(self)->row_bytes_ = 0; }
+
+    [[nodiscard]] Answer<void> hand_over() {
+        const auto has_text = [](const std::string& field) {
+            return field.find_first_not_of(" \t") != std::string::npos;
+        };
+        if (std::any_of(row_.fields.begin(), row_.fields.end(), has_text)) {
+            TRY(check_row());
+            TRY(on_row_(row_));
+        }
+        row_.fields.clear();
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> check_row() {
+        const std::size_t width = row_.fields.size();
+        if (const auto bad = std::find_if_not(row_.fields.begin(), row_.fields.end(), is_valid_utf8);
+            bad != row_.fields.end()) {
+            return refuse_input(ask_for_encoding(*bad));
+        }
+        if (width == 1) {
+            return refuse_input(
+                fmt::format("no {} between key and value{}", delimiter_name(syntax_.delimiter),
+                            width_ == 0 ? "; --skip N leaves a title out, --delimiter names another sign" : ""));
+        }
+        if (width_ != 0 && width != width_) {
+            return refuse_input(
+                fmt::format("{} columns where the rows above have {}; a field with a {} stands in quotes", width,
+                            width_, delimiter_name(syntax_.delimiter)));
+        }
+        width_ = width;
+        return {};
+    }
+
+    RowSyntax syntax_;
+    const OnRow& on_row_;
+    csv_parser parser_{};
+    TableRow row_;
+    std::size_t row_bytes_ = 0;  // 0: between two rows
+    std::size_t width_ = 0;
+    std::uint64_t line_;
+    bool after_return_ = false;
+};
+
+Answer<void> feed_rows(RowParser& parser, Chunks chunks) {
+    for (;;) {
+        std::string_view chunk = TRY(chunks.next());
+        if (chunk.empty()) {
+            return parser.finish();
+        }
+        while (!chunk.empty()) {
+            const std::size_t size = std::min(chunk.find_first_of("\r\n"), chunk.size() - 1) + 1;
+            TRY(parser.take(chunk.substr(0, size)));
+            chunk.remove_prefix(size);
+        }
+    }
+}
+
+}  // namespace
+
+Answer<void> read_rows(const TextFile& text, const RowSyntax& syntax, const OnRow& on_row) {
+    RowParser parser(syntax, text.lines_before + 1, on_row);
+    return feed_rows(parser, Chunks(text)).map_error([&](const Failure& failure) {
+        return in_line(parser.row_line(), failure);
+    });
+}
+
+std::string delimiter_name(char delimiter) {
+    switch (delimiter) {
+        case ',': return "comma";
+        case ';': return "semicolon";
+        case '\t': return "tab";
+        default: return fmt::format("'{}'", delimiter);
+    }
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,27 @@
+// complete: what Tab offers in a Unix shell (script/debian/loyal.bash). It asks no cluster.
+#include <memory>
+
+#include <CLI/CLI.hpp>
+
+#include "cli/command.h"
+#include "cli/shell/completion.h"
+
+namespace loyal::cli {
+
+void add_complete_command(CLI::App& app, CommandContext& context) {
+    auto line = std::make_shared<std::string>();
+    CLI::App* command = add_command(app, "complete", "The words that could end a command line, for a shell's Tab",
+                                    "loyal complete 'loyal cluster u'");
+    command->add_option("line", *line, "The line up to the cursor")->required();
+    when_chosen(command, context, [line] {
+        CommandContext unused;
+        const Completion found =
+            complete(*make_parser(unused), {}, *line, [](const std::string&) { return KeysFound(); });
+        for (const std::string& word : found.candidates) {
+            print(word + "\n");
+        }
+        return Exit::done;
+    });
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,95 @@
+// Files and commands as people have them, against a cluster.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/system/cluster.h"
+
+namespace loyal::system_test {
+namespace {
+
+using nlohmann::json;
+using ::testing::HasSubstr;
+
+class FilesTest : public ::testing::Test {
+ protected:
+    FilesTest() { cluster_.up(); }
+    [[nodiscard]] std::string file(const std::string& name, const std::string& text) const {
+        write_text(cluster_.path(name), text);
+        return cluster_.path(name);
+    }
+    ClusterOfProcesses cluster_;
+};
+
+TEST_F(FilesTest, a_sheet_is_asked_about_then_shown_then_stored) {
+    const std::string sheet = file("cities.csv", "Stadt;Land;Leute\r\nM\xFCnchen;BY;1,5\r\n");
+    EXPECT_EQ(cluster_.loyal({"import", sheet}).exit, 2);
+    std::vector<std::string> words = {"import",      "--encoding", "windows-1252", "--columns",
+                                      "Stadt,Leute", sheet,        "--dry-run"};
+    EXPECT_THAT(cluster_.loyal(words).out, HasSubstr("München  1,5\n"));
+    EXPECT_EQ(cluster_.loyal({"export"}).out, "");
+    words.pop_back();
+    EXPECT_THAT(cluster_.loyal(words).error,
+                HasSubstr("read as a table with a semicolon between columns; a header row"));
+    EXPECT_EQ(cluster_.loyal({"export", "-w", "json"}).out, "{\"key\":\"München\",\"value\":\"1,5\"}\n");
+    ASSERT_EQ(cluster_.loyal({"import", "--no-header", "-"}, "key,value\n").exit, 0);
+    EXPECT_EQ(cluster_.get("key"), "value");
+}
+
+TEST_F(FilesTest, what_get_prints_is_imported) {
+    const std::string value = "two\nlines \xFF";
+    ASSERT_EQ(cluster_.loyal({"put", "k", value}).exit, 0);
+    for (const Ran& got :
+         {cluster_.loyal({"get", "k", "-w", "json"}), cluster_.loyal({"get", "--prefix", "k", "-w", "json"}),
+          cluster_.loyal({"get", "--prefix", "k"})}) {
+        ASSERT_EQ(cluster_.loyal({"del", "k"}).exit, 0);
+        EXPECT_THAT(cluster_.loyal({"import", "-"}, got.out).out, ::testing::StartsWith("1 records"));
+        EXPECT_EQ(cluster_.get("k"), value) << got.out;
+    }
+}
+
+TEST_F(FilesTest, an_export_that_looks_like_a_file_from_windows_says_so) {
+    const std::string text = "a\t1\r\nb\t2\r\n";
+    ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
+    const Ran exported = cluster_.loyal({"export"});
+    EXPECT_EQ(exported.out, text);
+    EXPECT_THAT(exported.error, HasSubstr("--exact"));
+}
+
+TEST_F(FilesTest, lines_of_one_key_share_blocks_and_become_its_versions_in_order) {
+    constexpr std::size_t count = 3'000;
+    std::string text;
+    for (std::size_t i = 1; i <= count; ++i) {
+        text += "k\t" + std::to_string(i) + "\n";
+    }
+    ASSERT_EQ(cluster_.loyal({"import", "-"}, text).exit, 0);
+    EXPECT_LT(json::parse(cluster_.loyal({"put", "other", "1", "-w", "json"}).out)["sequence"], count / 2);
+    const json versions = json::parse(cluster_.loyal({"history", "k", "-w", "json"}).out)["versions"];
+    ASSERT_EQ(versions.size(), count);
+    for (const json& version : versions) {
+        ASSERT_EQ(version["value"], version["version"].dump());
+    }
+}
+
+TEST_F(FilesTest, a_value_is_a_file_or_itself_for_put_cas_and_txn) {
+    const std::string path = file("value", "bytes");
+    EXPECT_THAT(cluster_.loyal({"put", "a", "@anna"}).error, HasSubstr("--literal"));
+    ASSERT_EQ(cluster_.loyal({"put", "a", "--literal", "@anna"}).exit, 0);
+    ASSERT_EQ(cluster_.loyal({"cas", "a", "--literal", "@anna", "-"}).exit, 0);
+    ASSERT_EQ(cluster_.loyal({"put", "b", "--value-file", path}).exit, 0);
+    EXPECT_THAT(cluster_.loyal({"txn"}, "\nput c @anna\n").error, HasSubstr("put it in quotes"));
+    const Ran ran =
+        cluster_.loyal({"txn"}, "\xEF\xBB\xBFvalue(b) = @" + path + "\r\n\r\nput c @" + path + "\r\nput d '@" + path +
+                                    "'\nput e --value-file '" + path + "'\nput f --literal @x\n");
+    ASSERT_EQ(ran.exit, 0) << ran.error;
+    EXPECT_EQ(cluster_.loyal({"export"}).out, "a\t-\nb\tbytes\nc\tbytes\nd\t@" + path + "\ne\tbytes\nf\t@x\n");
+}
+
+TEST_F(FilesTest, a_script_gets_a_line_for_each_answer) {
+    EXPECT_EQ(cluster_.loyal({"shell"}, "\xEF\xBB\xBFput a one\r\nput b two\r\nget a\r\nget b\r\n").out,
+              "OK\nOK\none\ntwo\n");
+    EXPECT_EQ(cluster_.loyal({"lease", "grant", "60"}).out, "1\n");
+    EXPECT_EQ(cluster_.loyal({"lease", "grant", "60", "-w", "simple"}).out, "lease 2 granted with TTL(60s)\n");
+}
+
+}  // namespace
+}  // namespace loyal::system_test

@@ -1,0 +1,346 @@
+// Files as people have them: what is read from each, and what is asked.
+#include "cli/records/record_input.h"
+
+#include <fcntl.h>
+
+#include <map>
+
+#include <gmock/gmock.h>
+#include <rapidcheck/gtest.h>
+
+#include "tests/unit/cli/memory_file.h"
+
+namespace loyal::cli::record_input_test {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+std::string shown(std::string_view key, std::string_view value) {
+    return "<" + std::string(key) + "|" + std::string(value) + ">";
+}
+
+Answer<std::string> read_to_end(RecordInput& input, const Dialect& told) {
+    RecordReader reader = TRY(RecordReader::open(input));
+    std::string text;
+    for (;;) {
+        const std::optional<Record> record = TRY(reader.next());
+        if (!record) {
+            break;
+        }
+        text += shown(text_of(record->key), text_of(record->value));
+    }
+    reader.add_warnings(input.reading, told);
+    for (const std::string& warning : input.reading.warnings) {
+        text += " warning: " + warning;
+    }
+    return text;
+}
+
+std::string outcome_of(int descriptor, const std::string& name, const Dialect& told) {
+    Answer<RecordInput> input = open_records(descriptor, name, told);
+    const Answer<std::string> read = input ? read_to_end(*input, told) : tl::unexpected(input.error());
+    EXPECT_TRUE(read || read.error().exit == Exit::usage);
+    return read ? *read : read.error().message;
+}
+
+struct Pipe {
+    explicit Pipe(std::string_view text) {
+        int ends[2] = {-1, -1};
+        EXPECT_EQ(::pipe2(ends, O_CLOEXEC), 0);
+        out = FileHandle(ends[0]);
+        in = FileHandle(ends[1]);
+        EXPECT_EQ(write_all(in.get(), view_of(text)), 0);
+    }
+    FileHandle out;
+    FileHandle in;
+};
+
+std::string from_file(std::string_view text, const Dialect& told = {}, const std::string& name = "file") {
+    return outcome_of(MemoryFile(text).descriptor(), name, told);
+}
+
+// "<key|value>" for each record and the warnings, or the refusal; the same from a file and from a pipe.
+std::string read(std::string_view text, const Dialect& told = {}, const std::string& name = "file") {
+    Pipe pipe(text);
+    pipe.in = FileHandle();
+    std::string outcome = from_file(text, told, name);
+    EXPECT_EQ(outcome_of(pipe.out.get(), name, told), outcome);
+    return outcome;
+}
+
+template <class Field, class Value>
+Dialect with(Field Dialect::*field, Value value) {
+    Dialect dialect;
+    dialect.*field = std::move(value);
+    return dialect;
+}
+
+auto asks(int line, const char* remedy) {
+    return AllOf(StartsWith("line " + std::to_string(line) + ": "), HasSubstr(remedy));
+}
+
+std::string utf16(std::u16string_view text, bool big_endian = false) {
+    std::string bytes;
+    for (const char16_t unit : text) {
+        bytes += static_cast<char>(big_endian ? unit >> 8U : unit);
+        bytes += static_cast<char>(big_endian ? unit : unit >> 8U);
+    }
+    return bytes;
+}
+
+TEST(RecordInput, the_same_records_come_from_however_they_were_saved) {
+    for (const std::string& text : std::vector<std::string>{
+             "u/1\tJürgen\nu/2\t007\n",
+             "\nu/1\tJürgen\n \n\t\nu/2\t007\n\n",
+             "u/1\tJürgen\r\nu/2\t007\r\n",
+             "u/1\tJürgen\r\nu/2\t007",
+             "u/1\tJürgen\ru/2\t007\r",
+             "\xEF\xBB\xBFu/1\tJürgen\nu/2\t007\n",
+             "key\tvalue\nu/1\tJürgen\nu/2\t007\n",
+             "\"u/1\"\t\"Jürgen\"\n\"u/2\"\t007\n",
+             "u/1\tJürgen\t\t\nu/2\t007\t\t\n",
+             utf16(u"\uFEFFu/1\tJürgen\r\nu/2\t007\r\n"),
+             utf16(u"\uFEFFu/1\tJürgen\nu/2\t007\n", true),
+             utf16(u"u/1,Jürgen\nu/2,007\n"),
+             utf16(u"u/1,Jürgen\nu/2,007\n", true),
+             "u/1,Jürgen\nu/2,007",
+             "Key;Value\r\nu/1;Jürgen\r\n;\r\nu/2;\"007\"\r\n",
+             ",value,key\n,Jürgen,u/1\n,007,u/2\n",
+             "sep=|\r\nu/1|Jürgen\r\nu/2|007\r\n",
+             "{\"key\":\"u/1\",\"value\":\"Jürgen\"}\r\n\r\n{\"value\":\"007\",\"key\":\"u/2\"}",
+             "{\n\"key\":\"u/1\",\n\"value\":\"J\\u00fcrgen\"}\n{\"key\":\"u/2\",\"value\":\"007\"}",
+             R"([{"key":"u/1","value":"Jürgen"},{"key":"u/2","value":{"base64":"MDA3"}}])",
+             utf16(u"\uFEFF{\r\n\t\"u/1\": \"Jürgen\",\r\n\t\"u/2\": \"007\"\r\n}\r\n"),
+             "u/1\nJürgen\nu/2\n007\n",
+             "u/1\r\nJürgen\r\nu/2\r\n007\r\n",
+         }) {
+        EXPECT_EQ(read(text), "<u/1|Jürgen><u/2|007>") << text;
+    }
+}
+
+TEST(RecordInput, nothing_is_no_error) {
+    for (const char* text : {"", "\n", "\xEF\xBB\xBF", "[]", "{}", "key,value\n", R"({"header":{"cluster_id":1}})"}) {
+        EXPECT_EQ(read(text), "") << text;
+    }
+}
+
+TEST(RecordInput, an_older_encoding_has_to_be_named) {
+    for (const char* text : {"a/1\t1\nM\xFCnchen\t2\n", "a/1\t1\r\nM\xFCnchen\t2\r\n", "a/1;1\nM\xFCnchen;2\n",
+                             "{\"a/1\":1,\n\"M\xFCnchen\":2}"}) {
+        EXPECT_THAT(read(text), asks(2, "--encoding")) << text;
+        EXPECT_EQ(read(text, with(&Dialect::encoding, "windows-1252")), "<a/1|1><München|2>");
+    }
+    EXPECT_THAT(read("k\tM\xFCnchen\n"), HasSubstr("if it reads \"München\""));
+    EXPECT_EQ(read("k\t\x95\x5C\n", with(&Dialect::encoding, "cp932")), "<k|表>") << "its second byte is no backslash";
+    EXPECT_THAT(read("k\tv\n", with(&Dialect::encoding, "klingon")), HasSubstr("no encoding klingon"));
+    EXPECT_THAT(read(utf16(u"\uFEFFa\t1\nb\t2") + "\n"), asks(2, "cut short"));
+    EXPECT_THAT(read("PK\x03\x04..."), HasSubstr("save the sheet as CSV"));
+}
+
+TEST(RecordInput, characters_and_rows_may_cross_any_buffer) {
+    std::u16string text = u"\uFEFF";
+    std::string expected;
+    for (int row = 0; row < 40'000; ++row) {
+        text += u"k/1,\"\U0001F600\r\n.\"\r\n";
+        expected += "<k/1|\U0001F600\r\n.>";
+    }
+    EXPECT_TRUE(from_file(utf16(text)) == expected);
+    EXPECT_THAT(from_file(utf16(text + u"no comma")), asks(80'001, "no comma"));
+}
+
+TEST(RecordInput, quotes_in_tsv_are_a_spreadsheets_or_the_values) {
+    EXPECT_EQ(read("a/1\t\"x \"\"y\"\"\"\r\na/2\t\"1\n2\t3\"\r\n"), "<a/1|x \"y\"><a/2|1\n2\t3>");
+    EXPECT_EQ(read("a/1\t{\"n\":1}\r\n"), "<a/1|{\"n\":1}>");
+    EXPECT_EQ(read("a/1\t{\"n\":1}\na/2\t\"text\"\n"), "<a/1|{\"n\":1}><a/2|\"text\">");
+    EXPECT_THAT(read("a\t\"text\"\n"), StartsWith("<a|\"text\"> warning: line 1: quotes are stored"));
+    EXPECT_EQ(read("key\tvalue\n\"a\tb\nc\"\t1\n"), "<a\tb\nc|1>") << "although each line has one tab";
+    const char* either = "a/1\t1\na/2\t\"x \"\"y\"\"\"\n";
+    EXPECT_THAT(read(either), asks(2, "--no-quotes"));
+    EXPECT_EQ(read(either, with(&Dialect::quotes, true)), "<a/1|1><a/2|x \"y\">");
+    EXPECT_EQ(read(either, with(&Dialect::quotes, false)), "<a/1|1><a/2|\"x \"\"y\"\"\">");
+}
+
+TEST(RecordInput, backslashes_are_a_paths_or_escapes) {
+    EXPECT_EQ(read("p/1\tC:\\Users\\anna\np/2\tC:\\temp\n"), "<p/1|C:\\Users\\anna><p/2|C:\\temp>");
+    EXPECT_EQ(read("p,C:\\temp\\new\n"), "<p|C:\\temp\\new>");
+    EXPECT_EQ(read("p\tC:\\temp\\new\r\n"), "<p|C:\\temp\\new>");
+    EXPECT_EQ(read("p/1\tC:\\\\temp\np/2\t1\\n2\n"), "<p/1|C:\\temp><p/2|1\n2>");
+    EXPECT_THAT(read("p\tC:\\temp\n"), asks(1, "--no-escapes"));
+    EXPECT_THAT(read("p\t1\\n2\r\n"), asks(1, "--no-escapes"));
+    EXPECT_THAT(read("p\t\\d+\n"), asks(1, "--no-escapes"));
+    EXPECT_EQ(read("p\tC:\\temp\n", with(&Dialect::escapes, false)), "<p|C:\\temp>");
+    EXPECT_EQ(read("p\t1\\n2\r\n", with(&Dialect::escapes, true)), "<p|1\n2>");
+}
+
+TEST(RecordInput, mixed_line_ends_are_never_passed_over) {
+    EXPECT_THAT(read("a/1\t1\na/2\t2\r\n"), asks(2, "CRLF"));
+    EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), HasSubstr("<a/2|2\r><a/3|3> warning: line 2"));
+}
+
+TEST(RecordInput, a_first_row_that_may_be_a_header_is_asked_about) {
+    const char* cities = "city,population\nBerlin,3755251\n";
+    EXPECT_THAT(read(cities), asks(1, "--no-header"));
+    EXPECT_EQ(read(cities, with(&Dialect::header, true)), "<Berlin|3755251>");
+    EXPECT_EQ(read(cities, with(&Dialect::header, false)), "<city|population><Berlin|3755251>");
+    EXPECT_THAT(read("city\tpopulation\nBerlin\t3755251\n"), HasSubstr("warning: line 1: it is stored, although"));
+    EXPECT_THAT(read("key\tvalue\n"), StartsWith("<key|value> warning"));
+    EXPECT_EQ(read("key\tvalue\na\t\x1b\n"), "<a|\x1b>");
+    EXPECT_THAT(read("Our report,\nanna,bert\n"), asks(1, "a title"));
+    EXPECT_THAT(read("Report 7,\n,\nkey,value\na,1\n"), asks(3, "--skip 2"));
+    EXPECT_EQ(read("Report 7\n\nkey,value\na,1\n", with(&Dialect::skip, 2U)), "<a|1>");
+    EXPECT_THAT(read("key,value\na,1\nkey,value\n"), asks(3, "the header row again"));
+}
+
+TEST(RecordInput, columns_are_chosen_by_name_or_number) {
+    const auto columns = [](const char* key, const char* value) {
+        return with(&Dialect::columns, std::vector<std::string>{key, value});
+    };
+    const char* cities = "id,city,people\n1,Bonn,330000\n";
+    EXPECT_THAT(read(cities), asks(1, "--columns"));
+    EXPECT_EQ(read(cities, columns("City", "3")), "<Bonn|330000>");
+    EXPECT_EQ(read("1,Bonn,330000\n", columns("2", "1")), "<Bonn|1>");
+    EXPECT_THAT(read(cities, columns("city", "4")), asks(1, "numbers from 1 to 3"));
+    EXPECT_THAT(read("key,note,value\na,x,1\n"), StartsWith("<a|1> warning: line 2: columns other than"));
+}
+
+TEST(RecordInput, a_table_that_is_unclear_or_broken_is_refused_at_its_line) {
+    EXPECT_THAT(read("a;1,5\nb;2,5\n"), asks(1, "--delimiter"));
+    EXPECT_EQ(read("a;1,5\nb;2,5\n", with(&Dialect::delimiter, ';')), "<a|1,5><b|2,5>");
+    EXPECT_EQ(read("a;1,5\nb;2\n"), "<a|1,5><b|2>");
+    EXPECT_THAT(read("a,\"1\r\n2\"\r\nb,Smith, Bob\r\n"), asks(3, "3 columns"));
+    EXPECT_THAT(read("a,1\nb,\"cut\nsho"), asks(2, "not closed"));
+    EXPECT_THAT(read("a,1\nb,5\" disk\n"), asks(2, "--no-quotes"));
+    EXPECT_THAT(read("a,1\n,2\n"), asks(2, "key is empty"));
+    EXPECT_THAT(read("a,1\n\xEF\xBB\xBFk,2\n"), asks(2, "byte order mark"));
+    EXPECT_THAT(read("a, 1\nb, 2\nc,\"3,5\"\n"), asks(1, "--trim"));
+    EXPECT_EQ(read("a , 1\nb, \" 2\"\n", with(&Dialect::trim, true)), "<a|1><b| 2>");
+    EXPECT_EQ(read("a,b\t1\n", {}, "exported.csv"), "<a,b|1>");
+    EXPECT_EQ(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), "<a|b\t1>");
+}
+
+TEST(RecordInput, json_keeps_its_digits_and_drops_nothing) {
+    EXPECT_EQ(read(R"({"a":1.50,"b":123456789012345678901234,"c":-0,"d":true})"),
+              "<a|1.50><b|123456789012345678901234><c|-0><d|true>");
+    EXPECT_EQ(read(R"([{"key":7,"value":{"z": [1.0, null], "a": "\n"}}])"), R"(<7|{"z":[1.0,null],"a":"\n"}>)");
+    EXPECT_THAT(read(R"({"key":"a","value":"1","value":"2"})"), asks(1, "\"value\" is twice"));
+    EXPECT_THAT(read("{\"a\":1,\n\"b\":null,\n\"c\":1}"), asks(2, "\"b\" is null"));
+    EXPECT_THAT(read("{\n\"db\":{\"port\":1}}"), asks(2, "nested"));
+    EXPECT_THAT(read(R"({"Key":"a","val":"1"})"), asks(1, "exactly the fields"));
+    EXPECT_THAT(read("{\"name\":\"a\"}\n{\"name\":\"b\"}\n"), asks(2, "exactly the fields"));
+    EXPECT_THAT(read("[\n{\"key\":\"a\",\"value\":\"1\"},\n"), asks(2, "end of input"));
+    EXPECT_THAT(read(std::string(10'000, '[')), asks(1, "nested more than"));
+}
+
+TEST(RecordInput, what_etcdctl_prints) {
+    EXPECT_EQ(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
+                   R"({"key":"Yg==","mod_revision":3}],"count":2})"),
+              "<a|1\n2><b|> warning: keys that had a lease are stored without one: 1");
+    const Dialect told = with(&Dialect::format, FileFormat::etcdctl);
+    EXPECT_EQ(read("a\n\nb\n2\n", told), "<a|><b|2>");
+    EXPECT_THAT(read("u/1\nfirst\nsecond\nu/2\n2\n", told), asks(3, "several lines"));
+    for (const char* list : {"u/1\nu/2\nu/3\nu/4\n", "u/1\n\nu/2\n\n", "anna\nbert\n"}) {
+        EXPECT_THAT(read(list), asks(1, "--format etcdctl")) << list;
+    }
+}
+
+TEST(RecordInput, a_pipe_is_read_before_it_ends_and_what_comes_late_is_told) {
+    Pipe pipe("a/1\t1\n");
+    Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
+    ASSERT_TRUE(input);
+    ASSERT_EQ(write_all(pipe.in.get(), view_of("a/2\t2\r\n")), 0);
+    pipe.in = FileHandle();
+    EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
+}
+
+std::string made_of(const std::vector<std::string>& pieces, std::size_t least, std::size_t most) {
+    std::string text;
+    for (auto count = *rc::gen::inRange(least, most + 1); count > 0; --count) {
+        text += *rc::gen::elementOf(pieces);
+    }
+    return text;
+}
+
+std::string misleading_text(std::size_t least, std::size_t most) {
+    return made_of({"a",
+                    "key",
+                    "value",
+                    "\t",
+                    "\n",
+                    "\r",
+                    "\"",
+                    "\\",
+                    "C:",
+                    "emp",
+                    ",",
+                    ";",
+                    " ",
+                    "{",
+                    "}",
+                    "[",
+                    ":",
+                    "sep=",
+                    "\xFC",
+                    "ü",
+                    "\xFF\xFE",
+                    "\xEF\xBB\xBF",
+                    std::string(1, '\0')},
+                   least, most);
+}
+
+RC_GTEST_PROP(RecordInput, an_export_reads_back_by_itself_unless_it_says_that_it_needs_exact, ()) {
+    std::map<std::string, std::string> store;
+    for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
+        store[misleading_text(1, 3)] = misleading_text(0, 4);
+    }
+    TsvSurvey survey;
+    std::string file;
+    std::string expected;
+    std::uint64_t number = 0;
+    for (const auto& [key, value] : store) {
+        const std::string line = write_record(view_of(key), view_of(value), RecordFormat::tsv);
+        survey.take(line, ++number);
+        file += line + "\n";
+        expected += shown(key, value);
+    }
+    RC_ASSERT(from_file(file, with(&Dialect::exact, true)) == expected);
+    if (survey.reads_back()) {
+        const std::string untold = from_file(file);
+        RC_ASSERT(untold.substr(0, untold.find(" warning: ")) == expected);
+    }
+}
+
+RC_GTEST_PROP(RecordInput, what_a_spreadsheet_saves_is_what_was_in_its_cells, ()) {
+    const std::string delimiter = *rc::gen::element<std::string>(",", ";", "\t");
+    const std::string end = *rc::gen::element<std::string>("\n", "\r\n");
+    const auto saved = [&](const std::string& cell) {
+        std::string doubled;
+        for (const char c : cell) {
+            doubled.append(c == '"' ? 2 : 1, c);
+        }
+        return cell.find_first_of("\"\n" + delimiter) == std::string::npos ? cell : '"' + doubled + '"';
+    };
+    const std::vector<std::string> pieces = {"a", "ü", "\"", ",", ";", "a\nb", "a\tb", "a b", "\\x"};
+    std::string file = "key" + delimiter + "value" + end;
+    std::string expected;
+    for (int count = *rc::gen::inRange(1, 5); count > 0; --count) {
+        const std::string key = made_of(pieces, 1, 3);
+        const std::string value = made_of(pieces, 0, 4);
+        file += saved(key) + delimiter + saved(value) + end;
+        expected += shown(key, value);
+    }
+    RC_LOG(file);
+    RC_ASSERT(from_file(file) == expected);
+}
+
+RC_GTEST_PROP(RecordInput, anything_is_read_or_refused_at_a_line, ()) {
+    const std::string outcome =
+        from_file(misleading_text(0, 30), {}, *rc::gen::element<std::string>("f", "f.csv", "f.json"));
+    const bool as_promised = outcome.empty() || outcome.starts_with("<") || outcome.starts_with("line ");
+    RC_LOG(outcome);
+    RC_ASSERT(as_promised);
+}
+
+}  // namespace
+}  // namespace loyal::cli::record_input_test
