@@ -165,9 +165,9 @@ Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, boo
     TRY(stored.start(reverse ? end : begin));
     const std::array<Source*, 3> sources{&active, &frozen, &stored};
     while (Source* best = next_of(sources, reverse)) {
-        ++scanned_;
         const ByteView key = best->key();
         if (const auto content = best->content()) {
+            ++scanned_;
             const auto goes_on = visit(key, *content);
             if (!goes_on || !*goes_on) {
                 return goes_on ? Result<void>() : Result<void>(tl::unexpected(goes_on.error()));

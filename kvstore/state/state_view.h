@@ -33,7 +33,8 @@ class StateView {
     // order or in reverse. The overlay does not change meanwhile.
     using Visitor = std::function<Result<bool>(ByteView key, ByteView content)>;
     [[nodiscard]] Result<void> walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit);
-    // Entries that walks of this view looked at so far.
+    // Records that walks of this view visited so far. Outcomes depend on it, so it must not depend on what is written
+    // yet.
     [[nodiscard]] std::uint64_t scanned() const { return scanned_; }
     void count_scanned(std::uint64_t entries) { scanned_ += entries; }
 
