@@ -4,11 +4,19 @@ project(LoyalKV VERSION 0.1.0 LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+if(PROJECT_IS_TOP_LEVEL)
+    set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+else()
+    # Within another project only what that links is built, without its headers, and in large units.
+    set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON INCLUDE_DIRECTORIES "")
+    set(CMAKE_UNITY_BUILD ON)
+    set(CMAKE_UNITY_BUILD_BATCH_SIZE 24)
+endif()
 
-option(LOYAL_TESTS "Build the tests" ON)
-option(LOYAL_BENCH "Build the micro-benchmarks" ON)
+option(LOYAL_PROGRAMS "Build the programs, not only the client library" ${PROJECT_IS_TOP_LEVEL})
+option(LOYAL_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
+option(LOYAL_BENCH "Build the micro-benchmarks" ${PROJECT_IS_TOP_LEVEL})
 option(LOYAL_FAST_START "Link the libraries of the command loyal into it (off: shared ones, which the system keeps up to date)" ON)
 option(LOYAL_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(LOYAL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
@@ -28,25 +36,29 @@ find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(Boost 1.81 REQUIRED)
 find_package(Protobuf REQUIRED)
-find_package(CLI11 REQUIRED)
 find_package(tomlplusplus REQUIRED)
 find_package(fmt REQUIRED)
-find_package(spdlog REQUIRED)
-find_package(nlohmann_json REQUIRED)
 find_package(tl-expected REQUIRED)
-find_package(mimalloc QUIET)  # replicas allocate faster with it (replica/CMakeLists.txt)
 pkg_check_modules(sodium REQUIRED IMPORTED_TARGET libsodium)
-pkg_check_modules(lmdb REQUIRED IMPORTED_TARGET lmdb)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
+pkg_check_modules(lmdb REQUIRED IMPORTED_TARGET lmdb)
 pkg_check_modules(zstd REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
-find_library(CSV_LIBRARY csv REQUIRED)
+if(LOYAL_PROGRAMS)
+    find_package(CLI11 REQUIRED)
+    find_package(spdlog REQUIRED)
+    find_package(nlohmann_json REQUIRED)
+    find_package(OpenSSL REQUIRED)
+    find_package(mimalloc QUIET)  # replicas allocate faster with it (replica/CMakeLists.txt)
+    pkg_check_modules(edit REQUIRED IMPORTED_TARGET libedit)
+    pkg_check_modules(nghttp2 REQUIRED IMPORTED_TARGET libnghttp2)
+    pkg_check_modules(prometheus REQUIRED IMPORTED_TARGET prometheus-cpp-core)
+    find_library(CSV_LIBRARY csv REQUIRED)
+endif()
 
 # What every target of ours is compiled with.
 add_library(loyal_flags INTERFACE)
 target_compile_options(loyal_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor
-    -Woverloaded-virtual -Werror)
+    -Woverloaded-virtual $<$<BOOL:${PROJECT_IS_TOP_LEVEL}>:-Werror>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # GCC 12 reports these inside its own and Boost's headers.
     target_compile_options(loyal_flags INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overflow
@@ -68,12 +80,24 @@ function(loyal_library name)
     target_link_libraries(${name} PUBLIC ${ARG_PUBLIC} PRIVATE ${ARG_PRIVATE} loyal_flags)
 endfunction()
 
-# Target `generated`: only the sources that other files include, for whoever reads code without building it. A target of
+# Target `loyal_generated`: only the sources that other files include, for whoever reads code without building it. A target of
 # its own for each keeps Ninja from building the library first that the file belongs to.
-add_custom_target(generated)
+add_custom_target(loyal_generated)
 function(loyal_generated name file)
-    add_custom_target(generated_${name} DEPENDS ${file})
-    add_dependencies(generated generated_${name})
+    add_custom_target(loyal_generated_${name} DEPENDS ${file})
+    add_dependencies(loyal_generated loyal_generated_${name})
+endfunction()
+
+# The library loyal_NAME from a .proto. Generated code is not ours to warn about.
+function(loyal_proto name file runtime)
+    string(REGEX REPLACE "proto$" "pb" made ${PROJECT_BINARY_DIR}/${file})
+    add_custom_command(OUTPUT ${made}.cc ${made}.h
+        COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR} ${file}
+        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} DEPENDS ${PROJECT_SOURCE_DIR}/${file} VERBATIM)
+    loyal_generated(${name} ${made}.h)
+    add_library(loyal_${name} STATIC ${made}.cc)
+    target_include_directories(loyal_${name} SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
+    target_link_libraries(loyal_${name} PUBLIC ${runtime} Threads::Threads)
 endfunction()
 
 # Whatever waits more than it computes: with sanitizers, optimising it takes longer than not having done so costs. To be
@@ -84,37 +108,6 @@ macro(loyal_waits_more_than_it_computes)
     endif()
 endmacro()
 
-# tests_unit, tests_system ...: all programs of a label, so that a stage builds no more than it runs. "memory" is what
-# takes bytes apart that come from outside, and what has threads or an event loop.
-foreach(label unit memory scenario sim system)
-    add_custom_target(tests_${label})
-endforeach()
-
-# loyal_test(NAME SOURCES ... LINK ... LABELS ... LONG ...): a GoogleTest program, registered test by test. Labels are
-# those above. With sanitizers a process takes longer to start than most tests take: there a program runs in a few shards,
-# properties are tried with fewer inputs, and the LONG tests (GoogleTest patterns) are left out: they do the same a
-# thousand times over, which says no more of memory and threads than the short ones and the swarm do.
-function(loyal_test name)
-    cmake_parse_arguments(ARG "" "" "SOURCES;LINK;LABELS;LONG" ${ARGN})
-    list(JOIN ARG_LONG ":" long_tests)
-    add_executable(${name} ${ARG_SOURCES})
-    target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gtest_main GTest::gmock loyal_flags)
-    if(LOYAL_SANITIZE)
-        foreach(shard RANGE 3)
-            add_test(NAME ${name}.${shard} COMMAND ${name})
-            set_tests_properties(${name}.${shard} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900
-                ENVIRONMENT
-                "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};GTEST_FILTER=-${long_tests};RC_PARAMS=max_success=20")
-        endforeach()
-    else()
-        list(GET ARG_LABELS 0 stage)  # a list would be taken for further properties
-        gtest_discover_tests(${name} PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
-    endif()
-    foreach(label ${ARG_LABELS})
-        add_dependencies(tests_${label} ${name})
-    endforeach()
-endfunction()
-
 # In order of dependency: nothing knows what comes below it.
 add_subdirectory(base)
 add_subdirectory(crypto)
@@ -122,12 +115,16 @@ add_subdirectory(consensus)
 add_subdirectory(config)
 add_subdirectory(kvstore)
 add_subdirectory(wire)
-add_subdirectory(faults)
 add_subdirectory(client)
+if(NOT LOYAL_PROGRAMS)
+    return()
+endif()
+add_subdirectory(faults)
 add_subdirectory(replica)
 add_subdirectory(sim)
 add_subdirectory(lab)
 add_subdirectory(cli)
+add_subdirectory(gateway)
 
 if(LOYAL_TESTS)
     find_package(GTest REQUIRED)

@@ -4,11 +4,14 @@ loyal_waits_more_than_it_computes()
 # there).
 loyal_library(loyal_client
     SOURCES cluster_clock.cpp cluster_view.cpp sent_envelope.cpp read_quorum.cpp client.cpp client_loop.cpp replica_link.cpp session.cpp session_answers.cpp session_reads.cpp session_watches.cpp session_writes.cpp watch_book.cpp watch_events.cpp
-    PUBLIC loyal_wire loyal_config loyal_consensus loyal_kvstore loyal_crypto
-    PRIVATE Boost::headers Threads::Threads)
+        recipes/answer.cpp recipes/keys.cpp recipes/lease_keeper.cpp recipes/lock.cpp recipes/range_pages.cpp
+        recipes/transaction.cpp recipes/watcher.cpp recipes/whole_range.cpp recipes/whole_txn.cpp
+    PUBLIC loyal_wire loyal_config loyal_consensus loyal_data loyal_crypto
+    PRIVATE fmt::fmt Boost::headers Threads::Threads)
 # released/: where the headers of the C++ interface were in earlier releases. For applications only; nothing in this tree
 # uses it.
 target_include_directories(loyal_client INTERFACE released)
 
 add_subdirectory(backup)
 add_subdirectory(proof)
+add_subdirectory(library)

@@ -42,6 +42,25 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
     return std::unique_ptr<Client>(new Client(std::move(state)));
 }
 
+Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem::path& key) {
+    crypto::initialize();
+    Result<crypto::KeyFile> file = crypto::read_key_file(key);
+    if (!file) {
+        return fail(file.error().code, "client key: " + file.error().message);
+    }
+    if (file->kind != "client") {
+        return fail(Errc::invalid_argument, key.string() + " is the key of a " + file->kind + ", not of a client");
+    }
+    return ClientOptions{std::move(cluster), std::make_shared<crypto::Identity>(std::move(file->identity))};
+}
+
+Result<std::unique_ptr<Client>> Client::open(const std::filesystem::path& cluster, const std::string& name) {
+    crypto::initialize();
+    const config::Cluster loaded = TRY(config::load_cluster(cluster));
+    ClientOptions options = TRY(options_for(loaded, loaded.client_key_path(name)));
+    return open(std::move(options));
+}
+
 void Client::close() {
     state_->stop();
 }
@@ -50,19 +69,19 @@ namespace {
 constexpr const char* closed_text = "the client is closed";
 }
 
-void Client::write(kvstore::Operation operation, OnWrite done, Order order) {
+void Client::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
     auto shared = std::make_shared<OnWrite>(std::move(done));
-    if (!state_->submit([state = state_.get(), operation = std::move(operation), shared, order]() mutable {
-            state->write(std::move(operation), std::move(*shared), order);
+    if (!state_->submit([state = state_.get(), operation = std::move(operation), shared, call]() mutable {
+            state->write(std::move(operation), std::move(*shared), call);
         })) {
         (*shared)({Certainty::not_applied, {}, {}, std::string("not applied: ") + closed_text, false});
     }
 }
 
-void Client::read(kvstore::Query query, OnRead done) {
+void Client::read(kvstore::Query query, OnRead done, const CallOptions& call) {
     auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!state_->submit([state = state_.get(), query = std::move(query), shared]() mutable {
-            state->read(std::move(query), std::move(*shared), std::nullopt);
+    if (!state_->submit([state = state_.get(), query = std::move(query), call, shared]() mutable {
+            state->read(std::move(query), std::move(*shared), call, std::nullopt);
         })) {
         ReadResult refused;
         refused.why = closed_text;
@@ -70,10 +89,10 @@ void Client::read(kvstore::Query query, OnRead done) {
     }
 }
 
-void Client::read_in_order(kvstore::Query query, OnRead done) {
+void Client::read_in_order(kvstore::Query query, OnRead done, const CallOptions& call) {
     auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!state_->submit([state = state_.get(), query = std::move(query), shared]() mutable {
-            state->read(std::move(query), std::move(*shared), std::nullopt, true);
+    if (!state_->submit([state = state_.get(), query = std::move(query), call, shared]() mutable {
+            state->read(std::move(query), std::move(*shared), call, std::nullopt, true);
         })) {
         ReadResult refused;
         refused.why = closed_text;
@@ -81,14 +100,15 @@ void Client::read_in_order(kvstore::Query query, OnRead done) {
     }
 }
 
-void Client::read_stale(kvstore::Query query, OnRead done, std::optional<ReplicaId> from) {
+void Client::read_stale(kvstore::Query query, OnRead done, std::optional<ReplicaId> from, const CallOptions& call) {
     auto shared = std::make_shared<OnRead>(std::move(done));
-    if (!state_->submit([state = state_.get(), query = std::move(query), shared, from]() mutable {
+    if (!state_->submit([state = state_.get(), query = std::move(query), call, shared, from]() mutable {
             if (from) {
-                state->read(std::move(query), std::move(*shared), from);
+                state->read(std::move(query), std::move(*shared), call, from);
             } else {
-                state->read_from_somebody(query, *shared, state->links.size(),
-                                          state->now_ms() + state->options.timeout_ms);
+                state->read_from_somebody(
+                    query, *shared, call, state->links.size(),
+                    state->now_ms() + (call.timeout_ms != 0 ? call.timeout_ms : state->options.timeout_ms));
             }
         })) {
         ReadResult refused;
@@ -204,15 +224,17 @@ void Client::unwatch(WatchId id) {
     (void)state_->submit([state = state_.get(), id] { state->session.unwatch(id, state->now_ms()); });
 }
 
-std::future<WriteResult> Client::write(kvstore::Operation operation) {
+std::future<WriteResult> Client::write(kvstore::Operation operation, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<WriteResult>>();
-    write(std::move(operation), [promise](const WriteResult& result) { promise->set_value(result); });
+    write(
+        std::move(operation), [promise](const WriteResult& result) { promise->set_value(result); }, call);
     return promise->get_future();
 }
 
-std::future<ReadResult> Client::read(kvstore::Query query) {
+std::future<ReadResult> Client::read(kvstore::Query query, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<ReadResult>>();
-    read(std::move(query), [promise](const ReadResult& result) { promise->set_value(result); });
+    read(
+        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, call);
     return promise->get_future();
 }
 
@@ -227,24 +249,25 @@ T wait_for(std::future<T> future, const std::thread& own) {
 
 }  // namespace
 
-WriteResult Client::write_sync(kvstore::Operation operation) {
-    return wait_for(write(std::move(operation)), state_->thread);
+WriteResult Client::write_sync(kvstore::Operation operation, const CallOptions& call) {
+    return wait_for(write(std::move(operation), call), state_->thread);
 }
 
-ReadResult Client::read_sync(kvstore::Query query) {
-    return wait_for(read(std::move(query)), state_->thread);
+ReadResult Client::read_sync(kvstore::Query query, const CallOptions& call) {
+    return wait_for(read(std::move(query), call), state_->thread);
 }
 
-ReadResult Client::read_in_order_sync(kvstore::Query query) {
+ReadResult Client::read_in_order_sync(kvstore::Query query, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<ReadResult>>();
-    read_in_order(std::move(query), [promise](const ReadResult& result) { promise->set_value(result); });
+    read_in_order(
+        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, call);
     return wait_for(promise->get_future(), state_->thread);
 }
 
-ReadResult Client::read_stale_sync(kvstore::Query query, std::optional<ReplicaId> from) {
+ReadResult Client::read_stale_sync(kvstore::Query query, std::optional<ReplicaId> from, const CallOptions& call) {
     auto promise = std::make_shared<std::promise<ReadResult>>();
     read_stale(
-        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, from);
+        std::move(query), [promise](const ReadResult& result) { promise->set_value(result); }, from, call);
     return wait_for(promise->get_future(), state_->thread);
 }
 

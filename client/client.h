@@ -10,8 +10,8 @@
 // run on the client's thread, once each, also when the client closes; they should be quick and must not throw. Any
 // number of calls may be under way at once; beyond `operations_max` new ones are answered at once with "not applied".
 //
-// Errors are in the results: WriteResult::certainty says whether something surely happened, surely did not, or may have
-// (exit codes 0, 3 and 4 of the tool); `denied` is 5; ReadResult::integrity is 6.
+// Errors are in the results: ask their verdict(). client/recipes/ has what is built on this; docs/LIBRARY.md is the
+// guide.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +44,9 @@ struct ClientOptions {
     bool fail_fast = true;
 };
 
+// With the key in that file. Errors are those of reading it, and Errc::invalid_argument when it is not a client's.
+[[nodiscard]] Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem::path& key);
+
 // A replica's answer to `status`, or why there is none.
 struct ReplicaStatus {
     consensus::ReplicaId replica;
@@ -58,6 +61,9 @@ class Client {
     // Starts the thread and the first attempts to connect; does not wait for them. Errors: Errc::invalid_argument for
     // options that make no sense, Errc::internal when no thread can be started.
     [[nodiscard]] static Result<std::unique_ptr<Client>> open(ClientOptions options);
+    // As the client of that name, whose key is in the cluster's folder.
+    [[nodiscard]] static Result<std::unique_ptr<Client>> open(const std::filesystem::path& cluster,
+                                                              const std::string& name);
     ~Client();  // close()
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
@@ -70,14 +76,15 @@ class Client {
     using OnStatePart = std::function<void(const Result<consensus::StateChunk>&)>;
 
     // ---- Callbacks
-    void write(kvstore::Operation operation, OnWrite done, Order order = Order::any);
+    void write(kvstore::Operation operation, OnWrite done, const CallOptions& call = {});
     // Linearizable.
-    void read(kvstore::Query query, OnRead done);
+    void read(kvstore::Query query, OnRead done, const CallOptions& call = {});
     // The same as an operation in the order of writes: its revision is exact.
-    void read_in_order(kvstore::Query query, OnRead done);
+    void read_in_order(kvstore::Query query, OnRead done, const CallOptions& call = {});
     // One replica's word: `from`, or a connected one when absent. Says how old (hlc, executed); trust it as you trust
     // it.
-    void read_stale(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> from = {});
+    void read_stale(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> from = {},
+                    const CallOptions& call = {});
     // One element a replica, in order of id; waits at most `timeout_ms` for the slowest.
     void status(OnStatus done, std::uint64_t timeout_ms = 2'000);
     // An operator's order, a line as in faults/control.h; needs the admin right, and for experiments a cluster with
@@ -106,14 +113,15 @@ class Client {
     void unwatch(WatchId id);
 
     // ---- Futures
-    [[nodiscard]] std::future<WriteResult> write(kvstore::Operation operation);
-    [[nodiscard]] std::future<ReadResult> read(kvstore::Query query);
+    [[nodiscard]] std::future<WriteResult> write(kvstore::Operation operation, const CallOptions& call = {});
+    [[nodiscard]] std::future<ReadResult> read(kvstore::Query query, const CallOptions& call = {});
 
     // ---- Blocking
-    [[nodiscard]] WriteResult write_sync(kvstore::Operation operation);
-    [[nodiscard]] ReadResult read_sync(kvstore::Query query);
-    [[nodiscard]] ReadResult read_in_order_sync(kvstore::Query query);
-    [[nodiscard]] ReadResult read_stale_sync(kvstore::Query query, std::optional<consensus::ReplicaId> from = {});
+    [[nodiscard]] WriteResult write_sync(kvstore::Operation operation, const CallOptions& call = {});
+    [[nodiscard]] ReadResult read_sync(kvstore::Query query, const CallOptions& call = {});
+    [[nodiscard]] ReadResult read_in_order_sync(kvstore::Query query, const CallOptions& call = {});
+    [[nodiscard]] ReadResult read_stale_sync(kvstore::Query query, std::optional<consensus::ReplicaId> from = {},
+                                             const CallOptions& call = {});
     [[nodiscard]] std::vector<ReplicaStatus> status_sync(std::uint64_t timeout_ms = 2'000);
     [[nodiscard]] Result<std::string> control_sync(consensus::ReplicaId replica, std::string command);
 

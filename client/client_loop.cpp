@@ -145,6 +145,7 @@ void Client::State::shut_down() {
     for (auto& task : tasks) {
         task();
     }
+    release_writes();
     closing = true;
     session.close("the client was closed");
     while (!asks.empty()) {
@@ -224,8 +225,35 @@ void Client::State::frame_received(std::uint16_t replica, const Bytes& frame) {
 // ---- After each batch of events
 
 void Client::State::settle() {
+    release_writes_when_due();
     send_outgoing();
     arm_tick();
+}
+
+void Client::State::release_writes_when_due() {
+    if (held.empty() || group.leaves_at() <= std::chrono::steady_clock::now()) {
+        return release_writes();
+    }
+    if (!std::exchange(holding, true)) {
+        group_timer.expires_at(group.leaves_at());
+        group_timer.async_wait([this](const boost::system::error_code& cancelled) {
+            if (!cancelled) {
+                group = {};  // the others do not come
+                release_writes();
+                settle();
+            }
+        });
+    }
+}
+
+void Client::State::release_writes() {
+    if (std::exchange(holding, false)) {
+        group_timer.cancel();
+    }
+    for (HeldWrite& each : held) {
+        session.write(std::move(each.operation), now_ms(), std::move(each.done), each.call);
+    }
+    held.clear();
 }
 
 // A message to all is encoded once.
@@ -291,7 +319,7 @@ bool Client::State::take_place(const char*& why) {
     return true;
 }
 
-void Client::State::write(kvstore::Operation operation, OnWrite done, Order order) {
+void Client::State::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
     const char* why = nullptr;
     if (!take_place(why)) {
         done({Certainty::not_applied, {}, {}, std::string("not applied: ") + why, false});
@@ -299,12 +327,15 @@ void Client::State::write(kvstore::Operation operation, OnWrite done, Order orde
     }
     OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
         --under_way;
+        group.answered(std::chrono::steady_clock::now());
         done(result);
     };
-    session.write(std::move(operation), now_ms(), std::move(counted), order);
+    group.arrived();
+    held.push_back({std::move(operation), std::move(counted), call});
 }
 
-void Client::State::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from, bool in_order) {
+void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& call,
+                         std::optional<ReplicaId> stale_from, bool in_order) {
     const char* why = nullptr;
     if (!take_place(why)) {
         ReadResult refused;
@@ -317,27 +348,28 @@ void Client::State::read(kvstore::Query query, OnRead done, std::optional<Replic
         done(result);
     };
     if (in_order) {
-        session.read_in_order(std::move(query), now_ms(), std::move(finish));
+        release_writes();
+        session.read_in_order(std::move(query), now_ms(), std::move(finish), call);
     } else {
-        session.read(std::move(query), now_ms(), std::move(finish), stale_from);
+        session.read(std::move(query), now_ms(), std::move(finish), stale_from, call);
     }
 }
 
 // From whoever can be reached: at the start nobody knows yet who that is.
-void Client::State::read_from_somebody(const kvstore::Query& query, const OnRead& done, std::size_t attempts,
-                                       std::uint64_t deadline_ms) {
+void Client::State::read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
+                                       std::size_t attempts, std::uint64_t deadline_ms) {
     read(
         query,
-        [this, query, done, attempts, deadline_ms](const ReadResult& result) {
+        [this, query, done, call, attempts, deadline_ms](const ReadResult& result) {
             const bool answered = result.ok || result.status != kvstore::Status::ok;
             const bool again = !answered && !result.denied && attempts > 1 && now_ms() < deadline_ms && !closing;
             if (again) {
-                read_from_somebody(query, done, attempts - 1, deadline_ms);
+                read_from_somebody(query, done, call, attempts - 1, deadline_ms);
             } else {
                 done(result);
             }
         },
-        some_replica());
+        call, some_replica());
 }
 
 // In turn, those that are connected first.

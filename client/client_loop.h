@@ -16,6 +16,7 @@
 
 #include "client/client.h"
 #include "client/replica_link.h"
+#include "client/write_group.h"
 #include "crypto/identity.h"
 
 namespace loyal::client {
@@ -49,16 +50,19 @@ struct Client::State final : LinkObserver {
     void frame_received(std::uint16_t replica, const Bytes& frame) override;
     void link_idle() override { settle(); }
     void settle();
+    void release_writes_when_due();
+    void release_writes();
     void send_outgoing();
     void arm_tick();
     void on_tick();
     void fail_what_nobody_took();
     [[nodiscard]] std::string links_text() const;
 
-    void write(kvstore::Operation operation, OnWrite done, Order order);
-    void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
-    void read_from_somebody(const kvstore::Query& query, const OnRead& done, std::size_t attempts,
-                            std::uint64_t deadline_ms);
+    void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
+    void read(kvstore::Query query, OnRead done, const CallOptions& call,
+              std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
+    void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
+                            std::size_t attempts, std::uint64_t deadline_ms);
     [[nodiscard]] consensus::ReplicaId some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
@@ -109,6 +113,15 @@ struct Client::State final : LinkObserver {
     boost::asio::steady_timer tick_timer{io};
     bool ticking = false;
     bool closing = false;
+    struct HeldWrite {
+        kvstore::Operation operation;
+        OnWrite done;
+        CallOptions call;
+    };
+    std::vector<HeldWrite> held;
+    WriteGroup group;
+    boost::asio::steady_timer group_timer{io};
+    bool holding = false;  // that timer runs
     Session session;
     std::vector<std::unique_ptr<ReplicaLink>> links;
     std::vector<std::uint64_t> last_failure_ms;  // by replica; 0: none

@@ -27,7 +27,7 @@ struct Asked {
     bool takes_no_room = false;     // full disks take it
     bool alone = false;             // must not share its envelope (its answer did not fit beside others)
     std::uint64_t asked_ms = 0;
-    std::uint64_t deadline_ms = 0;
+    Patience patience;
     OnWrite done;
     Order order = Order::any;
 };

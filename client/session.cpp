@@ -21,19 +21,20 @@ Session::Session(const consensus::Membership& membership, const crypto::Signer* 
 
 // ---- What the caller asks for
 
-void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, Order order) {
+void Session::write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, const CallOptions& call) {
     cluster_.now_is(now_ms);
-    writes_.write(std::move(operation), now_ms + options_.timeout_ms, std::move(done), order);
+    writes_.write(std::move(operation), Patience(now_ms, options_, call), std::move(done), call.order);
 }
 
-void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaId> stale_from) {
+void Session::read(kvstore::Query query, std::uint64_t now_ms, OnRead done, std::optional<ReplicaId> stale_from,
+                   const CallOptions& call) {
     cluster_.now_is(now_ms);
-    reads_.read(std::move(query), std::move(done), stale_from);
+    reads_.read(std::move(query), std::move(done), stale_from, call);
 }
 
-void Session::read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done) {
+void Session::read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done, const CallOptions& call) {
     cluster_.now_is(now_ms);
-    reads_.read_in_order(std::move(query), std::move(done));
+    reads_.read_in_order(std::move(query), std::move(done), call);
 }
 
 void Session::watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch told) {
@@ -159,7 +160,9 @@ void Session::tell_answers() {
 }
 
 SessionStatus Session::status() const {
-    return {cluster_.primary(), cluster_.view(), writes_.in_flight(), writes_.waiting(), writes_.resends()};
+    return {cluster_.primary(),       cluster_.view(),   writes_.in_flight(),
+            writes_.waiting(),        writes_.resends(), count_of(cluster_.connected()),
+            cluster_.refuses_writes()};
 }
 
 bool Session::busy() const {

@@ -34,12 +34,12 @@ class Session {
     using OnRead = client::OnRead;
 
     // Completions run inside receive() or tick(), once each.
-    void write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, Order order = Order::any);
+    void write(kvstore::Operation operation, std::uint64_t now_ms, OnWrite done, const CallOptions& call = {});
     // Linearizable (R1 to R4). With `stale_from`: one replica's word, as it is.
     void read(kvstore::Query query, std::uint64_t now_ms, OnRead done,
-              std::optional<consensus::ReplicaId> stale_from = {});
+              std::optional<consensus::ReplicaId> stale_from = {}, const CallOptions& call = {});
     // As an operation in the order of writes at once: slower, but its revision is exact.
-    void read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done);
+    void read_in_order(kvstore::Query query, std::uint64_t now_ms, OnRead done, const CallOptions& call = {});
 
     // Tells the changes of keys until unwatch(), or until it ends by itself (client/watch.h). `id` is the caller's, new
     // for every watch; callbacks run as completions do.

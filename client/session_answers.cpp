@@ -119,7 +119,8 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
             cluster_.clock.restart(outcome.hlc, cluster_.now_ms());
             // Signed while the cluster's time was far ahead. A version that is due earlier would not take this one
             // back: somebody may keep it, and have it executed when its time comes and the session is forgotten.
-            if (cluster_.now_ms() + envelope.newest.not_after.wall_ms() - limit_ms >= operation.asked.deadline_ms) {
+            if (cluster_.now_ms() + envelope.newest.not_after.wall_ms() - limit_ms >=
+                operation.asked.patience.deadline_ms) {
                 WriteResult unsure;
                 unsure.certainty = Certainty::maybe_applied;
                 unsure.why = "the cluster's time was put back since this was signed; it may yet be applied";
@@ -217,8 +218,8 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
     result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // replicas of earlier releases
-    result.why = "no answer from " + std::to_string(cluster_.quorum.w) + " replicas that agree within " +
-                 std::to_string(options_.timeout_ms) + " ms (" + cluster_.connection_text() + ")" +
+    result.why = "no answer from " + std::to_string(cluster_.quorum.w) + " replicas that agree " +
+                 operation.asked.patience.within() + " (" + cluster_.connection_text() + ")" +
                  (envelope.refusal.empty() ? "" : "; last refusal: " + envelope.refusal) +
                  "; it may have been applied, or may be within the next minutes: read before you repeat it";
     return result;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "crypto/canonical.h"
 
 namespace loyal::client {
 
@@ -107,20 +108,22 @@ SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, 
                            SessionOutbox& outbox)
     : options_(options), cluster_(cluster), writes_(writes), outbox_(outbox), of_all_(options.reads_before_sparing) {}
 
-void SessionReads::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from) {
-    if (const auto nonce = add(std::move(query), std::move(done), stale_from)) {
+void SessionReads::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from,
+                        const CallOptions& call) {
+    if (const auto nonce = add(std::move(query), std::move(done), stale_from, call)) {
         waiting_.push_back(*nonce);
     }
 }
 
-void SessionReads::read_in_order(kvstore::Query query, OnRead done) {
-    if (const auto nonce = add(std::move(query), std::move(done), std::nullopt)) {
+void SessionReads::read_in_order(kvstore::Query query, OnRead done, const CallOptions& call) {
+    if (const auto nonce = add(std::move(query), std::move(done), std::nullopt, call)) {
         ++under_way_;
         order(*nonce);
     }
 }
 
-std::optional<std::uint64_t> SessionReads::add(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from) {
+std::optional<std::uint64_t> SessionReads::add(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from,
+                                               const CallOptions& call) {
     ReadResult refused;
     if (const auto checked = kvstore::check_operation(kvstore::to_operation(query)); !checked) {
         refused.why = "invalid: " + checked.error().message;
@@ -130,6 +133,8 @@ std::optional<std::uint64_t> SessionReads::add(kvstore::Query query, OnRead done
         refused.status = Status::invalid;
     } else if (closed_) {
         refused.why = "the session is closed";
+    } else if (call.stop.stop_requested()) {
+        refused.why = "it was cancelled";
     }
     if (!refused.why.empty()) {
         outbox_.answer(std::move(done), std::move(refused));
@@ -138,7 +143,8 @@ std::optional<std::uint64_t> SessionReads::add(kvstore::Query query, OnRead done
     PendingRead read;
     read.query = std::move(query);
     read.asked_ms = cluster_.now_ms();
-    read.deadline_ms = cluster_.now_ms() + options_.timeout_ms;
+    read.patience = Patience(cluster_.now_ms(), options_, call);
+    read.exact_revision = call.exact_revision;
     read.done = std::move(done);
     read.stale_from = stale_from;
     read.replies.resize(cluster_.quorum.n);
@@ -250,6 +256,12 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
     }
     found->second.finished |= bit;
     found->second.replies[from.value] = reply;
+    if (found->second.exact_revision) {  // R3 then holds of the result and the revision together
+        found->second.replies[from.value]->digest = crypto::Hasher("read at")
+                                                        .update(reply.digest.view())
+                                                        .update(crypto::little_endian(reply.revision.value))
+                                                        .finish();
+    }
     judge(reply.nonce);
 }
 
@@ -355,7 +367,7 @@ void SessionReads::order(std::uint64_t nonce) {
     PendingRead& read = reads_.at(nonce);
     read.round = 3;
     read.finished = read.asked;
-    writes_.write(kvstore::to_operation(read.query), read.deadline_ms,
+    writes_.write(kvstore::to_operation(read.query), read.patience,
                   [this, nonce](const WriteResult& result) { ordered_answer(nonce, result); });
 }
 
@@ -370,6 +382,8 @@ void SessionReads::ordered_answer(std::uint64_t nonce, const WriteResult& result
         answer.denied = result.denied;
         if (result.denied) {
             answer.why = "this client has no right to read";
+            answer.revision = result.outcome.revision;
+            answer.replicas = result.replicas;
         }
         finish(nonce, std::move(answer));
         return;
@@ -400,11 +414,10 @@ ReadResult SessionReads::failure(const PendingRead& read) const {
     result.integrity = !read.stale_from && read.replies_most >= cluster_.quorum.q;
     const std::string refusal = read.refusal.empty() ? "" : "; last refusal: " + read.refusal;
     if (result.integrity) {
-        result.why = "replicas answered, but no quorum of them agreed within " + std::to_string(options_.timeout_ms) +
-                     " ms, and the read could not be ordered";
+        result.why = "replicas answered, but no quorum of them agreed " + read.patience.within() +
+                     ", and the read could not be ordered";
     } else {
-        result.why = "no answer from a quorum within " + std::to_string(options_.timeout_ms) + " ms (" +
-                     cluster_.connection_text() + ")";
+        result.why = "no answer from a quorum " + read.patience.within() + " (" + cluster_.connection_text() + ")";
     }
     result.why += refusal;
     return result;
@@ -414,7 +427,7 @@ void SessionReads::tick() {
     std::vector<std::uint64_t> late;
     std::vector<std::uint64_t> over;
     for (auto& [nonce, read] : reads_) {
-        if (read.deadline_ms <= cluster_.now_ms()) {
+        if (read.patience.is_over(cluster_.now_ms())) {
             late.push_back(nonce);
         } else if (read.round == 1 && read.rest_at_ms != 0 && read.rest_at_ms <= cluster_.now_ms()) {
             (void)ask_rest(nonce, read);

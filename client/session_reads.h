@@ -27,9 +27,10 @@ class SessionReads {
     // References outlive the object.
     SessionReads(const SessionOptions& options, ClusterView& cluster, SessionWrites& writes, SessionOutbox& outbox);
 
-    void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from);
+    void read(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
+              const CallOptions& call);
     // As an operation in the order of writes at once.
-    void read_in_order(kvstore::Query query, OnRead done);
+    void read_in_order(kvstore::Query query, OnRead done, const CallOptions& call);
     // Asks what waits, as far as not too many are under way.
     void start();
 
@@ -49,7 +50,8 @@ class SessionReads {
     struct PendingRead {
         kvstore::Query query;
         std::uint64_t asked_ms = 0;
-        std::uint64_t deadline_ms = 0;
+        Patience patience;
+        bool exact_revision = false;
         OnRead done;
         std::optional<consensus::ReplicaId> stale_from;
 
@@ -68,7 +70,8 @@ class SessionReads {
     };
 
     // The nonce of the new read; nothing when it was refused.
-    std::optional<std::uint64_t> add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from);
+    std::optional<std::uint64_t> add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
+                                     const CallOptions& call);
     void ask(std::uint64_t nonce, PendingRead& read, consensus::ReplicaId replica);
     [[nodiscard]] bool ask_rest(std::uint64_t nonce, PendingRead& read);
     void begin_round(std::uint64_t nonce, PendingRead& read);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,39 @@ enum class Order : std::uint8_t {
     after_earlier_puts,  // it shares their envelope, or waits until they are answered or given up
 };
 
+struct CallOptions {
+    std::uint64_t timeout_ms = 0;  // 0: the client's
+    std::stop_token stop{};        // cancels: the call ends within 10 ms, as by its time-out
+    Order order = Order::any;      // of a write
+    // Of a read: replicas must agree on the store's revision, too, which takes more rounds while others write.
+    bool exact_revision = false;
+};
+
+// When a call ends without an answer.
+struct Patience {
+    Patience() = default;
+    Patience(std::uint64_t now_ms, const SessionOptions& session, const CallOptions& call = {})
+        : timeout_ms(std::min(call.timeout_ms != 0 ? call.timeout_ms : session.timeout_ms, UINT64_MAX / 2)),
+          deadline_ms(now_ms + timeout_ms),
+          stop(call.stop) {}
+    [[nodiscard]] bool is_over(std::uint64_t now_ms) const { return deadline_ms <= now_ms || stop.stop_requested(); }
+    [[nodiscard]] std::string within() const {
+        return stop.stop_requested() ? "before it was cancelled" : "within " + std::to_string(timeout_ms) + " ms";
+    }
+
+    std::uint64_t timeout_ms = 0;
+    std::uint64_t deadline_ms = 0;
+    std::stop_token stop;
+};
+
+// The one question to ask of any result.
+enum class Verdict : std::uint8_t {
+    success,
+    refused,        // the answer is no: bad input, a missing right, a status other than ok. Nothing was changed
+    not_applied,    // no answer, and surely nothing was changed or will be: it is safe to try again
+    maybe_applied,  // no answer: read before you repeat it
+};
+
 enum class Certainty : std::uint8_t {
     done,           // w replicas agree on the outcome
     not_applied,    // surely not applied
@@ -54,6 +88,16 @@ struct WriteResult {
     consensus::SessionId session = {};           // with done: that the operation was of, for its receipt
     // The replicas find it malformed: a bug, or they are of a release that does not know such an operation.
     bool malformed = false;
+
+    [[nodiscard]] Verdict verdict() const {
+        if (certainty == Certainty::maybe_applied) {
+            return Verdict::maybe_applied;
+        }
+        if (denied || outcome.status != kvstore::Status::ok) {
+            return Verdict::refused;
+        }
+        return certainty == Certainty::done ? Verdict::success : Verdict::not_applied;
+    }
 };
 using OnWrite = std::function<void(const WriteResult&)>;
 
@@ -65,7 +109,7 @@ struct ReadResult {
     kvstore::Status status = kvstore::Status::ok;
     Bytes result;                // see kvstore/operation/answers.h
     kvstore::RangeResult range;  // the same in words when a Range was asked for and found ok
-    kvstore::Revision revision;  // of the store; exact when the path is `ordered`, otherwise a replica's word
+    kvstore::Revision revision;  // of the store; a replica's word, unless `ordered` or with exact_revision
     consensus::Height executed;
     consensus::Hlc hlc;
     std::vector<consensus::ReplicaId> replicas;
@@ -73,6 +117,12 @@ struct ReadResult {
     std::string why;
     bool denied = false;
     bool integrity = false;  // answers came, but no quorum of them agreed
+
+    [[nodiscard]] Verdict verdict() const {
+        return ok                                        ? Verdict::success
+               : denied || status != kvstore::Status::ok ? Verdict::refused
+                                                         : Verdict::not_applied;
+    }
 };
 using OnRead = std::function<void(const ReadResult&)>;
 
@@ -87,6 +137,8 @@ struct SessionStatus {
     std::size_t in_flight = 0;
     std::size_t waiting = 0;
     std::uint64_t resends = 0;
+    std::size_t connected = 0;  // replicas
+    bool disks_full = false;    // so many say so that no write is taken
 };
 
 }  // namespace loyal::client

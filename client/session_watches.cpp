@@ -66,7 +66,7 @@ void SessionWatches::start() {
     }
     range.keys_only = true;
     starting_ = true;
-    writes_.write(kvstore::Operation(std::move(range)), cluster_.now_ms() + options_.timeout_ms,
+    writes_.write(kvstore::Operation(std::move(range)), Patience(cluster_.now_ms(), options_),
                   [this, ids](const WriteResult& result) { begin(ids, result); });
 }
 
@@ -96,7 +96,7 @@ void SessionWatches::find_out_if_denied(WatchId id) {
                         book_.allowed(id);
                     }
                 },
-                {});
+                {}, {});
 }
 
 void SessionWatches::begin(const std::vector<WatchId>& ids, const WriteResult& result) {

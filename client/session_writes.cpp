@@ -41,9 +41,9 @@ SessionWrites::SessionWrites(const SessionOptions& options, const crypto::Signer
     streams_.emplace_back().id = options.session;
 }
 
-void SessionWrites::write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done, Order order) {
-    if (closed_) {
-        outbox_.answer(std::move(done), not_applied("the session is closed"));
+void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWrite done, Order order) {
+    if (closed_ || patience.stop.stop_requested()) {
+        outbox_.answer(std::move(done), not_applied(closed_ ? "the session is closed" : "it was cancelled"));
         return;
     }
     // What breaks a limit of every replica: found here, it is surely not applied.
@@ -67,7 +67,7 @@ void SessionWrites::write(kvstore::Operation operation, std::uint64_t deadline_m
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
     waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, false, cluster_.now_ms(),
-                             deadline_ms, std::move(done), order});
+                             std::move(patience), std::move(done), order});
 }
 
 // ---- Launching
@@ -295,16 +295,22 @@ void SessionWrites::disconnected(ReplicaId replica) {
 }
 
 void SessionWrites::tick() {
-    while (!waiting_.empty() && waiting_.front().deadline_ms <= cluster_.now_ms()) {
-        outbox_.answer(std::move(waiting_.front().done),
-                       not_applied("it could not be handed to the replicas within " +
-                                   std::to_string(options_.timeout_ms) + " ms (" + cluster_.connection_text() + ")"));
-        waiting_.pop_front();
+    const auto is_over = [this](const Asked& asked) { return asked.patience.is_over(cluster_.now_ms()); };
+    if (std::any_of(waiting_.begin(), waiting_.end(), is_over)) {
+        for (Asked& asked : std::exchange(waiting_, {})) {
+            if (is_over(asked)) {
+                outbox_.answer(std::move(asked.done),
+                               not_applied("it could not be handed to the replicas " + asked.patience.within() + " (" +
+                                           cluster_.connection_text() + ")"));
+            } else {
+                waiting_.push_back(std::move(asked));
+            }
+        }
     }
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
             for (SentOperation& operation : envelope.operations) {
-                if (operation.open && operation.asked.deadline_ms <= cluster_.now_ms()) {
+                if (operation.open && is_over(operation.asked)) {
                     settle(envelope, operation, timed_out(envelope, operation));
                 }
             }

@@ -42,7 +42,7 @@ class SessionWrites {
     SessionWrites(const SessionOptions& options, const crypto::Signer* signer, ClusterView& cluster,
                   SessionOutbox& outbox);
 
-    void write(kvstore::Operation operation, std::uint64_t deadline_ms, OnWrite done, Order order = Order::any);
+    void write(kvstore::Operation operation, Patience patience, OnWrite done, Order order = Order::any);
     // Signs and sends what waits, as far as it may go now.
     void launch();
 

@@ -23,6 +23,8 @@ struct WatchOptions {
     std::optional<kvstore::Revision> from;
     bool want_previous = false;
     std::uint64_t progress_ms = 0;  // how often to tell that all is told, while nothing happens; 0: never
+    bool want_authors = false;
+    bool whole_revisions = false;  // the changes of one revision are told together, however many they are
 };
 
 struct WatchNews {

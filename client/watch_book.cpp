@@ -148,6 +148,7 @@ void WatchBook::ask(WatchId id, Watch& watch, std::size_t replica) {
     request.begin = watch.options.begin;
     request.end = watch.options.end;
     request.want_previous = watch.options.want_previous;
+    request.want_authors = watch.options.want_authors;
     outgoing_.push_back({ReplicaId(static_cast<std::uint16_t>(replica)), std::move(request)});
 }
 
@@ -300,6 +301,9 @@ void WatchBook::tick_watch(WatchId id, Watch& watch) {
         tell(id, std::move(news));
     } else if (live >= quorum_.w) {
         watch.behind = false;
+    }
+    if (!watch.held.empty()) {
+        advance(id, watch);
     }
     if (watch.options.progress_ms != 0 && now_ms_ >= watch.progress_told_ms + watch.options.progress_ms) {
         advance(id, watch);

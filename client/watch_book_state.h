@@ -63,6 +63,7 @@ struct WatchBook::Watch {
     bool behind = false;
     kvstore::ChangeId at;  // told up to here; what progress says of it is looked at when it is needed
     std::vector<Stream> streams;
+    std::vector<kvstore::Change> held;  // agreed on, and of a revision that is not whole yet
     std::uint64_t progress_told_ms = 0;
     kvstore::ChangeId progress_told;
     std::uint64_t compacted_since_ms = 0;  // w replicas say so

@@ -1,5 +1,6 @@
 // What replicas tell about watches, and what of it is believed.
 #include <functional>
+#include <utility>
 
 #include "client/watch_book_state.h"
 
@@ -177,12 +178,22 @@ void WatchBook::advance(WatchId id, Watch& watch) {
         return;
     }
     WatchNews news;
+    news.changes = std::exchange(watch.held, {});
     settle_position(watch);
     drop_told(id, watch);
     while (const Change* next = agreed_next(watch)) {
         watch.at = next->now.id;
         news.changes.push_back(*next);
         drop_told(id, watch);
+    }
+    if (watch.options.whole_revisions) {
+        settle_position(watch);
+        drop_told(id, watch);
+        const auto rest = std::partition_point(news.changes.begin(), news.changes.end(), [&](const Change& change) {
+            return change.now.id.revision <= whole_revision(watch.at);
+        });
+        watch.held.assign(std::make_move_iterator(rest), std::make_move_iterator(news.changes.end()));
+        news.changes.erase(rest, news.changes.end());
     }
     if (!news.changes.empty()) {
         news.revision = whole_revision(watch.at);

@@ -53,10 +53,30 @@ std::vector<std::string> command_line_of(pid_t pid) {
     return words;
 }
 
+struct Daemon {
+    std::string program;
+    std::vector<std::pair<std::string, std::string>> options;  // by which it is told from others
+    fs::path pid_file, log;
+};
+
+Daemon replica_daemon(const Cluster& cluster, std::uint16_t id) {
+    return {"loyald",
+            {{"--config", config_path_of(cluster)}, {"--id", std::to_string(id)}},
+            cluster.pid_path(id),
+            cluster.log_path(id)};
+}
+
+Daemon gateway_daemon(const Cluster& cluster) {
+    return {"loyal-gateway",
+            {{"--cluster", config_path_of(cluster)}},
+            gateway_file(cluster, "pid"),
+            gateway_file(cluster, "log")};
+}
+
 // A zombie still has a pid and, on some kernels, a command line, but is no running replica.
-bool is_loyald_of(pid_t pid, const fs::path& config, std::uint16_t id) {
+bool is_daemon(pid_t pid, const Daemon& daemon) {
     const std::vector<std::string> words = command_line_of(pid);
-    if (words.empty() || fs::path(words[0]).filename() != "loyald") {
+    if (words.empty() || fs::path(words[0]).filename() != daemon.program) {
         return false;
     }
     const auto follows = [&](const std::string& option, const std::string& value) {
@@ -65,7 +85,8 @@ bool is_loyald_of(pid_t pid, const fs::path& config, std::uint16_t id) {
                                [&](const std::string& a, const std::string& b) { return a == option && b == value; });
         return found != words.end() || std::find(words.begin(), words.end(), option + "=" + value) != words.end();
     };
-    return follows("--config", config.string()) && follows("--id", std::to_string(id));
+    return std::all_of(daemon.options.begin(), daemon.options.end(),
+                       [&](const auto& each) { return follows(each.first, each.second); });
 }
 
 std::optional<pid_t> read_pid(const fs::path& path) {
@@ -84,6 +105,72 @@ std::optional<pid_t> read_pid(const fs::path& path) {
 
 tl::unexpected<Error> system_refusal(const std::string& what, int error) {
     return fail(Errc::internal, fmt::format("{}: {}", what, std::strerror(error)));
+}
+
+std::optional<ProcessHandle> find_daemon(const Daemon& daemon) {
+    const std::optional<pid_t> pid = read_pid(daemon.pid_file);
+    if (!pid) {
+        return std::nullopt;
+    }
+    // The handle comes first: a pid that was recycled before it is noticed below, and none can be recycled after it.
+    std::optional<ProcessHandle> process = open_process(*pid);
+    if (!process || process->wait_for_end(0) || !is_daemon(*pid, daemon)) {
+        return std::nullopt;
+    }
+    return process;
+}
+
+Result<ProcessHandle> start_daemon(const fs::path& program, const Daemon& daemon) {
+    const fs::path& log = daemon.log;
+    std::error_code error;
+    fs::create_directories(log.parent_path(), error);
+    if (error) {
+        return system_refusal(log.parent_path().string(), error.value());
+    }
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    ::posix_spawn_file_actions_init(&actions);
+    ::posix_spawnattr_init(&attributes);
+    ::posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    ::posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
+    ::posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
+    // Whatever else the caller left open (a pipe, say) must not stay open for as long as it lives.
+    ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    // Signals as in a fresh process, whatever this one's caller blocked or ignored.
+    sigset_t none;
+    sigset_t all;
+    ::sigemptyset(&none);
+    ::sigfillset(&all);
+    ::posix_spawnattr_setsigmask(&attributes, &none);
+    ::posix_spawnattr_setsigdefault(&attributes, &all);
+    ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+
+    std::vector<std::string> words = {program.string()};
+    for (const auto& [option, value] : daemon.options) {
+        words.insert(words.end(), {option, value});
+    }
+    std::vector<char*> arguments;
+    std::transform(words.begin(), words.end(), std::back_inserter(arguments),
+                   [](std::string& word) { return word.data(); });
+    arguments.push_back(nullptr);
+    pid_t pid = 0;
+    const int failed = ::posix_spawn(&pid, program.c_str(), &actions, &attributes, arguments.data(), environ);
+    ::posix_spawn_file_actions_destroy(&actions);
+    ::posix_spawnattr_destroy(&attributes);
+    if (failed != 0) {
+        return system_refusal(fmt::format("{} cannot be started (log {})", program.string(), log.string()), failed);
+    }
+    std::optional<ProcessHandle> process = open_process(pid);
+    if (!process) {
+        return system_refusal("pidfd_open", errno);
+    }
+    fs::remove(daemon.pid_file, error);  // of an earlier life; the cluster's lock is held
+    const Result<void> written = write_new_file(daemon.pid_file, view_of(fmt::format("{}\n", pid)), 0644);
+    if (!written) {
+        (void)process->signal(SIGTERM);  // nobody could find it again
+        return tl::unexpected(written.error());
+    }
+    return std::move(*process);
 }
 
 }  // namespace
@@ -150,11 +237,11 @@ ClusterLock::~ClusterLock() {
 }
 ClusterLock::ClusterLock(ClusterLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
 
-Result<fs::path> find_loyald() {
+Result<fs::path> find_program(const std::string& name) {
     std::error_code error;
     const fs::path self = fs::read_symlink("/proc/self/exe", error);
     if (!error) {
-        const fs::path beside = self.parent_path() / "loyald";
+        const fs::path beside = self.parent_path() / name;
         if (::access(beside.c_str(), X_OK) == 0) {
             return beside;
         }
@@ -163,78 +250,39 @@ Result<fs::path> find_loyald() {
     const std::string folders = path == nullptr ? "" : path;
     for (std::size_t begin = 0; begin < folders.size();) {
         const std::size_t end = std::min(folders.find(':', begin), folders.size());
-        const fs::path candidate = fs::path(folders.substr(begin, end - begin)) / "loyald";
+        const fs::path candidate = fs::path(folders.substr(begin, end - begin)) / name;
         if (::access(candidate.c_str(), X_OK) == 0) {
             return candidate;
         }
         begin = end + 1;
     }
-    return fail(Errc::invalid_argument, "loyald is neither beside this program nor in PATH");
+    return fail(Errc::invalid_argument, name + " is neither beside this program nor in PATH");
 }
 
 std::optional<ProcessHandle> find_replica(const Cluster& cluster, std::uint16_t id) {
-    const std::optional<pid_t> pid = read_pid(cluster.pid_path(id));
-    if (!pid) {
-        return std::nullopt;
-    }
-    // The handle comes first: a pid that was recycled before it is noticed below, and none can be recycled after it.
-    std::optional<ProcessHandle> process = open_process(*pid);
-    if (!process || process->wait_for_end(0) || !is_loyald_of(*pid, config_path_of(cluster), id)) {
-        return std::nullopt;
-    }
-    return process;
+    return find_daemon(replica_daemon(cluster, id));
 }
 
 Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, std::uint16_t id) {
-    const fs::path log = cluster.log_path(id);
-    std::error_code error;
-    fs::create_directories(log.parent_path(), error);
-    if (error) {
-        return system_refusal(log.parent_path().string(), error.value());
-    }
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    ::posix_spawn_file_actions_init(&actions);
-    ::posix_spawnattr_init(&attributes);
-    ::posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    ::posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0644);
-    ::posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
-    // Whatever else the caller left open (a pipe, say) must not stay open for as long as the replica lives.
-    ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-    // Signals as in a fresh process, whatever this one's caller blocked or ignored.
-    sigset_t none;
-    sigset_t all;
-    ::sigemptyset(&none);
-    ::sigfillset(&all);
-    ::posix_spawnattr_setsigmask(&attributes, &none);
-    ::posix_spawnattr_setsigdefault(&attributes, &all);
-    ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+    return start_daemon(loyald, replica_daemon(cluster, id));
+}
 
-    std::vector<std::string> words = {loyald.string(), "--config", config_path_of(cluster).string(), "--id",
-                                      std::to_string(id)};
-    std::vector<char*> arguments;
-    std::transform(words.begin(), words.end(), std::back_inserter(arguments),
-                   [](std::string& word) { return word.data(); });
-    arguments.push_back(nullptr);
-    pid_t pid = 0;
-    const int failed = ::posix_spawn(&pid, loyald.c_str(), &actions, &attributes, arguments.data(), environ);
-    ::posix_spawn_file_actions_destroy(&actions);
-    ::posix_spawnattr_destroy(&attributes);
-    if (failed != 0) {
-        return system_refusal(
-            fmt::format("replica {} cannot be started ({}, log {})", id, loyald.string(), log.string()), failed);
-    }
-    std::optional<ProcessHandle> process = open_process(pid);
-    if (!process) {
-        return system_refusal("pidfd_open", errno);
-    }
-    remove_pid_file(cluster, id);  // of an earlier life; the cluster's lock is held
-    const Result<void> written = write_new_file(cluster.pid_path(id), view_of(fmt::format("{}\n", pid)), 0644);
-    if (!written) {
-        (void)process->signal(SIGTERM);  // nobody could find it again
-        return tl::unexpected(written.error());
-    }
-    return std::move(*process);
+fs::path gateway_file(const Cluster& cluster, const std::string& kind) {
+    return cluster.directory / "run" / ("gateway." + kind);
+}
+
+std::optional<ProcessHandle> find_gateway(const Cluster& cluster) {
+    return find_daemon(gateway_daemon(cluster));
+}
+
+Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key, const std::string& listen) {
+    Daemon daemon = gateway_daemon(cluster);
+    const fs::path program = TRY(find_program(daemon.program));
+    const fs::path url = gateway_file(cluster, "url");
+    std::error_code ignored;
+    fs::remove(url, ignored);
+    daemon.options.insert(daemon.options.end(), {{"--key", key}, {"--listen", listen}, {"--url-file", url}});
+    return start_daemon(program, daemon);
 }
 
 void remove_pid_file(const Cluster& cluster, std::uint16_t id) {

@@ -51,8 +51,8 @@ class ClusterLock {
     int fd_;
 };
 
-// loyald beside this program, else in PATH.
-[[nodiscard]] Result<std::filesystem::path> find_loyald();
+// Beside this program, else in PATH.
+[[nodiscard]] Result<std::filesystem::path> find_program(const std::string& name);
 
 // The replica's process as its pid file says, if that process lives and really is loyald for this cluster and id.
 [[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, std::uint16_t id);
@@ -60,6 +60,12 @@ class ClusterLock {
 [[nodiscard]] Result<ProcessHandle> start_replica(const std::filesystem::path& loyald, const Cluster& cluster,
                                                   std::uint16_t id);
 void remove_pid_file(const Cluster& cluster, std::uint16_t id);
+
+// The same of the one gateway that `loyal cluster up` may start. Its files: "pid", "log", and "url" once it listens.
+[[nodiscard]] std::filesystem::path gateway_file(const Cluster& cluster, const std::string& kind);
+[[nodiscard]] std::optional<ProcessHandle> find_gateway(const Cluster& cluster);
+[[nodiscard]] Result<ProcessHandle> start_gateway(const Cluster& cluster, const std::filesystem::path& key,
+                                                  const std::string& listen);
 
 [[nodiscard]] std::vector<std::string> last_lines(const std::filesystem::path& file, std::size_t count);
 

@@ -43,10 +43,13 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2 };
 //   0  release 2c1d6a4
 //   1  equal envelopes and the margin of leases
 //   2  everybody knows of fast commits (N6, V4)
-//   3  this one: results are hashed for receipts only (S1); history fills pages, and asks for blocks that drop it (B5)
-inline constexpr std::uint8_t execution_rules_newest = 3;
+//   3  results are hashed for receipts only (S1); history fills pages, and asks for blocks that drop it (B5)
+//   4  this one: what etcd's clients ask of operations (kvstore::execution_rules_of); changes name their authors
+inline constexpr std::uint8_t execution_rules_newest = 4;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
+inline constexpr std::uint8_t execution_rules_etcd = 4;
+inline constexpr std::uint8_t execution_rules_authors = 4;
 
 struct Header {
     View view;

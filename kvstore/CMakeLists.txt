@@ -1,25 +1,22 @@
+# loyal_data: what clients know as well: operations, the form of the state, and proofs of it.
+file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp)
+loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus PRIVATE PkgConfig::xxhash)
+
 # The replicated state, its storage and the durable consensus log. Of consensus it knows blocks, envelopes and records,
 # not the protocol; LMDB stays inside store/lmdb_store.cpp, store/free_pages.cpp and store/store_check.cpp.
 loyal_library(loyal_kvstore
     SOURCES
-        checkpoint/checkpoint_reader.cpp checkpoint/checkpoint_tables.cpp checkpoint/checkpoint_taker.cpp
-        checkpoint/checkpoints.cpp checkpoint/snapshot_proof.cpp checkpoint/snapshot_taker.cpp
-        checkpoint/sorted_runs.cpp checkpoint/state_builder.cpp checkpoint/state_proof.cpp checkpoint/state_scrubber.cpp checkpoint/whole_state.cpp
         log/consensus_log.cpp log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
         log/log_append.cpp log/log_file.cpp log/log_index.cpp log/log_inspection.cpp log/log_mending.cpp
         log/log_proofs.cpp log/log_reading.cpp log/log_recovery.cpp log/log_start.cpp log/log_takeover.cpp
         log/log_truncation.cpp log/record_format.cpp log/record_places.cpp log/record_reader.cpp
         log/store_log_records.cpp
-        operation/answers.cpp operation/history.cpp operation/operation.cpp operation/operation_check.cpp
-        operation/operation_reading.cpp operation/operation_rights.cpp operation/operation_room.cpp operation/outcome.cpp operation/receipt.cpp
-        operation/result_tree.cpp operation/rights.cpp
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/generation_writer.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_store.cpp store/page_walk.cpp store/readable_map.cpp
         store/reader_table.cpp store/store_check.cpp
-        tables/kv_tables.cpp tables/leases.cpp tables/linked_table.cpp tables/sessions.cpp tables/state_digest.cpp
-    PUBLIC loyal_base loyal_crypto loyal_consensus
+    PUBLIC loyal_data
     PRIVATE PkgConfig::lmdb PkgConfig::xxhash)
 # It defines functions of the C library, which the headers of the others may bring as inline ones.
 set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

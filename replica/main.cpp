@@ -3,11 +3,9 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 
 #include <CLI/CLI.hpp>
 #include <chrono>
-#include <csignal>
 #include <cstdio>
 #include <exception>
 #include <thread>
@@ -16,6 +14,7 @@
 #include <mimalloc.h>
 #endif
 
+#include "base/daemon.h"
 #include "base/fast_paths.h"
 #include "replica/disk/lasting_fault.h"
 #include "replica/replica.h"
@@ -57,19 +56,10 @@ void define(CLI::App& app, Arguments& arguments) {
 
 void start_logging(const Arguments& arguments) {
     auto logger = spdlog::stderr_logger_mt("loyald");
-    logger->set_pattern("time=%Y-%m-%dT%H:%M:%S.%e%z level=%l replica=" + std::to_string(arguments.id) + " %v");
+    logger->set_pattern(loyal::log_pattern("replica=" + std::to_string(arguments.id)));
     logger->set_level(spdlog::level::from_str(arguments.log_level));
     logger->flush_on(spdlog::level::info);
     spdlog::set_default_logger(std::move(logger));
-}
-
-// Many clients need many descriptors; the soft limit is often 1024.
-void raise_descriptor_limit() {
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        ::setrlimit(RLIMIT_NOFILE, &limit);
-    }
 }
 
 // Memory that is free for a moment is needed again at the next block: to give it back and have it cleared anew costs
@@ -200,9 +190,7 @@ int main(int argc, char** argv) {
         const int code = app.exit(error);
         return code == 0 ? 0 : static_cast<int>(FatalCode::config);
     }
-    std::signal(SIGPIPE, SIG_IGN);
-    std::signal(SIGHUP, SIG_IGN);  // noted once the replica runs
-    raise_descriptor_limit();
+    loyal::prepare_to_serve();
     keep_memory_for_a_while();
     loyal::crypto::initialize();
     start_logging(arguments);

@@ -36,6 +36,9 @@ wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
 client              : base crypto consensus kvstore wire config
+gateway             : base crypto consensus kvstore config client
+gateway/transport   :
+gateway/etcd        : gateway/transport
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
 replica/disk        :
@@ -81,6 +84,7 @@ FORBIDDEN = (
     # State is made of blocks, not of the rules by which they were agreed on.
     (r"kvstore/", r"consensus/(?!(types|envelope|messages|input_effect|quorum)\.h)"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
+    (r"(?!gateway/transport/|tests/)", r"nghttp2/|openssl/|boost/asio/ssl"),
     (r"config/", "|".join((PROTOBUF, ARGUMENTS))),
     # Time comes in as a number, so that the simulator can run them.
     (r"replica/node/", "|".join((NETWORK, THREADS, CHANCE))),

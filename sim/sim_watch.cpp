@@ -33,7 +33,7 @@ void SimWatch::tick() {
 void SimWatch::begin(std::optional<Revision> from) {
     options_ = {};
     options_.from = from;
-    options_.want_previous = random_.one_in(2);
+    options_.want_previous = options_.want_authors = random_.one_in(2);
     options_.progress_ms = random_.one_in(2) ? 100 : 0;
     options_.begin = bytes_of(workload_.key(random_.below(workload_.keys)));
     if (random_.one_in(3)) {
@@ -119,6 +119,7 @@ void SimWatch::on_changes(const WatchNews& news) {
         }
         Change committed = *expected;
         if (!options_.want_previous) {
+            committed.author.clear();
             committed.previous.reset();
             committed.previous_dropped = false;
         }

@@ -1,3 +1,34 @@
+# tests_unit, tests_system ...: all programs of a label, so that a stage builds no more than it runs. "memory" is what
+# takes bytes apart that come from outside, and what has threads or an event loop.
+foreach(label unit memory scenario sim system)
+    add_custom_target(tests_${label})
+endforeach()
+
+# loyal_test(NAME SOURCES ... LINK ... LABELS ... LONG ...): a GoogleTest program, registered test by test. Labels are
+# those above. With sanitizers a process takes longer to start than most tests take: there a program runs in a few shards,
+# properties are tried with fewer inputs, and the LONG tests (GoogleTest patterns) are left out: they do the same a
+# thousand times over, which says no more of memory and threads than the short ones and the swarm do.
+function(loyal_test name)
+    cmake_parse_arguments(ARG "" "" "SOURCES;LINK;LABELS;LONG" ${ARGN})
+    list(JOIN ARG_LONG ":" long_tests)
+    add_executable(${name} ${ARG_SOURCES})
+    target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gtest_main GTest::gmock loyal_flags)
+    if(LOYAL_SANITIZE)
+        foreach(shard RANGE 3)
+            add_test(NAME ${name}.${shard} COMMAND ${name})
+            set_tests_properties(${name}.${shard} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900
+                ENVIRONMENT
+                "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};GTEST_FILTER=-${long_tests};RC_PARAMS=max_success=20")
+        endforeach()
+    else()
+        list(GET ARG_LABELS 0 stage)  # a list would be taken for further properties
+        gtest_discover_tests(${name} PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+    endif()
+    foreach(label ${ARG_LABELS})
+        add_dependencies(tests_${label} ${name})
+    endforeach()
+endfunction()
+
 set(LOYAL_TEST_UNITS ${CMAKE_UNITY_BUILD_BATCH_SIZE} CACHE STRING "How many files of a test are compiled as one")
 set(CMAKE_UNITY_BUILD_BATCH_SIZE ${LOYAL_TEST_UNITS})
 

@@ -30,6 +30,7 @@ Bytes encode_change(const Change& change) {
         view.previous = change.previous->view();
     }
     view.previous_dropped = change.previous_dropped;
+    view.author = view_of(change.author);
     kvstore::append_change(content, view);
     return content;
 }

@@ -34,6 +34,7 @@ struct Watch {
     Bytes begin;               // a single key when `end` is absent
     std::optional<Bytes> end;  // exclusive; empty means "to the end"
     bool want_previous = false;
+    bool want_authors = false;  // clients of release 2c1d6a4 could not read them
 };
 struct Unwatch {
     WatchId id;

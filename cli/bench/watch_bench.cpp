@@ -46,7 +46,7 @@ class WatchBench {
         for (std::size_t i = 0; i < plan_.watches; ++i) {
             client::WatchOptions options;
             options.begin = bytes_of(prefix_of(i));
-            options.end = end_of_prefix(options.begin);
+            options.end = kvstore::end_of_prefix(options.begin);
             (void)watchers[i % watchers.size()]->watch(options, [this, i](const WatchNews& news) { on_news(i, news); });
         }
         std::unique_lock lock(mutex_);

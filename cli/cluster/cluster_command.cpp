@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/gateway_control.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/log_view.h"
 #include "cli/cluster/replica_control.h"
@@ -25,6 +26,8 @@ struct ClusterArguments {
     std::string directory;
     InitArguments init;
     std::vector<std::uint16_t> only;
+    bool gateway = false;
+    std::string gateway_listen = "127.0.0.1:2379";
     bool yes = false;
     bool keep_keys = false;
 };
@@ -113,7 +116,7 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
 }
 
 void print_lines(const Globals& globals, const config::Cluster& cluster, const std::vector<ReplicaLine>& lines,
-                 Json document) {
+                 const std::optional<GatewayLine>& gateway, Json document) {
     if (globals.format == OutputFormat::json) {
         document["replicas"] = Json::array();
         for (const ReplicaLine& line : lines) {
@@ -122,12 +125,18 @@ void print_lines(const Globals& globals, const config::Cluster& cluster, const s
             row["state"] = line.state;
             document["replicas"].push_back(row);
         }
+        if (gateway) {
+            document["gateway"] = Json{{"pid", gateway->pid}, {"url", gateway->url}};
+        }
         print_json(document);
         return;
     }
     for (const ReplicaLine& line : lines) {
         print(fmt::format("replica {}  pid {:<8} {}  {}\n", line.id, line.pid ? std::to_string(*line.pid) : "-",
                           addresses_of(cluster.replicas[line.id]), line.state));
+    }
+    if (gateway) {
+        print(fmt::format("gateway    pid {:<8} {}\n", gateway->pid, gateway->url));
     }
 }
 
@@ -151,7 +160,11 @@ Answer<config::Cluster> load_or_create(const Globals& globals, ClusterArguments&
 Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_or_create(globals, arguments));
     const UpResult result = TRY(bring_up(cluster, globals, arguments.only));
-    print_lines(globals, cluster, result.replicas, Json{{"serving", result.serving}});
+    std::optional<GatewayLine> gateway;
+    if (arguments.gateway) {
+        gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));
+    }
+    print_lines(globals, cluster, result.replicas, gateway, Json{{"serving", result.serving}});
     for (const std::string& death : result.deaths) {
         print_error(death);
     }
@@ -174,8 +187,12 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
 
 Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(folder_of(globals, arguments.directory)));
+    std::optional<GatewayLine> gateway;
+    if (arguments.only.empty()) {
+        gateway = TRY(bring_gateway_down(cluster));
+    }
     const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
-    print_lines(globals, cluster, lines, Json::object());
+    print_lines(globals, cluster, lines, gateway, Json::object());
     const bool left =
         std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.state == "does not end"; });
     return left ? Answer<Exit>(refuse(Exit::internal, "system", "a replica does not end, even after SIGKILL"))
@@ -229,6 +246,7 @@ Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
             data_locks.push_back(std::move(*data));
         }
     }
+    TRY(bring_gateway_down(cluster));
     TRY(remove_cluster(cluster, arguments.keep_keys));
     if (globals.format == OutputFormat::json) {
         print_json(Json{{"wiped", cluster.directory.string()}, {"keys_kept", arguments.keep_keys}});
@@ -298,6 +316,10 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
                     "  loyal cluster up ./new --replicas 7");
     add_directory(up_command, *up_arguments);
     add_only(up_command, *up_arguments);
+    CLI::Option* gateway = up_command->add_flag("--gateway", up_arguments->gateway, "And a gateway for etcd's clients");
+    up_command->add_option("--gateway-listen", up_arguments->gateway_listen, "Its address (port 0: a free one)")
+        ->capture_default_str()
+        ->needs(gateway);
     add_init_options(up_command, up_arguments->init);
     when_chosen(up_command, context, [&context, up_arguments] { return up(context.globals, *up_arguments); });
 

@@ -69,7 +69,7 @@ class Starting {
 };
 
 Answer<void> Starting::start(const std::vector<std::uint16_t>& ids) {
-    const std::filesystem::path loyald = TRY(config::find_loyald().map_error(failure_of));
+    const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
     for (const std::uint16_t id : ids) {
         if (std::optional<ProcessHandle> running = config::find_replica(cluster_, id)) {
             replicas_.emplace(id, Replica{std::move(*running), false, false, ""});
@@ -162,9 +162,9 @@ Answer<void> Starting::wait() {
         if (!result_.serving && answer.valid() &&
             answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
             const client::ReadResult got = answer.get();
-            result_.serving = got.ok;
+            result_.serving = got.ok || (got.denied && !got.replicas.empty());  // a quorum has said so
             result_.why = got.why;
-            if (got.denied) {
+            if (got.denied && !result_.serving) {
                 return refuse(
                     Exit::not_allowed, "not_allowed",
                     "the replicas are up, but do not know this client's key, so it cannot be seen whether they serve");

@@ -94,8 +94,7 @@ class Exporter {
             }
             more = page.range.more && !page.range.items.empty();
             if (more) {
-                range.begin = page.range.items.back().key;
-                range.begin.push_back(0);
+                range.begin = kvstore::key_after(page.range.items.back().key);
             }
             if (progress_.due()) {
                 progress_.show(transfer_text(progress_of(exported)));
@@ -200,10 +199,12 @@ Answer<Exit> export_records(const Globals& globals, const ExportOptions& options
     Sink sink = TRY(Sink::open(options, format, prefix));
     kvstore::Range range;
     range.begin = prefix;
-    range.end = end_of_prefix(prefix);
+    range.end = kvstore::end_of_prefix(prefix);
     if (const std::optional<Bytes> last = sink.last_key()) {
-        range.begin = *last;
-        range.begin.push_back(0);
+        range.begin = kvstore::key_after(*last);
+        if (range.begin.empty()) {
+            range.end = range.begin = *last;  // no key can be behind it
+        }
     }
     const Exported exported = TRY(Exporter(*connection.client, sink, format).run(range));
     note_moments(exported, sink.records_before());

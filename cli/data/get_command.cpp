@@ -10,9 +10,9 @@
 #include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
 #include "cli/data/proof_commands.h"
-#include "cli/data/range_pages.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/model_arguments.h"
+#include "client/recipes/range_pages.h"
 
 namespace loyal::cli {
 
@@ -185,18 +185,22 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
     if (options.replica && *options.replica >= connection.cluster.replicas.size()) {
         return refuse_input(fmt::format("there is no replica {}", *options.replica));
     }
-    std::optional<StaleSource> stale;
+    std::optional<client::StaleSource> stale;
     if (options.consistency == Consistency::stale) {
         stale.emplace();
         if (options.replica) {
             stale->from = consensus::ReplicaId(*options.replica);
         }
     }
-    RangePages pages(*connection.client, range, options.limit, stale);
+    client::RangePages pages(*connection.client, range, options.limit, stale);
     RangePrinter printer(options, globals.format);
-    while (true) {
+    for (bool first = true;; first = false) {
+        const auto failed = [first](const client::Failure& failure) {
+            const bool is_cut = !first && failure.status == kvstore::Status::compacted;
+            return is_cut ? Failure{Exit::negative, "compacted", failure.why} : failure_of_read(failure);
+        };
         client::ReadResult page;
-        const bool got = TRY(pages.next(page));
+        const bool got = TRY(pages.next(page).map_error(failed));
         if (!got) {
             printer.finish(pages.more());
             return Exit::done;

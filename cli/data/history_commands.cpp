@@ -19,10 +19,11 @@ struct HistoryOptions {
     std::string key;
     std::string revision;
     std::uint64_t limit = 0;
+    bool authors = false;
     TextForm form = TextForm::plain;
 };
 
-Json version_json(const kvstore::Item& item) {
+Json version_json(const kvstore::Item& item, bool with_author) {
     Json document = item_json(item, false);
     document.erase("key");
     const bool deleted = item.version == 0;
@@ -30,6 +31,9 @@ Json version_json(const kvstore::Item& item) {
         document["value"] = nullptr;
     }
     document["deleted"] = deleted;
+    if (with_author) {
+        document["author"] = author_json(item.author);
+    }
     return document;
 }
 
@@ -42,14 +46,19 @@ void print_versions(const std::vector<kvstore::Item>& items, const HistoryOption
                             rfc3339(item.timestamp.wall_ms()), item.version == 0 ? "del" : "put",
                             printable(item.value, options.form)});
         }
+        for (std::size_t i = 0; options.authors && i < rows.size(); ++i) {
+            rows[i].insert(rows[i].begin(), i == 0 ? "AUTHOR" : author_text(items[i - 1].author));
+        }
         print(table(rows));
         return;
     }
     for (const kvstore::Item& item : items) {
         if (format == OutputFormat::json) {
-            print((first ? "" : ",") + version_json(item).dump(-1, ' ', false, Json::error_handler_t::replace));
+            print((first ? "" : ",") +
+                  version_json(item, options.authors).dump(-1, ' ', false, Json::error_handler_t::replace));
             first = false;
         } else {
+            print(options.authors ? author_text(item.author) + "\t" : "");
             print(fmt::format("{}\t{}\t{}\t{}\n", item.revision.value, rfc3339(item.timestamp.wall_ms()),
                               item.version == 0 ? "del" : "put", value_line(item.value, options.form)));
         }
@@ -61,6 +70,7 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
     kvstore::Range range;
     range.begin = std::move(key);
     range.history = true;
+    range.authors = options.authors;
     if (!options.revision.empty()) {
         const std::uint64_t revision = TRY(number_argument(options.revision, "--rev: a revision"));
         range.revision = kvstore::Revision(revision);
@@ -122,6 +132,7 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
     command->add_option("key", options->key, "The key")->required();
     command->add_option("--rev", options->revision, "From this revision back")->type_name("R");
     command->add_option("--limit", options->limit, "At most so many versions (0: all that are known)");
+    command->add_flag("--authors", options->authors, "With the client that signed each change, as the first column");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return history(context.globals, *options); });
 

@@ -52,6 +52,14 @@ std::string item_table(const std::vector<kvstore::Item>& items, TextForm form, b
     return table(rows);
 }
 
+Json author_json(const std::string& author) {
+    return author.empty() ? Json() : Json(author);
+}
+
+std::string author_text(const std::string& author) {
+    return author.empty() ? "-" : printable(view_of(author), TextForm::plain);
+}
+
 Json write_json(const client::WriteResult& result) {
     return Json{{"revision", result.outcome.revision.value},
                 {"timestamp", json_of(result.outcome.hlc)},

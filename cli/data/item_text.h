@@ -21,6 +21,10 @@ namespace loyal::cli {
 // Byte for byte, so that a redirection holds exactly what was put; for a person and in a shell with a newline.
 void print_value(const Globals& globals, ByteView value, TextForm form);
 
+// Where none is known: null, and "-".
+[[nodiscard]] Json author_json(const std::string& author);
+[[nodiscard]] std::string author_text(const std::string& author);
+
 // {"revision","timestamp","sequence","view","replicas"} of a write that was done.
 [[nodiscard]] Json write_json(const client::WriteResult& result);
 // "fast", "ordered" or "stale".

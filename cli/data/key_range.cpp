@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "cli/terminal/bytes_argument.h"
+#include "kvstore/operation/operation.h"
 
 namespace loyal::cli {
 
@@ -40,7 +41,7 @@ Answer<KeyRange> KeyRangeArguments::read(TextForm form) const {
         return refuse_input(fmt::format("no key is longer than {} bytes", limits::key_bytes_max));
     }
     if (by_prefix) {
-        range.end = end_of_prefix(range.begin);
+        range.end = kvstore::end_of_prefix(range.begin);
     } else if (is_range()) {
         range.end = TRY(key_argument(to_, form));
     }

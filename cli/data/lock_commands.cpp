@@ -10,10 +10,11 @@
 #include "base/limits.h"
 #include "cli/command.h"
 #include "cli/data/held_command.h"
-#include "cli/data/lock_queue.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/model_arguments.h"
+#include "client/recipes/lock.h"
+#include "client/recipes/pause.h"
 
 namespace loyal::cli {
 
@@ -35,39 +36,58 @@ struct LockOptions {
 };
 
 struct LockRequest {
-    Bytes name;
-    Bytes value;
-    std::uint64_t ttl_ms = 0;
-    std::optional<std::uint64_t> wait_ms;
+    client::LockTerms terms;
+    std::uint64_t wait_ms = 0;  // 0: for as long as it takes
 };
 
-Answer<Bytes> name_argument(const std::string& text) {
+// Ctrl-C as a token, which a signal's handler may not touch itself.
+class Cancellation {
+ public:
+    explicit Cancellation(const std::atomic<bool>& interrupted)
+        : looking_([this, &interrupted](const std::stop_token& ended) {
+              while (!interrupted && client::pause_for(look_every, ended)) {
+              }
+              source_.request_stop();
+          }) {}
+    [[nodiscard]] std::stop_token token() const { return source_.get_token(); }
+
+ private:
+    std::stop_source source_;
+    std::jthread looking_;
+};
+
+Failure failure_of_wait(const client::Failure& failure) {
+    const bool not_held = failure.status == kvstore::Status::no_lock || failure.status == kvstore::Status::no_lease;
+    return not_held ? Failure{Exit::negative, "lock_not_held", failure.why} : failure_of_read(failure);
+}
+
+Answer<void> check_lock_name(const std::string& text) {
     if (text.empty() || text.size() > limits::key_bytes_max) {
         return refuse_input(fmt::format("a lock's name has 1 to {} bytes, not {}", limits::key_bytes_max, text.size()));
     }
-    return bytes_of(text);
+    return {};
 }
 
 Answer<LockRequest> request_of(const LockOptions& options) {
     LockRequest request;
-    request.name = TRY(name_argument(options.name));
-    request.ttl_ms = TRY(ttl_argument(options.ttl));
+    TRY(check_lock_name(options.name));
+    request.terms.ttl_ms = TRY(ttl_argument(options.ttl));
     if (options.value.size() > limits::lock_value_bytes_max) {
         return refuse_input(fmt::format("the value has {} bytes; a leader shows at most {}", options.value.size(),
                                         limits::lock_value_bytes_max));
     }
-    request.value = bytes_of(options.value);
+    request.terms.value = options.value;
     if (!options.wait.empty()) {
         const Result<std::uint64_t> wait = parse_duration_ms(options.wait, limits::lease_ttl_ms_max);
         if (!wait) {
             return refuse_input("--wait: " + wait.error().message);
         }
-        request.wait_ms = *wait;
+        request.wait_ms = std::max<std::uint64_t>(*wait, 1);
     }
     return request;
 }
 
-void print_held(const Globals& globals, const LockQueue& queue, const LockOptions& options, const char* what) {
+void print_held(const Globals& globals, const client::Lock& queue, const LockOptions& options, const char* what) {
     if (globals.format != OutputFormat::json) {
         print(fmt::format("{}\n", queue.token()));
         return;
@@ -76,12 +96,12 @@ void print_held(const Globals& globals, const LockQueue& queue, const LockOption
     if (!options.value.empty()) {
         document["value"] = json_of(bytes_of(options.value));
     }
-    document["lease"] = queue.lease().value;
+    document["lease"] = queue.keeper().lease().value;
     print_json(document);
 }
 
 // Until it is lost, or the program is told to end.
-Answer<Exit> hold(const LockQueue& queue, const std::atomic<bool>& interrupted) {
+Answer<Exit> hold(const client::Lock& queue, const std::atomic<bool>& interrupted) {
     while (!interrupted) {
         if (queue.keeper().is_lost()) {
             return refuse(Exit::negative, "lock_lost", "the lock was lost: " + queue.keeper().why());
@@ -92,11 +112,11 @@ Answer<Exit> hold(const LockQueue& queue, const std::atomic<bool>& interrupted) 
 }
 
 // The command's exit code, whatever it means to the command.
-Answer<Exit> run_held(const LockQueue& queue, const LockOptions& options, const std::atomic<bool>& interrupted) {
+Answer<Exit> run_held(const client::Lock& queue, const LockOptions& options, const std::atomic<bool>& interrupted) {
     HeldCommand command =
         TRY(HeldCommand::start(options.command, {{"LOYAL_FENCING_TOKEN", std::to_string(queue.token())},
                                                  {"LOYAL_LOCK", options.name},
-                                                 {"LOYAL_LEASE", std::to_string(queue.lease().value)}}));
+                                                 {"LOYAL_LEASE", std::to_string(queue.keeper().lease().value)}}));
     bool told = false;
     while (true) {
         if (const std::optional<int> code = command.wait(look_every)) {
@@ -122,19 +142,15 @@ Answer<Exit> hold_lock(const Globals& globals, const LockOptions& options, const
     LockRequest request = TRY(request_of(options));
     Connection connection = TRY(connect(globals));
     const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::is_ignored);
-    std::unique_ptr<LockQueue> entered =
-        TRY(LockQueue::enter(*connection.client, std::move(request.name), std::move(request.value), request.ttl_ms));
-    LockQueue& queue = *entered;
-    if (const Answer<void> turn = queue.wait_for_turn(interrupted, request.wait_ms); !turn) {
-        (void)queue.leave();
-        return tl::unexpected(turn.error());
-    }
+    client::Lock queue =
+        TRY(client::Lock::enter(*connection.client, options.name, request.terms).map_error(failure_of_write));
+    TRY(queue.wait_for_turn({request.wait_ms, Cancellation(interrupted).token()}).map_error(failure_of_wait));
     print_held(globals, queue, options, what);
     const Answer<Exit> ended = finish_output().and_then(
         [&] { return options.command.empty() ? hold(queue, interrupted) : run_held(queue, options, interrupted); });
-    if (const Answer<void> left = queue.leave(); !left && !queue.keeper().is_lost()) {
+    if (const auto left = queue.leave(); !left && !queue.keeper().is_lost()) {
         print_error(
-            fmt::format("loyal: the lock could not be given up, it ends with its lease: {}\n", left.error().message));
+            fmt::format("loyal: the lock could not be given up, it ends with its lease: {}\n", left.error().why));
     }
     return ended;
 }
@@ -159,28 +175,28 @@ void print_leader(const Globals& globals, const LockOptions& options, const kvst
 }
 
 Answer<Exit> who_leads(const Globals& globals, const LockOptions& options) {
-    const Bytes name = TRY(name_argument(options.name));
+    TRY(check_lock_name(options.name));
     Connection connection = TRY(connect(globals));
-    const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
-    constexpr milliseconds observe_every(200);
-    std::uint64_t shown = 0;
-    while (!interrupted) {
-        const Answer<kvstore::LockReport> report = read_lock(*connection.client, name);
-        if (!report && (!options.observe || report.error().exit != Exit::not_applied)) {
-            return tl::unexpected(report.error());
+    if (!options.observe) {
+        const auto report = TRY(client::read_lock(*connection.client, options.name).map_error(failure_of_read));
+        if (report.queue.empty()) {
+            return refuse(Exit::negative, "no_leader", fmt::format("nobody leads {}", options.name));
         }
-        if (report && !report->queue.empty() && report->token != shown) {
-            print_leader(globals, options, *report);
-            shown = report->token;
-        }
-        if (!options.observe) {
-            return shown != 0 ? Answer<Exit>(Exit::done)
-                              : refuse(Exit::negative, "no_leader", fmt::format("nobody leads {}", options.name));
-        }
-        TRY(finish_output());
-        std::this_thread::sleep_for(observe_every);
+        print_leader(globals, options, report);
+        return Exit::done;
     }
-    return Exit::done;
+    const Cancellation cancellation(catch_interrupt(SecondInterrupt::ends_program));
+    for (std::uint64_t shown = 0;;) {
+        const auto report =
+            client::next_leader(*connection.client, options.name, shown, {.stop = cancellation.token()});
+        if (!report) {
+            return cancellation.token().stop_requested() ? Answer<Exit>(Exit::done)
+                                                         : tl::unexpected(failure_of_read(report.error()));
+        }
+        print_leader(globals, options, *report);
+        shown = report->token;
+        TRY(finish_output());
+    }
 }
 
 Answer<Exit> elect(const Globals& globals, const LockOptions& options) {

@@ -186,7 +186,7 @@ struct RequestParser {
 // The end of a range, if the request names one.
 Answer<std::optional<Bytes>> end_of(const Request& request, const Bytes& key, TextForm form) {
     if (request.prefix) {
-        return std::optional(end_of_prefix(key));
+        return std::optional(kvstore::end_of_prefix(key));
     }
     const std::string& text = request.end.empty() ? request.to : request.end;
     if (text.empty()) {

@@ -67,6 +67,9 @@ Json json_of_operation(const kvstore::Operation& operation) {
         if (put->lease.value != 0) {
             document["lease"] = put->lease.value;
         }
+        if (put->keep_value) {
+            document = {{"op", "other"}, {"operation", to_hex(kvstore::encode_operation(operation))}};
+        }
         if (put->ttl_ms != 0) {
             document["ttl_ms"] = put->ttl_ms;
         }
@@ -148,7 +151,8 @@ std::string text_of_operation(const config::Cluster& cluster, const proof::Prove
     std::string text;
     std::visit(
         OneOf{[&](const kvstore::Put& put) {
-                  text = fmt::format("  put        {}\n  value      {}\n", shown(put.key), shown(put.value));
+                  text = fmt::format("  put        {}\n  value      {}\n", shown(put.key),
+                                     put.keep_value ? "as it was" : shown(put.value));
               },
               [&](const kvstore::Delete& erase) { text = fmt::format("  del        {}\n", shown(erase.key)); },
               [&](const kvstore::CompareAndSet& cas) {

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/data/item_text.h"
 #include "cli/data/key_range.h"
 #include "cli/records/record_format.h"
 #include "cli/terminal/interrupt.h"
@@ -26,6 +27,7 @@ struct WatchArguments {
     KeyRangeArguments keys;
     std::optional<std::uint64_t> revision;
     bool previous = false;
+    bool authors = false;
     bool progress = false;
     std::uint64_t limit = 0;
     TextForm form = TextForm::plain;
@@ -44,6 +46,7 @@ Answer<client::WatchOptions> watched(const WatchArguments& arguments) {
         options.from = kvstore::Revision(*arguments.revision);
     }
     options.want_previous = arguments.previous;
+    options.want_authors = arguments.authors;
     options.progress_ms = arguments.progress ? progress_every_ms : 0;
     return options;
 }
@@ -55,7 +58,7 @@ Json json_of_record(const kvstore::KeyRecord& record) {
             {"timestamp", json_of(record.timestamp)}};
 }
 
-Json json_of_change(const kvstore::Change& change, bool with_previous) {
+Json json_of_change(const kvstore::Change& change, const WatchArguments& arguments) {
     const bool deleted = change.now.version == 0;
     Json document = {{"type", deleted ? "delete" : "put"},
                      {"key", json_of(change.key)},
@@ -67,7 +70,10 @@ Json json_of_change(const kvstore::Change& change, bool with_previous) {
                      {"timestamp", json_of(change.now.timestamp)},
                      {"lease", change.now.lease.value == 0 ? Json() : Json(change.now.lease.value)}};
     document["create_revision"] = Json(document["created"]);
-    if (with_previous) {
+    if (arguments.authors) {
+        document["author"] = author_json(change.author);
+    }
+    if (arguments.previous) {
         document["previous"] = change.previous ? json_of_record(*change.previous) : Json();
     }
     return document;
@@ -148,12 +154,12 @@ class WatchPrinter {
     }
     void show(const kvstore::Change& change) const {
         if (format_ == OutputFormat::json) {
-            return print_json(json_of_change(change, arguments_.previous));
+            return print_json(json_of_change(change, arguments_));
         }
         const bool deleted = change.now.version == 0;
-        std::string line;
+        std::string line = arguments_.authors ? author_text(change.author) + "\t" : "";
         if (format_ == OutputFormat::table) {
-            line = fmt::format("{:>10}  {}  ", change.now.id.revision.value, rfc3339(change.now.timestamp.wall_ms()));
+            line += fmt::format("{:>10}  {}  ", change.now.id.revision.value, rfc3339(change.now.timestamp.wall_ms()));
         }
         line += fmt::format("{}\t{}", deleted ? "DELETE" : "PUT", field(change.key));
         if (!deleted) {
@@ -207,6 +213,7 @@ void add_watch_command(CLI::App& app, CommandContext& context) {
     arguments->keys.add_to(command);
     command->add_option("--rev", arguments->revision, "From the changes of this revision on (default: from now)");
     command->add_flag("--prev", arguments->previous, "With what was there before each change");
+    command->add_flag("--authors", arguments->authors, "With the client that signed each change, as the first column");
     command->add_flag("--progress", arguments->progress,
                       "Also tell, at most once a second, up to which revision everything was told");
     command->add_option("--limit", arguments->limit, "End after so many changes (0: never)");

@@ -112,8 +112,7 @@ Answer<std::optional<Bytes>> end_of_part(client::Client& client, kvstore::Range 
             return std::optional<Bytes>();
         }
         keys -= std::min(keys, page.range.items.size());
-        range.begin = page.range.items.back().key;
-        range.begin.push_back(0);
+        range.begin = kvstore::key_after(page.range.items.back().key);
     }
     return std::optional(std::move(range.begin));
 }
@@ -197,7 +196,7 @@ Answer<kvstore::Delete> delete_of(const DelOptions& options) {
         if (erase.key.empty()) {
             return refuse_input("an empty prefix would delete every key; `loyal cluster wipe` ends a cluster");
         }
-        erase.end = end_of_prefix(erase.key);
+        erase.end = kvstore::end_of_prefix(erase.key);
     } else if (options.by_range) {
         erase.end = TRY(key_argument(options.to, options.form));
         TRY(check_range(erase.key, *erase.end));

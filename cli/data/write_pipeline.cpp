@@ -80,7 +80,7 @@ bool WritePipeline::submit(kvstore::Put put, std::uint64_t tag) {
     auto complete = [state = state_, key, size, tag](const client::WriteResult& result) {
         state->complete(key, size, tag, result);
     };
-    client_.write(std::move(put), std::move(complete), order);
+    client_.write(std::move(put), std::move(complete), {.order = order});
     return true;
 }
 

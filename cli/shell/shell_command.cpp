@@ -98,7 +98,7 @@ class Shell {
         }
         kvstore::Range range;
         range.begin = bytes_of(prefix);
-        range.end = end_of_prefix(range.begin);
+        range.end = kvstore::end_of_prefix(range.begin);
         range.keys_only = true;
         range.limit = completed_keys_max;
         std::future<client::ReadResult> answer = connection->client->read(range);

@@ -129,15 +129,4 @@ int hex_digit(char c) {
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
-Bytes end_of_prefix(ByteView prefix) {
-    Bytes end(prefix.begin(), prefix.end());
-    while (!end.empty() && end.back() == 0xFF) {
-        end.pop_back();
-    }
-    if (!end.empty()) {
-        ++end.back();
-    }
-    return end;
-}
-
 }  // namespace loyal::cli

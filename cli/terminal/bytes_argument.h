@@ -30,7 +30,4 @@ void take_standard_input();
 // The value of a hexadecimal digit in either case; -1 for any other character.
 [[nodiscard]] int hex_digit(char c);
 
-// The first key after all keys that begin with `prefix`; empty when there is none ("to the end").
-[[nodiscard]] Bytes end_of_prefix(ByteView prefix);
-
 }  // namespace loyal::cli

@@ -7,7 +7,6 @@
 
 #include "base/duration.h"
 #include "base/limits.h"
-#include "crypto/identity.h"
 
 namespace loyal::cli {
 
@@ -22,8 +21,10 @@ Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
         if (cluster.error().code == Errc::not_found) {
             const bool is_default = path == Globals().cluster;
             const std::filesystem::path folder = path.extension() == ".toml" ? path.parent_path() : path;
-            failure.message = fmt::format("there is no cluster at {}; name one with --cluster DIR (or LOYAL_CLUSTER), or start a new one with `loyal cluster up {}--replicas 4`", path.string(),
-                is_default ? "" : fmt::format("'{}' ", folder.empty() ? "." : folder.string()));
+            failure.message = fmt::format(
+                "there is no cluster at {}; name one with --cluster DIR (or LOYAL_CLUSTER), or start a new one with "
+                "`loyal cluster up {}--replicas 4`",
+                path.string(), is_default ? "" : fmt::format("'{}' ", folder.empty() ? "." : folder.string()));
         }
         return tl::unexpected(std::move(failure));
     }
@@ -45,18 +46,7 @@ std::filesystem::path key_path_of(const Globals& globals, const config::Cluster&
 
 Answer<std::unique_ptr<client::Client>> sign_in(const config::Cluster& cluster, const std::filesystem::path& key,
                                                 std::uint64_t timeout_ms, bool fail_fast) {
-    Result<crypto::KeyFile> file = crypto::read_key_file(key);
-    if (!file) {
-        Failure failure = input_failure_of(file.error());
-        failure.message = fmt::format("client key: {}", failure.message);
-        return tl::unexpected(std::move(failure));
-    }
-    if (file->kind != "client") {
-        return refuse_input(fmt::format("{} is the key of a {}, not of a client", key.string(), file->kind));
-    }
-    client::ClientOptions options;
-    options.cluster = cluster;
-    options.identity = std::make_shared<crypto::Identity>(std::move(file->identity));
+    client::ClientOptions options = TRY(client::options_for(cluster, key).map_error(input_failure_of));
     options.timeout_ms = timeout_ms;
     options.fail_fast = fail_fast;
     return client::Client::open(std::move(options)).map_error(failure_of);

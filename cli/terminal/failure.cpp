@@ -5,7 +5,7 @@
 
 #include "base/limits.h"
 #include "cli/terminal/output.h"
-#include "client/session.h"
+#include "client/recipes/answer.h"
 
 namespace loyal::cli {
 
@@ -25,13 +25,12 @@ std::string maybe_applied(const std::string& why) {
     return why + "; it may have been applied, or may be later: read before you repeat it";
 }
 
-// What the past says no with; `revision` is the store's.
-Failure refusal_of_revision(kvstore::Status status, const Bytes& result, kvstore::Revision revision) {
+// What the past says no with.
+Failure refusal_of_revision(kvstore::Status status, kvstore::Revision revision) {
     if (status == kvstore::Status::compacted) {
-        const std::uint64_t oldest = kvstore::decode_count(result).value_or(0);
         return {Exit::negative, "compacted",
                 fmt::format("compacted: what was before revision {0} is forgotten; use revision {0} or a newer one",
-                            oldest)};
+                            revision.value)};
     }
     return {Exit::negative, "future_revision",
             fmt::format("there is no such revision yet: the store is at revision {0}; use {0} or an older one",
@@ -39,16 +38,15 @@ Failure refusal_of_revision(kvstore::Status status, const Bytes& result, kvstore
 }
 
 // Answers by which every correct replica says that it did not and never will do it.
-Failure refusal_of(kvstore::Status status, const Bytes& result, kvstore::Revision revision) {
+Failure refusal_of(kvstore::Status status, kvstore::Revision revision) {
     using kvstore::Status;
     const std::string name(to_string(status));
     switch (status) {
         case Status::not_found: return {Exit::negative, "not_found", "key not found"};
         case Status::mismatch:
             return {Exit::negative, "comparison_failed", "comparison failed: the key has another value"};
-        case Status::invalid: return {Exit::usage, "bad_input", "the cluster refused the operation as invalid"};
         case Status::compacted:
-        case Status::future_revision: return refusal_of_revision(status, result, revision);
+        case Status::future_revision: return refusal_of_revision(status, revision);
         case Status::no_lease:
             return {Exit::negative, "no_lease",
                     "there is no such lease of this client: it never was, was revoked, or has expired; `loyal lease "
@@ -81,7 +79,7 @@ Failure refusal_of(kvstore::Status status, const Bytes& result, kvstore::Revisio
                             "less at once",
                             limits::delete_keys_max, limits::replaced_bytes_max >> 20U)};
         case Status::denied:
-            return {Exit::not_allowed, "not_allowed", "this client lacks the right; use --as or --key to name another"};
+        case Status::invalid:
         case Status::ok:
         case Status::expired:
         case Status::beyond_horizon:
@@ -152,45 +150,37 @@ Failure input_failure_of(const Error& error) {
     return failure_of(error);
 }
 
-Answer<void> judge(const client::WriteResult& result) {
-    switch (result.certainty) {
-        case client::Certainty::done:
-            if (result.outcome.status == kvstore::Status::ok) {
-                return {};
-            }
-            return tl::unexpected(refusal_of(result.outcome.status, result.outcome.result, result.outcome.revision));
-        case client::Certainty::not_applied:
-            if (result.denied) {
-                return refuse(Exit::not_allowed, "not_allowed",
-                              result.why + "; use --as or --key to name another client");
-            }
-            if (result.outcome.status == kvstore::Status::invalid) {
-                return tl::unexpected(invalid_input(result.why));
-            }
-            return refuse(Exit::not_applied, "unavailable", definitely_not_applied(result.why));
-        case client::Certainty::maybe_applied: break;
+Failure failure_of_write(const client::Failure& failure) {
+    if (failure.integrity) {
+        return {Exit::integrity, "no_agreement", failure.why};
     }
-    return refuse(Exit::maybe_applied, "timed_out", maybe_applied(result.why));
+    if (failure.verdict == client::Verdict::maybe_applied) {
+        return {Exit::maybe_applied, "timed_out", maybe_applied(failure.why)};
+    }
+    if (failure.verdict == client::Verdict::not_applied) {
+        return {Exit::not_applied, "unavailable", definitely_not_applied(failure.why)};
+    }
+    if (failure.status == kvstore::Status::denied) {
+        return {Exit::not_allowed, "not_allowed", failure.why + "; use --as or --key to name another client"};
+    }
+    return failure.status == kvstore::Status::invalid ? invalid_input(failure.why)
+                                                      : refusal_of(failure.status, failure.revision);
+}
+
+Failure failure_of_read(const client::Failure& failure) {
+    if (failure.verdict != client::Verdict::not_applied || failure.integrity) {
+        return failure_of_write(failure);
+    }
+    return {Exit::not_applied, "unavailable",
+            failure.why + ". A read changes nothing; `loyal status` shows which replicas answer."};
+}
+
+Answer<void> judge(const client::WriteResult& result) {
+    return client::answer_to(result).map_error(failure_of_write);
 }
 
 Answer<void> judge(const client::ReadResult& result) {
-    if (result.ok) {
-        return {};
-    }
-    if (result.denied) {
-        return refuse(Exit::not_allowed, "not_allowed", result.why + "; use --as or --key to name another client");
-    }
-    if (result.status == kvstore::Status::invalid) {
-        return tl::unexpected(invalid_input(result.why));
-    }
-    if (result.status != kvstore::Status::ok) {
-        return tl::unexpected(refusal_of(result.status, result.result, result.revision));
-    }
-    if (result.integrity) {
-        return refuse(Exit::integrity, "no_agreement", result.why);
-    }
-    return refuse(Exit::not_applied, "unavailable",
-                  result.why + ". A read changes nothing; `loyal status` shows which replicas answer.");
+    return client::answer_to(result).map_error(failure_of_read);
 }
 
 std::string describe(const Failure& failure, bool as_json) {

@@ -9,6 +9,7 @@
 #include "base/result.h"
 
 namespace loyal::client {
+struct Failure;
 struct WriteResult;
 struct ReadResult;
 }  // namespace loyal::client
@@ -44,6 +45,10 @@ using Answer = tl::expected<T, Failure>;
 [[nodiscard]] Failure failure_of(const Error& error);
 // The same for something that the user named (a file, a folder): what is missing or malformed there is bad input.
 [[nodiscard]] Failure input_failure_of(const Error& error);
+
+// Of what the client library could not do.
+[[nodiscard]] Failure failure_of_write(const client::Failure& failure);
+[[nodiscard]] Failure failure_of_read(const client::Failure& failure);
 
 // A write that was done and said yes is Exit::done. A negative answer (absent key, failed comparison) is a Failure too.
 [[nodiscard]] Answer<void> judge(const client::WriteResult& result);

@@ -2,7 +2,7 @@
 # one from the replicas.
 loyal_library(loyal_proof
     SOURCES proof_file.cpp verify_proof.cpp
-    PUBLIC loyal_config loyal_kvstore loyal_consensus loyal_crypto)
+    PUBLIC loyal_config loyal_data loyal_consensus loyal_crypto)
 loyal_library(loyal_proof_collect
     SOURCES collect.cpp
     PUBLIC loyal_proof loyal_client

@@ -1,5 +1,6 @@
 #include "kvstore/operation/answers.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "base/limits.h"
@@ -59,18 +60,38 @@ bool read_flag(CanonicalReader& in) {
     return flag == 1;
 }
 
+constexpr unsigned page_has_more = 1, page_has_total = 2, page_has_authors = 4;
+
+std::uint8_t page_flags(const RangeResult& result) {
+    const bool authors =
+        std::any_of(result.items.begin(), result.items.end(), [](const Item& item) { return !item.author.empty(); });
+    return static_cast<std::uint8_t>((result.more ? page_has_more : 0) | (result.total ? page_has_total : 0) |
+                                     (authors ? page_has_authors : 0));
+}
+
 void write_range_result(CanonicalWriter& out, const RangeResult& result) {
-    out.number(static_cast<std::uint8_t>(result.more ? 1 : 0)).number(result.count);
+    const std::uint8_t flags = page_flags(result);
+    out.number(flags).number(result.count);
+    if (result.total) {
+        out.number(*result.total);
+    }
     out.number(static_cast<std::uint32_t>(result.items.size()));
     for (const Item& item : result.items) {
         write_item(out, item);
+        if ((flags & page_has_authors) != 0) {
+            out.sized(view_of(item.author));
+        }
     }
 }
 
 RangeResult read_range_result(CanonicalReader& in) {
     RangeResult result;
-    result.more = read_flag(in);
+    const auto flags = in.number<std::uint8_t>();
+    result.more = (flags & page_has_more) != 0;
     result.count = in.number<std::uint64_t>();
+    if ((flags & page_has_total) != 0) {
+        result.total = in.number<std::uint64_t>();
+    }
     const auto size = in.number<std::uint32_t>();
     if (!in.ok() || size > limits::range_items_max || size > in.left() / item_bytes_min) {
         in.reject();
@@ -79,6 +100,12 @@ RangeResult read_range_result(CanonicalReader& in) {
     result.items.reserve(size);
     for (std::uint32_t i = 0; i < size && in.ok(); ++i) {
         result.items.push_back(read_item(in));
+        if ((flags & page_has_authors) != 0) {
+            result.items.back().author = text_of(in.sized(limits::client_name_bytes_max));
+        }
+    }
+    if (flags != page_flags(result)) {
+        in.reject();
     }
     return result;
 }
@@ -87,11 +114,25 @@ RangeResult read_range_result(CanonicalReader& in) {
 constexpr std::uint8_t part_put = 1;
 constexpr std::uint8_t part_delete = 2;
 constexpr std::uint8_t part_range = 4;
+constexpr std::uint8_t part_put_with_previous = 5;
+constexpr std::uint8_t part_delete_with_previous = 6;
+// Its first byte. With a path follow the number of inner transactions u8, and a bit for each.
+constexpr unsigned txn_succeeded = 1, txn_has_path = 2, txn_changed = 4;
 
 struct PartWriter {
     CanonicalWriter& out;
-    void operator()(const PutDone&) const { out.number(part_put); }
-    void operator()(const DeleteDone& done) const { out.number(part_delete).number(done.keys); }
+    void operator()(const PutDone& done) const {
+        out.number(done.previous ? part_put_with_previous : part_put);
+        if (done.previous) {
+            write_range_result(out, *done.previous);
+        }
+    }
+    void operator()(const DeleteDone& done) const {
+        out.number(done.previous ? part_delete_with_previous : part_delete).number(done.keys);
+        if (done.previous) {
+            write_range_result(out, *done.previous);
+        }
+    }
     void operator()(const RangeResult& result) const {
         out.number(part_range);
         write_range_result(out, result);
@@ -102,9 +143,37 @@ TxnPart read_part(CanonicalReader& in) {
     switch (in.number<std::uint8_t>()) {
         case part_put: return PutDone{};
         case part_delete: return DeleteDone{in.number<std::uint64_t>()};
+        case part_put_with_previous: return PutDone{read_range_result(in)};
+        case part_delete_with_previous: return DeleteDone{in.number<std::uint64_t>(), read_range_result(in)};
         case part_range: return read_range_result(in);
         default: in.reject(); return PutDone{};
     }
+}
+
+void write_bits(CanonicalWriter& out, const std::vector<bool>& bits) {
+    Bytes packed((bits.size() + 7) / 8);
+    for (std::size_t i = 0; i < bits.size(); ++i) {
+        packed[i / 8] |= static_cast<std::uint8_t>(bits[i] ? 1U << i % 8 : 0);
+    }
+    out.number(static_cast<std::uint8_t>(bits.size())).raw(packed);
+}
+
+std::vector<bool> read_bits(CanonicalReader& in) {
+    std::vector<bool> bits(in.number<std::uint8_t>());
+    unsigned byte = 0;
+    for (std::size_t i = 0; i < bits.size(); ++i, byte >>= 1U) {
+        byte = i % 8 == 0 ? in.number<std::uint8_t>() : byte;
+        bits[i] = (byte & 1U) != 0;
+    }
+    if (byte != 0) {
+        in.reject();
+    }
+    return bits;
+}
+
+std::uint8_t txn_flags(const TxnResult& result) {
+    const unsigned of_path = result.path ? txn_has_path | (result.path->changed ? txn_changed : 0) : 0;
+    return static_cast<std::uint8_t>((result.succeeded ? txn_succeeded : 0) | of_path);
 }
 
 }  // namespace
@@ -264,7 +333,10 @@ Result<ClientReport> decode_client_report(ByteView bytes) {
 
 Bytes encode_txn_result(const TxnResult& result) {
     CanonicalWriter out;
-    out.number(static_cast<std::uint8_t>(result.succeeded ? 1 : 0));
+    out.number(txn_flags(result));
+    if (result.path) {
+        write_bits(out, result.path->inner);
+    }
     if (result.parts) {
         out.number(static_cast<std::uint16_t>(result.parts->size()));
         for (const TxnPart& part : *result.parts) {
@@ -277,7 +349,14 @@ Bytes encode_txn_result(const TxnResult& result) {
 Result<TxnResult> decode_txn_result(ByteView bytes) {
     CanonicalReader in(bytes);
     TxnResult result;
-    result.succeeded = read_flag(in);
+    const auto flags = in.number<std::uint8_t>();
+    result.succeeded = (flags & txn_succeeded) != 0;
+    if ((flags & txn_has_path) != 0) {
+        result.path = TxnPath{(flags & txn_changed) != 0, read_bits(in)};
+    }
+    if (flags != txn_flags(result)) {
+        in.reject();
+    }
     if (in.ok() && in.left() > 0) {
         const auto size = in.number<std::uint16_t>();
         if (size > limits::txn_parts_max) {
@@ -292,6 +371,10 @@ Result<TxnResult> decode_txn_result(ByteView bytes) {
         return malformed_answer("result of a transaction");
     }
     return result;
+}
+
+std::size_t bytes_before_parts(ByteView txn_result) {
+    return (txn_result[0] & txn_has_path) == 0 ? 1 : 2 + (std::size_t{txn_result[1]} + 7) / 8;
 }
 
 Bytes encode_query_answer(const QueryAnswer& answer) {

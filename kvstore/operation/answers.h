@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -35,18 +36,20 @@ struct Item {
     std::uint64_t version = 0;  // number of changes since it was created, from 1; 0 in a history: it was deleted
     consensus::Hlc timestamp;
     LeaseId lease{};
+    std::string author{};  // with Range::authors; see Change::author
     friend bool operator==(const Item&, const Item&) = default;
 };
 // Most keys that one count_only request counts. When the range holds more, `more` is set and the only item is the last
-// key counted (without its value), so that the caller goes on from there: `begin` := that key and a zero byte (with
+// key counted (without its value), so that the caller goes on from there: `begin` := key_after() it (with
 // `reverse`, `end` := that key).
 inline constexpr std::uint64_t range_count_max = 50'000;
 
 // Answer to a Range: items in order (reversed with `reverse`).
 struct RangeResult {
     std::vector<Item> items;
-    bool more = false;        // the page or limit ended before the range did
-    std::uint64_t count = 0;  // items in this answer; with count_only, keys counted (see range_count_max)
+    bool more = false;                     // the page or limit ended before the range did
+    std::uint64_t count = 0;               // items in this answer; with count_only, keys counted (see range_count_max)
+    std::optional<std::uint64_t> total{};  // of a selection: keys in the range, whatever their revisions
     friend bool operator==(const RangeResult&, const RangeResult&) = default;
 };
 [[nodiscard]] Bytes encode_range_result(const RangeResult& result);
@@ -106,22 +109,34 @@ struct ClientReport {
 [[nodiscard]] Bytes encode_client_report(const ClientReport& report);
 [[nodiscard]] Result<ClientReport> decode_client_report(ByteView bytes);
 
+// `previous` is there when it was asked for: a page, which says `more` when the answer had no room for all.
 struct PutDone {
+    std::optional<RangeResult> previous{};
     friend bool operator==(const PutDone&, const PutDone&) = default;
 };
 struct DeleteDone {
     std::uint64_t keys = 0;
+    std::optional<RangeResult> previous{};
     friend bool operator==(const DeleteDone&, const DeleteDone&) = default;
 };
 using TxnPart = std::variant<PutDone, DeleteDone, RangeResult>;
-// A result that is larger than what a session remembers is answered once; a retry is told only which branch was taken.
+// Enough to read a transaction's parts from the history.
+struct TxnPath {
+    bool changed = false;     // the outcome's revision is its own
+    std::vector<bool> inner;  // whether each transaction in the branch succeeded
+    friend bool operator==(const TxnPath&, const TxnPath&) = default;
+};
+// A result that is larger than what a session remembers is answered once; a retry is told all but the parts.
 struct TxnResult {
     bool succeeded = false;
-    std::optional<std::vector<TxnPart>> parts;  // nothing: they were not kept
+    std::optional<std::vector<TxnPart>> parts;  // one for each step (branches.h); nothing: they were not kept
+    std::optional<TxnPath> path{};              // when it was asked for, or the branch holds transactions
     friend bool operator==(const TxnResult&, const TxnResult&) = default;
 };
 [[nodiscard]] Bytes encode_txn_result(const TxnResult& result);
 [[nodiscard]] Result<TxnResult> decode_txn_result(ByteView bytes);
+// So many of the first bytes of an encoded one are the same without its parts.
+[[nodiscard]] std::size_t bytes_before_parts(ByteView txn_result);
 
 // Answer to a query that was not ordered: status u8 | result.
 struct QueryAnswer {

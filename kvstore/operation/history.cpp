@@ -14,8 +14,9 @@ constexpr std::uint8_t change_deleted = 1;
 constexpr std::uint8_t change_had_previous = 2;
 constexpr std::uint8_t change_previous_dropped = 4;
 constexpr std::uint8_t change_previous_apart = 8;
+constexpr std::uint8_t change_has_author = 16;
 constexpr std::uint8_t change_flags =
-    change_deleted | change_had_previous | change_previous_dropped | change_previous_apart;
+    change_deleted | change_had_previous | change_previous_dropped | change_previous_apart | change_has_author;
 constexpr std::size_t history_key_bytes = 12;
 
 tl::unexpected<Error> malformed_history() {
@@ -74,6 +75,12 @@ ChangeView read_change(crypto::CanonicalReader& in, consensus::Hlc timestamp) {
     if ((flags & change_had_previous) != 0) {
         change.previous = read_previous(in, change.previous_apart);
     }
+    if ((flags & change_has_author) != 0) {
+        change.author = in.raw(in.number<std::uint8_t>());
+        if (change.author.empty() || change.author.size() > limits::client_name_bytes_max) {
+            in.reject();
+        }
+    }
     if ((change.previous && change.previous_dropped) || (!change.previous && change.previous_apart)) {
         in.reject();
     }
@@ -90,6 +97,7 @@ Change to_change(const ChangeView& view) {
         change.previous = to_record(*view.previous);
     }
     change.previous_dropped = view.previous_dropped;
+    change.author = text_of(view.author);
     return change;
 }
 
@@ -141,8 +149,8 @@ Bytes encode_history_head(consensus::Hlc timestamp) {
 std::size_t change_bytes_max(const ChangeView& change) {
     constexpr std::size_t numbers_bytes = 15 + 28 + 48;  // of the change, the new version and the previous one
     const bool holds_previous = change.previous && !change.previous_apart;
-    return numbers_bytes + change.key.size() + change.now.value.size() +
-           (holds_previous ? change.previous->value.size() : 0);
+    return numbers_bytes + (change.author.empty() ? 0 : 1 + change.author.size()) + change.key.size() +
+           change.now.value.size() + (holds_previous ? change.previous->value.size() : 0);
 }
 
 void append_change(Bytes& content, const ChangeView& change) {
@@ -152,6 +160,7 @@ void append_change(Bytes& content, const ChangeView& change) {
     flags |= change.previous ? change_had_previous : 0U;
     flags |= change.previous_dropped ? change_previous_dropped : 0U;
     flags |= change.previous_apart ? change_previous_apart : 0U;
+    flags |= change.author.empty() ? 0U : change_has_author;
     out.numbers(change.now.id.revision.value, change.now.id.part, static_cast<std::uint8_t>(flags),
                 static_cast<std::uint16_t>(change.key.size()));
     out.raw(change.key);
@@ -163,6 +172,9 @@ void append_change(Bytes& content, const ChangeView& change) {
         if (!change.previous_apart) {
             out.sized(change.previous->value);
         }
+    }
+    if (!change.author.empty()) {
+        out.number(static_cast<std::uint8_t>(change.author.size())).raw(change.author);
     }
     content = out.take();
 }

@@ -5,10 +5,10 @@
 // another, keyed by the first one's position (revision u64 big-endian | part u32 big-endian). Content:
 //   hlc u64 | (revision u64 | part u32 | flags u8 | key u16+bytes | [new: created u64 | version u64 | lease u64 |
 //              value u32+bytes] | [previous: revision u64 | part u32 | created u64 | version u64 | hlc u64 | lease u64
-//              | value u32+bytes])*
+//              | value u32+bytes] | [author u8+bytes])*
 //   flags 1: deleted, so there is no `new`; 2: there was a previous one (of version 0: a deletion that the history
 //   knows of); 4: there was, but it was not kept; 8: its value is a record of its own, because it is large: under the
-//   same key and a byte 1; then the change is the first one here
+//   same key and a byte 1; then the change is the first one here; 16: it has an author
 //
 // What is before `StateMeta::compacted` is dropped record by record; a key's newest record holds its value, so a change
 // is needed only for reads as of revisions before it.
@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/bytes.h"
@@ -67,6 +68,8 @@ struct Change {
     KeyRecord now;                      // version 0 when it was deleted
     std::optional<KeyRecord> previous;  // nothing: the key was absent, or what it was is not known
     bool previous_dropped = false;
+    // The name of the client that signed the operation. None: a lease expired, or it was before execution rules 4.
+    std::string author{};
     friend bool operator==(const Change&, const Change&) = default;
 };
 // A change that was read where it is stored; views live as long as the record.
@@ -76,6 +79,7 @@ struct ChangeView {
     std::optional<KeyView> previous;
     bool previous_dropped = false;
     bool previous_apart = false;  // its value is not here
+    ByteView author{};
 };
 [[nodiscard]] Change to_change(const ChangeView& view);
 

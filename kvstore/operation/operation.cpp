@@ -44,7 +44,10 @@ struct Encoder {
         write_head(out, Kind::put,
                    flags_of({{put.lease.value != 0, put_has_lease},
                              {put.ttl_ms != 0, put_has_ttl},
-                             {put.fence.has_value(), has_fence}}));
+                             {put.fence.has_value(), has_fence},
+                             {put.want_previous, wants_previous},
+                             {put.keep_value, put_keeps_value},
+                             {put.keep_lease, put_keeps_lease}}));
         write_key(out, put.key);
         out.sized(put.value);
         if (put.lease.value != 0) {
@@ -57,7 +60,9 @@ struct Encoder {
     }
     void operator()(const Delete& erase) const {
         write_head(out, Kind::erase,
-                   flags_of({{erase.end.has_value(), delete_has_end}, {erase.fence.has_value(), has_fence}}));
+                   flags_of({{erase.end.has_value(), delete_has_end},
+                             {erase.fence.has_value(), has_fence},
+                             {erase.want_previous, wants_previous}}));
         write_key(out, erase.key);
         if (erase.end) {
             write_key(out, *erase.end);
@@ -86,7 +91,8 @@ struct Encoder {
                              {range.count_only, range_count_only},
                              {range.revision.has_value(), range_has_revision},
                              {range.at.has_value(), range_has_time},
-                             {range.history, range_history}}));
+                             {range.history, range_history},
+                             {range.selection || range.authors, range_selection_or_authors}}));
         write_key(out, range.begin);
         if (range.end) {
             write_key(out, *range.end);
@@ -98,15 +104,25 @@ struct Encoder {
         if (range.at) {
             out.number(range.at->packed);
         }
+        if (range.selection) {
+            const auto& [order, created, modified] = *range.selection;
+            out.numbers(static_cast<std::uint8_t>(order), created.first.value, created.last.value, modified.first.value,
+                        modified.last.value);
+        }
     }
     void operator()(const Txn& txn) const {
-        write_head(out, Kind::txn);
+        write_head(out, Kind::txn, flags_of({{txn.want_path, txn_wants_path}}));
         out.number(static_cast<std::uint16_t>(txn.compares.size()));
         out.number(static_cast<std::uint16_t>(txn.then.size()));
         out.number(static_cast<std::uint16_t>(txn.otherwise.size()));
         for (const Compare& compare : txn.compares) {
-            out.number(static_cast<std::uint8_t>(compare.target)).number(static_cast<std::uint8_t>(compare.relation));
+            out.number(flags_of(
+                {{true, static_cast<std::uint8_t>(compare.target)}, {compare.end.has_value(), compare_has_end}}));
+            out.number(static_cast<std::uint8_t>(compare.relation));
             write_key(out, compare.key);
+            if (compare.end) {
+                write_key(out, *compare.end);
+            }
             compare.target == CompareTarget::value ? out.sized(compare.value) : out.number(compare.number);
         }
         for (const auto* branch : {&txn.then, &txn.otherwise}) {
@@ -142,8 +158,11 @@ struct Encoder {
         out.number(compact.revision.value);
     }
     void operator()(const LeaseQuery& query) const {
-        write_head(out, Kind::lease_query);
+        write_head(out, Kind::lease_query, flags_of({{!query.after_key.empty(), lease_query_after_key}}));
         out.number(query.lease.value).number(query.after.value).number(query.limit);
+        if (!query.after_key.empty()) {
+            write_key(out, query.after_key);
+        }
     }
     void operator()(const LockQuery& query) const {
         write_head(out, Kind::lock_query);
@@ -210,6 +229,26 @@ bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key) {
         return std::equal(key.begin(), key.end(), begin.begin(), begin.end());
     }
     return !less(key, begin) && (end->empty() || less(key, *end));
+}
+
+Bytes end_of_prefix(ByteView prefix) {
+    Bytes end(prefix.begin(), prefix.end());
+    while (!end.empty() && end.back() == 0xFF) {
+        end.pop_back();
+    }
+    if (!end.empty()) {
+        ++end.back();
+    }
+    return end;
+}
+
+Bytes key_after(ByteView key) {
+    if (key.size() >= limits::key_bytes_max) {
+        return end_of_prefix(key.first(limits::key_bytes_max));
+    }
+    Bytes next(key.begin(), key.end());
+    next.push_back(0);
+    return next;
 }
 
 Bytes encode_operation(const Operation& operation) {

@@ -2,21 +2,24 @@
 // base/limits.h and accept exactly one encoding of each value. What comes back: outcome.h and answers.h.
 //
 // An envelope's operations are the concatenation of (kind u8 | flags u8 | fields of the kind); a key is u16+bytes:
-//    1 put         flags 1: lease, 2: time to live, 4: fence  | key | value u32+bytes | [lease u64] | [ttl ms u64] |
-//                  [fence]
-//    2 delete      flags 1: has end, 4: fence                 | key | [end] | [fence]
-//    3 cas         flags 1: has expect, 2: has value, 4: fence  | key | [expect u32+bytes] | [value u32+bytes] |
-//    [fence] 4 range       flags 1: has end, 2: reverse, 4: keys only, 8: count only, 16: at a revision, 32: at a time,
-//                  64: history                                | key | [end] | limit u32 | [revision u64] | [hlc u64]
-//    5 txn         compares u16, then u16, else u16, and these; of operations put, delete and range only
-//                  compare: target u8 | relation u8 | key | number u64 or, of a value, u32+bytes
+//    1 put         flags 1: lease, 2: time to live, 4: fence, 8: previous, 16: keep value, 32: keep lease
+//                  | key | value u32+bytes | [lease u64] | [ttl ms u64] | [fence]
+//    2 delete      flags 1: has end, 4: fence, 8: previous | key | [end] | [fence]
+//    3 cas         flags 1: has expect, 2: has value, 4: fence
+//                  | key | [expect u32+bytes] | [value u32+bytes] | [fence]
+//    4 range       flags 1: has end, 2: reverse, 4: keys only, 8: count only, 16: at a revision, 32: at a time,
+//                  64: history, 128: selection, or of a history: authors
+//                  | key | [end] | limit u32 | [revision u64] | [hlc u64] | [selection]
+//                  selection: order u8 | created from u64, to u64 | modified from u64, to u64
+//    5 txn         flags 1: path | compares u16, then u16, else u16, and these: put, delete, range, one level of txn
+//                  compare: target u8, 128: has end | relation u8 | key | [end] | number u64 or value u32+bytes
 //    6 grant       ttl ms u64                 a lease
 //    7 revoke      lease u64
 //    8 keep alive  lease u64
 //    9 acquire     name (as a key) | lease u64 | value u32+bytes
 //   10 release     name | lease u64
 //   11 compact     revision u64
-//   12 lease query lease u64 | limit u32      0: the list of leases, from `after` on
+//   12 lease query flags 1: after a key | lease u64 | after u64 | limit u32 | [key]
 //   13 lock query  name
 //   14 add client     client name u8+bytes | key 32
 //   15 remove client  client name
@@ -54,14 +57,19 @@ struct Put {
     Bytes key;
     Bytes value;
     LeaseId lease{};           // 0: none; a put without one detaches the key from the one it had
-    std::uint64_t ttl_ms = 0;  // not 0: a new lease of its own, whose id is the result (encode_lease_id)
+    std::uint64_t ttl_ms = 0;  // not 0: a new lease of its own, whose id is the result (encode_count)
     std::optional<Fence> fence{};
+    bool want_previous = false;  // within a transaction only
+    // Instead of `value`, and of `lease`: what the key has. Status::not_found when it is absent.
+    bool keep_value = false;
+    bool keep_lease = false;
 };
 // Of one key, or of all in [key, end) at one revision, at most limits::delete_keys_max of them.
 struct Delete {
     Bytes key;
     std::optional<Bytes> end{};  // exclusive; empty means "to the end"
     std::optional<Fence> fence{};
+    bool want_previous = false;  // within a transaction only
 };
 // Compare and set: `expect` absent means the key must not exist; `value` absent means delete.
 struct CompareAndSet {
@@ -69,6 +77,20 @@ struct CompareAndSet {
     std::optional<Bytes> expect{};
     std::optional<Bytes> value{};
     std::optional<Fence> fence{};
+};
+
+enum class SortBy : std::uint8_t { key = 0, version = 1, created = 2, modified = 3, value = 4 };
+struct Revisions {
+    Revision first{0};
+    Revision last{UINT64_MAX};
+    [[nodiscard]] bool hold(Revision revision) const { return first <= revision && revision <= last; }
+};
+// Which keys of a range, in which order; equal ones by ascending key. The whole range is looked at, and counted
+// (RangeResult::total). Of more than range_count_max keys the answer is `more` and nothing else.
+struct Selection {
+    SortBy order = SortBy::key;
+    Revisions created{};
+    Revisions modified{};
 };
 // A read; as an operation it takes its place in the order of writes (rule R4).
 struct Range {
@@ -83,6 +105,8 @@ struct Range {
     std::optional<consensus::Hlc> at{};
     // Of a single key: its versions, newest first, also those that say that it was deleted; with `revision` from there.
     bool history = false;
+    bool authors = false;                  // of a history
+    std::optional<Selection> selection{};  // not of a history
 };
 
 enum class CompareTarget : std::uint8_t { value = 1, version = 2, created = 3, modified = 4, lease = 5 };
@@ -94,14 +118,18 @@ struct Compare {
     Relation relation = Relation::equal;
     std::uint64_t number = 0;
     Bytes value;
+    std::optional<Bytes> end{};  // it holds for every key of [key, end); where there is none, for an absent one
 };
-using TxnOperation = std::variant<Put, Delete, Range>;
+struct Txn;
+using TxnOperation = std::variant<Put, Delete, Range, Txn>;
 // All of `then` when every comparison holds, otherwise all of `otherwise`, one after the other at one revision. Within
-// a branch no key is put twice, or put and deleted (Status::invalid). All or nothing.
+// a branch no key is put twice, or put and deleted (Status::invalid). All or nothing. A branch may hold transactions,
+// but these none; their comparisons look at the state before the outer one.
 struct Txn {
     std::vector<Compare> compares;
     std::vector<TxnOperation> then;
     std::vector<TxnOperation> otherwise;
+    bool want_path = false;  // TxnResult::path
 };
 
 // Time to live by the cluster's own clock (leases.h).
@@ -135,6 +163,7 @@ struct LeaseQuery {
     LeaseId lease{};          // 0: which leases there are
     LeaseId after{};          // of the list: from the one behind this on
     std::uint32_t limit = 0;  // of leases, or of the keys attached to one; 0: as many as a page holds
+    Bytes after_key{};        // of one lease: its keys behind this one
 };
 struct LockQuery {
     Bytes name;
@@ -193,6 +222,10 @@ struct EncodedOperation {
 
 // `key` is `begin` when there is no end; otherwise it lies in [begin, end), where an empty end means "to the end".
 [[nodiscard]] bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key);
+// The end of the range of all keys that begin so.
+[[nodiscard]] Bytes end_of_prefix(ByteView prefix);
+// The next key that there can be, where a page goes on; empty behind the last one.
+[[nodiscard]] Bytes key_after(ByteView key);
 // What it looks at, as a read.
 [[nodiscard]] Range range_of(const ChangeQuery& query);
 
@@ -204,6 +237,9 @@ struct EncodedOperation {
 // transaction is when both of its branches are. The log keeps it all the same, so its envelope must be short:
 // limits::roomless_bytes_max.
 [[nodiscard]] bool takes_no_room(const Operation& operation);
+
+// The oldest by which a block can execute it (consensus/messages.h). To earlier ones its envelope does not parse.
+[[nodiscard]] std::uint8_t execution_rules_of(const Operation& operation);
 
 // What a client checks before it sends: a bound of an operation that is broken, in words.
 [[nodiscard]] Result<void> check_operation(const Operation& operation);

@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/branches.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::kvstore {
@@ -70,16 +71,27 @@ Result<void> check_right(const Right& right) {
 }
 
 struct Checker {
+    unsigned depth = 0;  // transactions around it
+
+    [[nodiscard]] Result<void> check_previous(bool wanted) const {
+        return wanted && depth == 0 ? Result<void>(out_of_bounds("only a transaction tells previous values"))
+                                    : Result<void>();
+    }
     Result<void> operator()(const Put& put) const {
         if (put.lease.value != 0 && put.ttl_ms != 0) {
             return out_of_bounds("a put has a lease or a time to live, not both");
         }
+        if ((put.keep_value && !put.value.empty()) || (put.keep_lease && (put.lease.value != 0 || put.ttl_ms != 0))) {
+            return out_of_bounds("a put keeps the key's value or lease, or gives it another, not both");
+        }
+        TRY(check_previous(put.want_previous));
         return check_key(put.key)
             .and_then([&] { return check_value(put.value); })
             .and_then([&] { return put.ttl_ms == 0 ? Result<void>() : check_ttl(put.ttl_ms); })
             .and_then([&] { return check_fence(put.fence); });
     }
     Result<void> operator()(const Delete& erase) const {
+        TRY(check_previous(erase.want_previous));
         return check_key(erase.key, "key", erase.end.has_value())
             .and_then([&] { return erase.end ? check_key(*erase.end, "end of the range", true) : Result<void>(); })
             .and_then([&] { return check_fence(erase.fence); });
@@ -97,26 +109,31 @@ struct Checker {
         if (range.revision && range.at) {
             return out_of_bounds("a read is as of a revision or as of a time, not both");
         }
-        if (range.history && (range.end || range.reverse || range.count_only || range.at)) {
+        if (range.authors && !range.history) {
+            return out_of_bounds("only a history tells authors");
+        }
+        if (range.history && (range.selection || range.end || range.reverse || range.count_only || range.at)) {
             return out_of_bounds("a history is of one key, newest first, and may begin at a revision");
         }
         return check_key(range.begin, range.end ? "beginning of the range" : "key", range.end.has_value())
             .and_then([&] { return range.end ? check_key(*range.end, "end of the range", true) : Result<void>(); });
     }
     Result<void> operator()(const Txn& txn) const {
-        const std::size_t most = std::max({txn.compares.size(), txn.then.size(), txn.otherwise.size()});
+        if (depth > 1 || (depth == 1 && txn.want_path)) {
+            return out_of_bounds("a transaction within another holds no further one, and has no path of its own");
+        }
+        const std::size_t most = parts_of(txn);
         if (most > limits::txn_parts_max) {
             return out_of_bounds("a transaction has at most " + std::to_string(limits::txn_parts_max) +
                                  " comparisons and as many operations in each branch, not " + std::to_string(most));
         }
         for (const Compare& compare : txn.compares) {
-            if (auto checked = check_key(compare.key).and_then([&] { return check_value(compare.value); }); !checked) {
-                return checked;
-            }
+            TRY((*this)(Range{compare.key, compare.end}));
+            TRY(check_value(compare.value));
         }
         for (const auto* branch : {&txn.then, &txn.otherwise}) {
             for (const TxnOperation& operation : *branch) {
-                TRY(std::visit(*this, operation));
+                TRY(std::visit(Checker{depth + 1}, operation));
             }
         }
         return {};
@@ -137,8 +154,8 @@ struct Checker {
                                            : Result<void>(out_of_bounds("0 is no revision; they count from 1"));
     }
     Result<void> operator()(const LeaseQuery& query) const {
-        return query.lease.value == 0 || query.after.value == 0
-                   ? Result<void>()
+        return (query.lease.value == 0 ? query.after_key.empty() : query.after.value == 0)
+                   ? check_key(query.after_key, "key", true)
                    : Result<void>(out_of_bounds("a query is for one lease or for the list"));
     }
     Result<void> operator()(const LockQuery& query) const { return check_key(query.name, "name of the lock"); }

@@ -42,6 +42,13 @@ inline constexpr std::uint8_t range_count_only = 8;
 inline constexpr std::uint8_t range_has_revision = 16;
 inline constexpr std::uint8_t range_has_time = 32;
 inline constexpr std::uint8_t range_history = 64;
+inline constexpr std::uint8_t range_selection_or_authors = 128;
+inline constexpr std::uint8_t wants_previous = 8;  // of a put and a delete
+inline constexpr std::uint8_t put_keeps_value = 16;
+inline constexpr std::uint8_t put_keeps_lease = 32;
+inline constexpr std::uint8_t txn_wants_path = 1;
+inline constexpr std::uint8_t compare_has_end = 128;
+inline constexpr std::uint8_t lease_query_after_key = 1;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::key_bytes_max, "callers check a key before they encode it");

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/branches.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/operation_codec.h"
 
@@ -51,7 +52,11 @@ Put read_put(CanonicalReader& in, std::uint8_t flags) {
     if ((flags & put_has_ttl) != 0) {
         put.ttl_ms = read_ttl(in);
     }
-    if (put.lease.value != 0 && put.ttl_ms != 0) {
+    put.want_previous = (flags & wants_previous) != 0;
+    put.keep_value = (flags & put_keeps_value) != 0;
+    put.keep_lease = (flags & put_keeps_lease) != 0;
+    const unsigned leases = flags & unsigned{put_has_lease | put_has_ttl | put_keeps_lease};
+    if ((leases & (leases - 1)) != 0 || (put.keep_value && !put.value.empty())) {
         in.reject();
     }
     put.fence = read_fence(in, flags);
@@ -66,6 +71,7 @@ Delete read_delete(CanonicalReader& in, std::uint8_t flags) {
         erase.end = read_key(in, true);
     }
     erase.fence = read_fence(in, flags);
+    erase.want_previous = (flags & wants_previous) != 0;
     return erase;
 }
 
@@ -80,6 +86,19 @@ CompareAndSet read_compare_and_set(CanonicalReader& in, std::uint8_t flags) {
     }
     cas.fence = read_fence(in, flags);
     return cas;
+}
+
+Selection read_selection(CanonicalReader& in) {
+    Selection selection;
+    selection.order = static_cast<SortBy>(in.number<std::uint8_t>());
+    if (selection.order > SortBy::value) {
+        in.reject();
+    }
+    for (Revisions* revisions : {&selection.created, &selection.modified}) {
+        revisions->first = Revision(in.number<std::uint64_t>());
+        revisions->last = Revision(in.number<std::uint64_t>());
+    }
+    return selection;
 }
 
 Range read_range(CanonicalReader& in, std::uint8_t flags) {
@@ -100,6 +119,10 @@ Range read_range(CanonicalReader& in, std::uint8_t flags) {
     if ((flags & range_has_time) != 0) {
         range.at = consensus::Hlc(in.number<std::uint64_t>());
     }
+    if ((flags & range_selection_or_authors) != 0) {
+        range.authors = range.history;
+        range.selection = range.history ? std::nullopt : std::optional(read_selection(in));
+    }
     const bool odd_history = range.history && (range.end || range.reverse || range.count_only || range.at);
     if ((range.revision && range.at) || odd_history) {
         in.reject();
@@ -109,7 +132,9 @@ Range read_range(CanonicalReader& in, std::uint8_t flags) {
 
 Compare read_compare(CanonicalReader& in) {
     Compare compare;
-    const auto target = in.number<std::uint8_t>();
+    const auto first = in.number<std::uint8_t>();
+    const bool has_end = (first & compare_has_end) != 0;
+    const auto target = static_cast<std::uint8_t>(first & ~compare_has_end);
     const auto relation = in.number<std::uint8_t>();
     if (target < static_cast<std::uint8_t>(CompareTarget::value) ||
         target > static_cast<std::uint8_t>(CompareTarget::lease) ||
@@ -119,7 +144,10 @@ Compare read_compare(CanonicalReader& in) {
     }
     compare.target = static_cast<CompareTarget>(target);
     compare.relation = static_cast<Relation>(relation);
-    compare.key = read_key(in, false);
+    compare.key = read_key(in, has_end);
+    if (has_end) {
+        compare.end = read_key(in, true);
+    }
     if (compare.target == CompareTarget::value) {
         compare.value = read_value(in);
     } else {
@@ -135,10 +163,29 @@ void allow(CanonicalReader& in, std::uint8_t flags, unsigned known) {
     }
 }
 
-Operation read_operation(CanonicalReader& in);
+constexpr unsigned put_flags = put_has_lease | put_has_ttl | has_fence | put_keeps_value | put_keeps_lease;
+constexpr unsigned delete_flags = delete_has_end | has_fence;
 
-Txn read_txn(CanonicalReader& in) {
+Txn read_txn(CanonicalReader& in, std::uint8_t flags, bool is_inner);
+
+TxnOperation read_txn_operation(CanonicalReader& in, bool of_inner) {
+    const auto kind = static_cast<Kind>(in.number<std::uint8_t>());
+    const auto flags = in.number<std::uint8_t>();
+    if (kind == Kind::txn && !of_inner) {
+        return read_txn(in, flags, true);
+    }
+    switch (kind) {
+        case Kind::put: allow(in, flags, put_flags | wants_previous); return read_put(in, flags);
+        case Kind::erase: allow(in, flags, delete_flags | wants_previous); return read_delete(in, flags);
+        case Kind::range: return read_range(in, flags);
+        default: in.reject(); return Delete{};
+    }
+}
+
+Txn read_txn(CanonicalReader& in, std::uint8_t flags, bool is_inner) {
+    allow(in, flags, is_inner ? 0U : txn_wants_path);
     Txn txn;
+    txn.want_path = (flags & txn_wants_path) != 0;
     const auto compares = in.number<std::uint16_t>();
     const std::array<std::uint16_t, 2> sizes{in.number<std::uint16_t>(), in.number<std::uint16_t>()};
     if (compares > limits::txn_parts_max || sizes[0] > limits::txn_parts_max || sizes[1] > limits::txn_parts_max) {
@@ -150,23 +197,11 @@ Txn read_txn(CanonicalReader& in) {
     }
     for (std::size_t branch = 0; branch < sizes.size(); ++branch) {
         for (std::uint16_t i = 0; i < sizes[branch] && in.ok(); ++i) {
-            CanonicalReader ahead = in;
-            const auto kind = ahead.number<std::uint8_t>();
-            if (kind == 0 ||
-                (kind > static_cast<std::uint8_t>(Kind::erase) && kind != static_cast<std::uint8_t>(Kind::range))) {
-                in.reject();  // before anything in it is read: transactions do not nest
-                break;
-            }
-            Operation operation = read_operation(in);
-            auto& to = branch == 0 ? txn.then : txn.otherwise;
-            if (auto* put = std::get_if<Put>(&operation)) {
-                to.emplace_back(std::move(*put));
-            } else if (auto* erase = std::get_if<Delete>(&operation)) {
-                to.emplace_back(std::move(*erase));
-            } else if (auto* range = std::get_if<Range>(&operation)) {
-                to.emplace_back(std::move(*range));
-            }
+            (branch == 0 ? txn.then : txn.otherwise).push_back(read_txn_operation(in, is_inner));
         }
+    }
+    if (parts_of(txn) > limits::txn_parts_max) {
+        in.reject();
     }
     return txn;
 }
@@ -187,12 +222,15 @@ LockRelease read_release(CanonicalReader& in) {
     return release;
 }
 
-LeaseQuery read_lease_query(CanonicalReader& in) {
+LeaseQuery read_lease_query(CanonicalReader& in, std::uint8_t flags) {
     LeaseQuery query;
     query.lease = LeaseId(in.number<std::uint64_t>());
     query.after = LeaseId(in.number<std::uint64_t>());
     query.limit = in.number<std::uint32_t>();
-    if (query.lease.value != 0 && query.after.value != 0) {
+    if ((flags & lease_query_after_key) != 0) {
+        query.after_key = read_key(in, false);
+    }
+    if (query.lease.value != 0 ? query.after.value != 0 : !query.after_key.empty()) {
         in.reject();
     }
     return query;
@@ -240,23 +278,23 @@ Operation read_operation(CanonicalReader& in) {
     const auto kind = in.number<std::uint8_t>();
     const auto flags = in.number<std::uint8_t>();
     switch (static_cast<Kind>(kind)) {
-        case Kind::put: allow(in, flags, put_has_lease | put_has_ttl | has_fence); return read_put(in, flags);
-        case Kind::erase: allow(in, flags, delete_has_end | has_fence); return read_delete(in, flags);
+        case Kind::put: allow(in, flags, put_flags); return read_put(in, flags);
+        case Kind::erase: allow(in, flags, delete_flags); return read_delete(in, flags);
         case Kind::compare_and_set:
             allow(in, flags, cas_has_expect | cas_has_value | has_fence);
             return read_compare_and_set(in, flags);
-        case Kind::range: allow(in, flags, 2U * range_history - 1U); return read_range(in, flags);
+        case Kind::range: return read_range(in, flags);
+        case Kind::txn: return read_txn(in, flags, false);
+        case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         default: allow(in, flags, 0); break;
     }
     switch (static_cast<Kind>(kind)) {
-        case Kind::txn: return read_txn(in);
         case Kind::lease_grant: return LeaseGrant{read_ttl(in)};
         case Kind::lease_revoke: return LeaseRevoke{LeaseId(read_positive(in))};
         case Kind::lease_keep_alive: return LeaseKeepAlive{LeaseId(read_positive(in))};
         case Kind::lock_acquire: return read_acquire(in);
         case Kind::lock_release: return read_release(in);
         case Kind::compact: return Compact{Revision(read_positive(in))};
-        case Kind::lease_query: return read_lease_query(in);
         case Kind::lock_query: return LockQuery{read_key(in, false)};
         case Kind::client_add: return read_client_add(in);
         case Kind::client_remove: return ClientRemove{read_name(in)};

@@ -21,8 +21,14 @@ KeySpan below(const Bytes& prefix) {
 struct Needs {
     const ClientRecord& client;
 
-    bool operator()(const Put& put) const { return may(client, {put.key, {}}, right_write); }
-    bool operator()(const Delete& erase) const { return may(client, {erase.key, end_of(erase.end)}, right_write); }
+    bool operator()(const Put& put) const {
+        return may(client, {put.key, {}}, right_write) &&
+               (!put.want_previous || may(client, {put.key, {}}, right_read));
+    }
+    bool operator()(const Delete& erase) const {
+        const KeySpan keys{erase.key, end_of(erase.end)};
+        return may(client, keys, right_write) && (!erase.want_previous || may(client, keys, right_read));
+    }
     bool operator()(const CompareAndSet& cas) const { return may(client, {cas.key, {}}, right_write); }
     bool operator()(const Range& range) const { return may(client, {range.begin, end_of(range.end)}, right_read); }
     bool operator()(const Txn& txn) const {
@@ -31,7 +37,7 @@ struct Needs {
                                [&](const TxnOperation& each) { return std::visit(*this, each); });
         };
         const bool compares = std::all_of(txn.compares.begin(), txn.compares.end(), [&](const Compare& compare) {
-            return may(client, {compare.key, {}}, right_read);
+            return may(client, {compare.key, end_of(compare.end)}, right_read);
         });
         return compares && branch_ok(txn.then) && branch_ok(txn.otherwise) &&
                may_anything(client, right_read | right_write);

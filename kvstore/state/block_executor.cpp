@@ -19,16 +19,16 @@ constexpr std::size_t envelope_result_bytes_max = limits::range_bytes_max + 64;
 // What a session remembers of a result: all of a small one; of a transaction's, which branch was taken.
 Outcome remembered(Outcome outcome, bool repeatable) {
     if (!repeatable && outcome.result.size() > limits::result_inline_bytes_max) {
-        outcome.result.resize(1);
+        outcome.result.resize(bytes_before_parts(outcome.result));
     }
     return outcome;
 }
 
-// To replicas of release 2c1d6a4 these operations do not parse.
-bool holds_snapshot(const std::vector<EncodedOperation>& operations) {
-    return std::any_of(operations.begin(), operations.end(), [](const EncodedOperation& each) {
-        return std::holds_alternative<SnapshotTake>(each.operation);
-    });
+// To replicas of the release that had these rules, later operations do not parse.
+bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t rules) {
+    return rules == consensus::execution_rules_newest ||
+           std::all_of(operations.begin(), operations.end(),
+                       [&](const EncodedOperation& each) { return execution_rules_of(each.operation) <= rules; });
 }
 
 }  // namespace
@@ -90,7 +90,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Submission submission{
         envelope, {envelope.client, envelope.session}, {envelope.client, envelope_result_bytes_max}, {}, nullptr};
     if (auto operations = decode_operations(envelope.operations, envelope.count);
-        operations && (block_.header.execution_rules > 0 || !holds_snapshot(*operations))) {
+        operations && are_known(*operations, block_.header.execution_rules)) {
         submission.operations = std::move(*operations);
     }
     if (context_.rules.horizon) {
@@ -229,6 +229,7 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
     if (client == nullptr || !allows(*client, operation)) {
         return Applied{Status::denied, {}, false};
     }
+    writer_.begin_operation(client->name);
     return applier_.apply(submission.caller, operation);
 }
 

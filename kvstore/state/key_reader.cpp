@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "base/limits.h"
+#include "kvstore/operation/selector.h"
 
 namespace loyal::kvstore {
 
@@ -13,11 +14,6 @@ constexpr std::uint32_t last_part = std::numeric_limits<std::uint32_t>::max();
 
 tl::unexpected<Error> missing_change(const ChangeId& id) {
     return fail(Errc::corrupted, "the history lacks the change of revision " + std::to_string(id.revision.value));
-}
-
-// Bytes that an item takes in an encoded RangeResult.
-std::size_t item_bytes(ByteView key, ByteView value) {
-    return 2 + key.size() + 4 + value.size() + 5 * 8;
 }
 
 Item item_of(ByteView key, const KeyView& view, bool with_value) {
@@ -48,6 +44,7 @@ struct KeyReader::Page {
     // False: it is full.
     bool add(ByteView key, const KeyView& view) {
         bytes += item_bytes(key, range.keys_only ? ByteView{} : view.value);
+        bytes += range.authors ? 4 + limits::client_name_bytes_max : 0;
         const bool fits = bytes <= bytes_max || (result.items.empty() && first_fits);
         if (result.items.size() == items_max || !fits) {
             result.more = true;
@@ -245,6 +242,8 @@ Result<KeyReader::Answer> KeyReader::range(const Range& range, std::size_t bytes
     Result<void> done;
     if (range.history) {
         done = history(range, page);
+    } else if (range.selection) {
+        done = select(range, at, page);
     } else if (!range.end) {
         done = single(range, at, page);
     } else if (range.count_only) {
@@ -302,6 +301,23 @@ Result<void> KeyReader::single(const Range& range, std::optional<Revision> at, P
     return {};
 }
 
+Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, Page& page) {
+    page.result.more = true;
+    if (view_.scanned() >= block_scan_max) {
+        return {};
+    }
+    Selector selector(range, page.items_max, page.bytes_max);
+    const auto visit = [&](ByteView key, const KeyView& view) {
+        selector.add(item_of(key, view, false), view.value);
+        return selector.seen() <= range_count_max;
+    };
+    TRY(walk_at({range.begin, range.end ? *range.end : key_after(range.begin), 0, range.reverse}, at, visit));
+    if (selector.seen() <= range_count_max) {
+        page.result = selector.take();
+    }
+    return {};
+}
+
 Result<void> KeyReader::history(const Range& range, Page& page) {
     const auto newest = TRY(record(range.begin));
     std::optional<KeyView> view = newest;
@@ -319,6 +335,9 @@ Result<void> KeyReader::history(const Range& range, Page& page) {
             return {};
         }
         auto change = TRY(this->change(view->id));
+        if (wanted && range.authors) {
+            page.result.items.back().author = text_of(change.author);
+        }
         view = change.previous;
     }
     return {};

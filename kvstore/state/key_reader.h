@@ -15,6 +15,9 @@
 
 namespace loyal::kvstore {
 
+// After so many records a block begins no further long read.
+inline constexpr std::uint64_t block_scan_max = 4 * range_count_max;
+
 class KeyReader {
  public:
     // Both outlive the reader. `meta` is of the state that `view` shows.
@@ -67,6 +70,7 @@ class KeyReader {
     [[nodiscard]] Result<void> fill_previous(ChangeView& change);
 
     [[nodiscard]] Result<void> single(const Range& range, std::optional<Revision> at, Page& page);
+    [[nodiscard]] Result<void> select(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> history(const Range& range, Page& page);
     [[nodiscard]] Result<void> walk_at(const Range& range, std::optional<Revision> at, const Visitor& visit);
 

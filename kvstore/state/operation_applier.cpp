@@ -10,7 +10,6 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::size_t block_result_bytes_max = 4 * (limits::range_bytes_max + 64);
-constexpr std::uint64_t block_scan_max = 4 * range_count_max;
 
 bool equal_bytes(ByteView a, ByteView b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end());
@@ -29,7 +28,6 @@ OperationApplier::OperationApplier(StateWriter& writer, std::uint64_t history_re
       result_bytes_left_(block_result_bytes_max) {}
 
 Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operation) {
-    writer_.begin_operation();
     struct Dispatch {
         OperationApplier& applier;
         Caller& caller;
@@ -72,11 +70,24 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
     if (*status != Status::ok) {
         return refused(*status);
     }
+    return write(caller, put);
+}
+
+Result<Applied> OperationApplier::write(const Caller& caller, const Put& put) {
     LeaseId lease = put.lease;
+    Bytes kept;
+    if (put.keep_value || put.keep_lease) {
+        const auto before = TRY(writer_.reader().find(put.key));
+        if (!before) {
+            return refused(Status::not_found);
+        }
+        lease = put.keep_lease ? before->lease : lease;
+        kept = put.keep_value ? Bytes(before->value.begin(), before->value.end()) : Bytes();
+    }
     if (put.ttl_ms != 0) {
         lease = TRY(writer_.grant(caller.client, put.ttl_ms));
     }
-    return writer_.put_key(put.key, put.value, lease).map([&] {
+    return writer_.put_key(put.key, put.keep_value ? kept : put.value, lease).map([&] {
         return Applied{Status::ok, put.ttl_ms != 0 ? encode_count(lease.value) : Bytes{}, false};
     });
 }

@@ -2,6 +2,7 @@
 // and repetition are the block executor's. One object a block; deterministic; one thread. Errors are the store's.
 #pragma once
 
+#include "kvstore/operation/branches.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/locks.h"
 #include "kvstore/state/state_writer.h"
@@ -26,6 +27,7 @@ class OperationApplier {
     // `writer` outlives it.
     OperationApplier(StateWriter& writer, std::uint64_t history_revisions, std::uint64_t lease_margin_ms);
 
+    // After StateWriter::begin_operation().
     [[nodiscard]] Result<Applied> apply(Caller& caller, const Operation& operation);
     // Behind the last envelope: leases end, and what the history is not to keep goes.
     [[nodiscard]] Result<void> end_block();
@@ -51,13 +53,18 @@ class OperationApplier {
 
     // Transactions (txn_applier.cpp)
     [[nodiscard]] Result<Applied> txn(Caller& caller, const Txn& txn);
-    [[nodiscard]] Result<bool> holds(const Compare& compare);
-    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const std::vector<TxnOperation>& branch);
-    [[nodiscard]] Bytes oldest_for(const std::vector<TxnOperation>& branch);
+    // Nothing: it would have to look at too many keys.
+    [[nodiscard]] Result<std::optional<bool>> holds(const Compare& compare);
+    [[nodiscard]] Result<std::optional<bool>> succeeds(const Txn& txn);
+    [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
+    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps);
+    [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
                                              std::size_t& bytes_left);
 
     // ---- Parts of them
+    // Of a put whose fence and lease were checked.
+    [[nodiscard]] Result<Applied> write(const Caller& caller, const Put& put);
     // Not there, or somebody else's: Status::no_lease.
     [[nodiscard]] Result<Status> check_lease(const Caller& caller, LeaseId id, bool for_item,
                                              std::size_t more_items = 1);

@@ -29,6 +29,10 @@ Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, con
     begin.push_back(static_cast<std::uint8_t>(LeaseItem::key));
     Bytes end = begin;
     ++end.back();
+    if (!query.after_key.empty()) {
+        begin = lease_item_key(query.lease, LeaseItem::key, query.after_key);
+        begin.push_back(0);
+    }
     const auto visit = [&](ByteView key, ByteView) -> Result<bool> {
         const auto item = TRY(parse_lease_item_key(key));
         if (report.keys.size() == page_of(query.limit)) {

@@ -28,6 +28,13 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, Lea
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
+void StateWriter::begin_operation(std::string_view author) {
+    in_operation_ = false;
+    if (rules_ >= consensus::execution_rules_authors) {
+        author_ = author;
+    }
+}
+
 ChangeId StateWriter::next_change() {
     if (!in_operation_) {
         in_operation_ = true;
@@ -161,6 +168,7 @@ void StateWriter::remove_client(const consensus::ClientId& id) {
 // ---- History
 
 void StateWriter::record(ChangeView change) {
+    change.author = view_of(author_);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (rules_ == 0 && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
         change.previous.reset();

@@ -23,8 +23,8 @@ class StateWriter {
     StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, LeaseDirectory& leases, ClientDirectory& clients,
                 std::uint8_t rules, Changes changes);
 
-    // The next change has a revision of its own; until the next call all changes share it.
-    void begin_operation() { in_operation_ = false; }
+    // The next change has a revision of its own; until the next call all changes share it, and their author.
+    void begin_operation(std::string_view author = {});
 
     [[nodiscard]] Result<void> put_key(ByteView key, ByteView value, LeaseId lease);
     // False when it is absent.
@@ -92,6 +92,7 @@ class StateWriter {
     bool changed_clients_ = false;
     KeyReader reader_;
     bool in_operation_ = false;
+    std::string author_;
     std::uint32_t next_part_ = 0;
     std::optional<ChangeId> group_first_;  // of the history's record that is being filled
     Bytes group_;

@@ -2,7 +2,6 @@
 // one operation after the other, reads see what was written before them).
 #include <algorithm>
 #include <map>
-#include <set>
 
 #include "base/limits.h"
 #include "kvstore/state/operation_applier.h"
@@ -36,40 +35,50 @@ std::uint64_t number_of(CompareTarget target, const std::optional<KeyView>& view
     return 0;
 }
 
-// No key is put twice, or put and deleted, in one branch.
-bool is_consistent(const std::vector<TxnOperation>& branch) {
-    std::set<ByteView, KeyLess> keys;
-    for (const TxnOperation& operation : branch) {
-        if (const auto* put = std::get_if<Put>(&operation); put != nullptr && !keys.insert(put->key).second) {
-            return false;
-        }
-    }
-    return std::none_of(branch.begin(), branch.end(), [&](const TxnOperation& operation) {
-        const auto* erase = std::get_if<Delete>(&operation);
-        if (erase == nullptr) {
-            return false;
-        }
-        const auto first = keys.lower_bound(erase->key);
-        return first != keys.end() && covers(erase->key, erase->end, *first);
-    });
-}
-
-}  // namespace
-
-Result<bool> OperationApplier::holds(const Compare& compare) {
-    const auto found = TRY(writer_.reader().find(compare.key));
+bool is_true_of(const Compare& compare, const std::optional<KeyView>& found) {
     if (compare.target != CompareTarget::value) {
         return related(compare.relation, number_of(compare.target, found), compare.number);
     }
     return found && related(compare.relation, text_of(found->value), text_of(compare.value));
 }
 
+}  // namespace
+
+Result<std::optional<bool>> OperationApplier::holds(const Compare& compare) {
+    if (!compare.end) {
+        const auto found = TRY(writer_.reader().find(compare.key));
+        return std::optional(is_true_of(compare, found));
+    }
+    if (writer_.view().scanned() >= block_scan_max) {
+        return std::optional<bool>();
+    }
+    bool held = is_true_of(compare, std::nullopt);
+    std::uint64_t keys = 0;
+    const auto visit = [&](ByteView, const KeyView& view) {
+        held = is_true_of(compare, view);
+        return held && ++keys <= range_count_max;
+    };
+    TRY(writer_.reader().walk(compare.key, *compare.end, false, visit));
+    return keys > range_count_max ? std::nullopt : std::optional(held);
+}
+
+Result<std::optional<bool>> OperationApplier::succeeds(const Txn& txn) {
+    for (const Compare& compare : txn.compares) {
+        const auto held = TRY(holds(compare));
+        if (!held.value_or(false)) {
+            return held;
+        }
+    }
+    return std::optional(true);
+}
+
 // Everything that could refuse one of the operations, so that none is applied then.
-Result<Status> OperationApplier::check_branch(const Caller& caller, const std::vector<TxnOperation>& branch) {
+Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps) {
     std::map<LeaseId, std::size_t> attached;
     std::size_t grants = 0;
     std::size_t replaced = 0;  // bytes of values
-    for (const TxnOperation& operation : branch) {
+    for (const TxnOperation* step : steps) {
+        const TxnOperation& operation = *step;
         Result<Status> status = Status::ok;
         if (const auto* put = std::get_if<Put>(&operation)) {
             status = check_fence(writer_.view(), put->fence);
@@ -78,6 +87,9 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const std::v
             }
             grants += put->ttl_ms != 0 ? 1 : 0;
             const auto before = TRY(writer_.reader().find(put->key));
+            if (status && *status == Status::ok && !before && (put->keep_value || put->keep_lease)) {
+                status = Status::not_found;
+            }
             replaced += before ? before->value.size() : 0;
         } else if (const auto* erase = std::get_if<Delete>(&operation)) {
             status = check_fence(writer_.view(), erase->fence);
@@ -101,59 +113,84 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const std::v
 }
 
 // The answer to a branch that reads at a revision that cannot be read any more.
-Bytes OperationApplier::oldest_for(const std::vector<TxnOperation>& branch) {
-    const auto refused = std::find_if(branch.begin(), branch.end(), [this](const TxnOperation& operation) {
-        const auto* range = std::get_if<Range>(&operation);
+Bytes OperationApplier::oldest_for(const Steps& steps) {
+    const auto refused = std::find_if(steps.begin(), steps.end(), [this](const TxnOperation* step) {
+        const auto* range = std::get_if<Range>(step);
         return range != nullptr && writer_.reader().check(*range) == Status::compacted;
     });
-    return encode_count(writer_.reader().oldest_for(std::get<Range>(*refused)).value);
+    return encode_count(writer_.reader().oldest_for(std::get<Range>(**refused)).value);
+}
+
+Result<RangeResult> OperationApplier::read_part(const Range& range, std::size_t& bytes_left) {
+    auto answer = TRY(writer_.reader().range(range, bytes_left, false));
+    bytes_left -= std::min(bytes_left, encode_range_result(answer.range).size());
+    return std::move(answer.range);
 }
 
 Result<TxnPart> OperationApplier::apply_part(const Caller& caller, const TxnOperation& operation,
                                              std::size_t& bytes_left) {
     if (const auto* put = std::get_if<Put>(&operation)) {
-        const LeaseId lease =
-            TRY(put->ttl_ms != 0 ? writer_.grant(caller.client, put->ttl_ms) : Result<LeaseId>(put->lease));
-        return writer_.put_key(put->key, put->value, lease).map([]() -> TxnPart { return PutDone{}; });
+        PutDone done;
+        if (put->want_previous) {
+            done.previous = TRY(read_part(range_of(operation), bytes_left));
+        }
+        TRY(write(caller, *put));
+        return TxnPart(std::move(done));
     }
     if (const auto* erase = std::get_if<Delete>(&operation)) {
         const auto found = TRY(keys_of(*erase));
         const Erased erased = found.value_or(Erased{});
         DeleteDone done;
+        if (erase->want_previous) {
+            done.previous = TRY(read_part(range_of(operation), bytes_left));
+        }
         for (const Bytes& key : erased.keys) {
             const auto deleted = TRY(writer_.delete_key(key));
             done.keys += deleted ? 1 : 0;
         }
-        return TxnPart(done);
+        return TxnPart(std::move(done));
     }
     writer_.flush_history();
-    auto answer = TRY(writer_.reader().range(std::get<Range>(operation), bytes_left, false));
-    bytes_left -= std::min(bytes_left, encode_range_result(answer.range).size());
-    return TxnPart(std::move(answer.range));
+    return read_part(std::get<Range>(operation), bytes_left);
 }
 
 Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
-    if (!is_consistent(txn.then) || !is_consistent(txn.otherwise)) {
+    if (!is_consistent(txn)) {
         return Applied{Status::invalid, {}, false};
     }
-    bool succeeded = true;
-    for (const Compare& compare : txn.compares) {
-        const auto held = TRY(holds(compare));
-        succeeded = succeeded && held;
+    const Applied too_large{Status::too_large, {}, false};
+    const auto succeeded = TRY(succeeds(txn));
+    if (!succeeded) {
+        return too_large;
     }
-    const std::vector<TxnOperation>& branch = succeeded ? txn.then : txn.otherwise;
-    const auto status = TRY(check_branch(caller, branch));
+    TxnPath path;
+    for (const TxnOperation& operation : *succeeded ? txn.then : txn.otherwise) {
+        if (const auto* inner = std::get_if<Txn>(&operation)) {
+            const auto held = TRY(succeeds(*inner));
+            if (!held) {
+                return too_large;
+            }
+            path.inner.push_back(*held);
+        }
+    }
+    const Steps steps = *steps_of(txn, *succeeded, path.inner);
+    const auto status = TRY(check_branch(caller, steps));
     if (status != Status::ok) {
-        return Applied{status, status == Status::compacted ? oldest_for(branch) : Bytes{}, false};
+        return Applied{status, status == Status::compacted ? oldest_for(steps) : Bytes{}, false};
     }
+    const Revision before = writer_.meta().revision;
     TxnResult result;
-    result.succeeded = succeeded;
+    result.succeeded = *succeeded;
     result.parts.emplace();
     std::size_t bytes_left = std::min(caller.result_bytes_left, result_bytes_left_);
     const std::size_t bytes_before = bytes_left;
-    for (const TxnOperation& operation : branch) {
-        auto part = TRY(apply_part(caller, operation, bytes_left));
+    for (const TxnOperation* step : steps) {
+        auto part = TRY(apply_part(caller, *step, bytes_left));
         result.parts->push_back(std::move(part));
+    }
+    if (txn.want_path || !path.inner.empty()) {
+        path.changed = writer_.meta().revision != before;
+        result.path = std::move(path);
     }
     caller.result_bytes_left -= bytes_before - bytes_left;
     result_bytes_left_ -= bytes_before - bytes_left;

@@ -49,7 +49,7 @@ Result<void> write_settings(config::Cluster& cluster, const ClusterShape& shape)
 }  // namespace
 
 Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario, const RunOptions& options) {
-    fs::path loyald = TRY(config::find_loyald());
+    fs::path loyald = TRY(config::find_program("loyald"));
     Result<fs::path> folder = options.folder;
     if (options.folder.empty()) {
         folder = make_scratch();

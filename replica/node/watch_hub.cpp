@@ -20,7 +20,8 @@ constexpr std::uint64_t heartbeat_ms = 1'000;
 constexpr std::uint64_t read_retry_ms = 100;
 
 std::size_t bytes_of_change(const Change& change) {
-    return 64 + change.key.size() + change.now.value.size() + (change.previous ? change.previous->value.size() : 0);
+    return 64 + change.author.size() + change.key.size() + change.now.value.size() +
+           (change.previous ? change.previous->value.size() : 0);
 }
 
 bool covers(const wire::Watch& asked, const Bytes& key) {
@@ -33,26 +34,28 @@ bool covers(const wire::Watch& asked, const Bytes& key) {
 // A run that grows until it is as long as a message may be.
 class Run {
  public:
-    explicit Run(const wire::Watch& asked) : want_previous_(asked.want_previous) {}
+    explicit Run(const wire::Watch& asked) : want_previous_(asked.want_previous), want_authors_(asked.want_authors) {}
     [[nodiscard]] bool full() const {
         return changes.size() >= limits::watch_run_changes_max || bytes >= limits::watch_run_bytes_max;
     }
     void add(const Change& change) {
         bytes += bytes_of_change(change);
+        Change& told = changes.emplace_back();
+        told.key = change.key;
+        told.now = change.now;
         if (want_previous_) {
-            changes.push_back(change);
-            return;
+            told.previous = change.previous;
+            told.previous_dropped = change.previous_dropped;
         }
-        Change plain;
-        plain.key = change.key;
-        plain.now = change.now;
-        changes.push_back(std::move(plain));
+        if (want_authors_) {
+            told.author = change.author;
+        }
     }
     std::vector<Change> changes;
     std::size_t bytes = 0;
 
  private:
-    bool want_previous_;
+    bool want_previous_, want_authors_;
 };
 
 }  // namespace

@@ -22,7 +22,8 @@ bool is_same_answer(const Operation& operation, const Outcome& first, const Outc
     if (std::holds_alternative<kvstore::Txn>(operation) && first.status == Status::ok) {
         const auto kept = kvstore::decode_txn_result(first.result);
         Outcome shortened = first;
-        shortened.result = kept ? kvstore::encode_txn_result({kept->succeeded, std::nullopt}) : first.result;
+        shortened.result =
+            kept ? kvstore::encode_txn_result({kept->succeeded, std::nullopt, kept->path}) : first.result;
         return now == first || now == shortened;
     }
     return now == first;

@@ -27,6 +27,57 @@ bool compares(Relation relation, const T& a, const T& b) {
     return false;
 }
 
+bool is_true(const Compare& compare, const Item& item) {
+    switch (compare.target) {
+        case CompareTarget::value: return item.version != 0 && compares(compare.relation, item.value, compare.value);
+        case CompareTarget::version: return compares(compare.relation, item.version, compare.number);
+        case CompareTarget::created: return compares(compare.relation, item.created.value, compare.number);
+        case CompareTarget::modified: return compares(compare.relation, item.revision.value, compare.number);
+        case CompareTarget::lease: return compares(compare.relation, item.lease.value, compare.number);
+    }
+    return false;
+}
+
+bool is_before(SortBy order, const Item& a, const Item& b) {
+    switch (order) {
+        case SortBy::version: return a.version < b.version;
+        case SortBy::created: return a.created < b.created;
+        case SortBy::modified: return a.revision < b.revision;
+        case SortBy::value: return a.value < b.value;
+        case SortBy::key: break;
+    }
+    return a.key < b.key;
+}
+
+// One of them may put a key that the other one may change.
+bool collide(const TxnOperation& a, const TxnOperation& b) {
+    if (const auto* txn = std::get_if<Txn>(&a)) {
+        const auto with_b = [&](const TxnOperation& each) { return collide(each, b); };
+        return std::any_of(txn->then.begin(), txn->then.end(), with_b) ||
+               std::any_of(txn->otherwise.begin(), txn->otherwise.end(), with_b);
+    }
+    const auto* put = std::get_if<Put>(&a);
+    const auto* other = std::get_if<Put>(&b);
+    if (std::holds_alternative<Txn>(b) || (put == nullptr && other != nullptr)) {
+        return collide(b, a);
+    }
+    const auto* erase = std::get_if<Delete>(&b);
+    return put != nullptr &&
+           (other != nullptr ? put->key == other->key : erase != nullptr && inside(put->key, erase->key, erase->end));
+}
+
+bool has_collision(const Txn& txn) {
+    for (const auto* branch : {&txn.then, &txn.otherwise}) {
+        for (auto one = branch->begin(); one != branch->end(); ++one) {
+            if ((std::holds_alternative<Txn>(*one) && has_collision(std::get<Txn>(*one))) ||
+                std::any_of(branch->begin(), one, [&](const TxnOperation& other) { return collide(*one, other); })) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 }  // namespace
 
 void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms) {
@@ -123,11 +174,21 @@ RangeResult ReferenceModel::range(const Range& range) const {
     }
     std::vector<Item> items = range.history ? versions(range.begin, revision) : live(range.begin, range.end, revision);
     RangeResult result;
+    if (range.selection) {
+        result.total = items.size();
+    }
     if (range.count_only) {
         result.count = items.size();
         return result;
     }
-    if (range.reverse) {
+    if (const auto& selection = range.selection) {
+        std::erase_if(items, [&](const Item& item) {
+            return !selection->created.hold(item.created) || !selection->modified.hold(item.revision);
+        });
+        std::stable_sort(items.begin(), items.end(), [&](const Item& a, const Item& b) {
+            return range.reverse ? is_before(selection->order, b, a) : is_before(selection->order, a, b);
+        });
+    } else if (range.reverse) {
         std::reverse(items.begin(), items.end());
     }
     const std::size_t page = range.limit == 0 ? limits::range_items_max : range.limit;
@@ -180,6 +241,7 @@ ReferenceModel::Answer ReferenceModel::answer(const LeaseQuery& query) const {
     }
     if (query.lease.value != 0) {
         report.keys = keys_of(query.lease);
+        std::erase_if(report.keys, [&](const Bytes& key) { return key <= query.after_key; });
     }
     return {Status::ok, encode_lease_report(report)};
 }
@@ -282,15 +344,12 @@ Status ReferenceModel::lease_status(LeaseId id, const consensus::ClientId& clien
 // ---- Operations
 
 ReferenceModel::Answer ReferenceModel::apply_one(const Put& put, const consensus::ClientId& client) {
-    Status status = fence(put.fence);
-    if (status == Status::ok && put.lease.value != 0) {
-        status = lease_status(put.lease, client);
-    }
-    if (status != Status::ok) {
+    if (const Status status = refusal(put, client); status != Status::ok) {
         return {status, {}};
     }
-    const LeaseId lease = put.ttl_ms != 0 ? grant(client, put.ttl_ms) : put.lease;
-    set(put.key, put.value, lease);
+    const Item* before = at(put.key, revision());
+    const LeaseId lease = put.ttl_ms != 0 ? grant(client, put.ttl_ms) : put.keep_lease ? before->lease : put.lease;
+    set(put.key, put.keep_value ? before->value : put.value, lease);
     return {Status::ok, put.ttl_ms != 0 ? encode_count(lease.value) : Bytes{}};
 }
 
@@ -325,24 +384,26 @@ ReferenceModel::Answer ReferenceModel::apply_one(const CompareAndSet& cas) {
     return {};
 }
 
-bool ReferenceModel::holds(const Compare& compare) const {
-    const Item* item = at(compare.key, revision());
-    const Item none;
-    const Item& view = item != nullptr ? *item : none;
-    switch (compare.target) {
-        case CompareTarget::value: return item != nullptr && compares(compare.relation, view.value, compare.value);
-        case CompareTarget::version: return compares(compare.relation, view.version, compare.number);
-        case CompareTarget::created: return compares(compare.relation, view.created.value, compare.number);
-        case CompareTarget::modified: return compares(compare.relation, view.revision.value, compare.number);
-        case CompareTarget::lease: return compares(compare.relation, view.lease.value, compare.number);
+bool ReferenceModel::succeeds(const Txn& txn) const {
+    return std::all_of(txn.compares.begin(), txn.compares.end(), [this](const Compare& compare) {
+        std::vector<Item> items = live(compare.key, compare.end, revision());
+        items.resize(std::max<std::size_t>(items.size(), 1));
+        return std::all_of(items.begin(), items.end(), [&](const Item& item) { return is_true(compare, item); });
+    });
+}
+
+Status ReferenceModel::refusal(const Put& put, const consensus::ClientId& client) const {
+    Status status = fence(put.fence);
+    if (status == Status::ok && put.lease.value != 0) {
+        status = lease_status(put.lease, client);
     }
-    return false;
+    const bool lacks_key = (put.keep_value || put.keep_lease) && at(put.key, revision()) == nullptr;
+    return status == Status::ok && lacks_key ? Status::not_found : status;
 }
 
 Status ReferenceModel::refusal(const TxnOperation& operation, const consensus::ClientId& client) const {
     if (const auto* put = std::get_if<Put>(&operation)) {
-        const Status status = fence(put->fence);
-        return status == Status::ok && put->lease.value != 0 ? lease_status(put->lease, client) : status;
+        return refusal(*put, client);
     }
     if (const auto* erase = std::get_if<Delete>(&operation)) {
         return fence(erase->fence);
@@ -351,27 +412,22 @@ Status ReferenceModel::refusal(const TxnOperation& operation, const consensus::C
 }
 
 ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus::ClientId& client) {
-    for (const auto* branch : {&txn.then, &txn.otherwise}) {
-        std::set<Bytes> put_keys;
-        for (const TxnOperation& each : *branch) {
-            const auto* put = std::get_if<Put>(&each);
-            if (put != nullptr && !put_keys.insert(put->key).second) {
-                return {Status::invalid, {}};
-            }
-        }
-        for (const TxnOperation& each : *branch) {
-            const auto* erase = std::get_if<Delete>(&each);
-            for (const Bytes& key : put_keys) {
-                if (erase != nullptr && inside(key, erase->key, erase->end)) {
-                    return {Status::invalid, {}};
-                }
-            }
-        }
+    if (has_collision(txn)) {
+        return {Status::invalid, {}};
     }
     TxnResult result;
-    result.succeeded = std::all_of(txn.compares.begin(), txn.compares.end(),
-                                   [this](const Compare& compare) { return holds(compare); });
-    const auto& branch = result.succeeded ? txn.then : txn.otherwise;
+    result.succeeded = succeeds(txn);
+    std::vector<bool> inner;
+    std::vector<TxnOperation> branch;
+    for (const TxnOperation& each : result.succeeded ? txn.then : txn.otherwise) {
+        if (const auto* nested = std::get_if<Txn>(&each)) {
+            inner.push_back(succeeds(*nested));
+            const auto& taken = inner.back() ? nested->then : nested->otherwise;
+            branch.insert(branch.end(), taken.begin(), taken.end());
+        } else {
+            branch.push_back(each);
+        }
+    }
     for (const TxnOperation& each : branch) {
         if (const Status status = refusal(each, client); status != Status::ok) {
             return {status, status == Status::compacted ? encode_count(compacted_.value) : Bytes{}};
@@ -380,10 +436,13 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
     result.parts.emplace();
     for (const TxnOperation& each : branch) {
         if (const auto* put = std::get_if<Put>(&each)) {
+            result.parts->emplace_back(put->want_previous ? PutDone{range({put->key})} : PutDone{});
             (void)apply_one(*put, client);
-            result.parts->emplace_back(PutDone{});
         } else if (const auto* erase = std::get_if<Delete>(&each)) {
             DeleteDone done;
+            if (erase->want_previous) {
+                done.previous = range({erase->key, erase->end});
+            }
             for (const Item& item : live(erase->key, erase->end, revision())) {
                 done.keys += remove(item.key) ? 1 : 0;
             }
@@ -391,6 +450,9 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
         } else {
             result.parts->emplace_back(range(std::get<Range>(each)));
         }
+    }
+    if (txn.want_path || !inner.empty()) {
+        result.path = {stepped_, inner};
     }
     return {Status::ok, encode_txn_result(result)};
 }

@@ -1,8 +1,8 @@
 // ReferenceModel: what the data model means (docs/DATA_MODEL.md), written a second time and as simply as possible:
 // every version of every key, in memory. It shares no code with kvstore's state machine but types and the forms of
 // answers. The simulator executes each block on it too and compares outcomes, and looks up what a read at some revision
-// had to see; RapidCheck drives both with random operations. Rights, and the bounds that it takes thousands of keys,
-// leases or bytes to reach, are not modelled.
+// had to see; RapidCheck drives both with random operations. Rights, authors, and the bounds that it takes thousands of
+// keys, leases or bytes to reach, are not modelled.
 #pragma once
 
 #include <map>
@@ -64,7 +64,8 @@ class ReferenceModel {
     [[nodiscard]] Answer answer(const kvstore::LeaseQuery& query) const;
     [[nodiscard]] kvstore::Status fence(const std::optional<kvstore::Fence>& fence) const;
     [[nodiscard]] kvstore::Status lease_status(kvstore::LeaseId id, const consensus::ClientId& client) const;
-    [[nodiscard]] bool holds(const kvstore::Compare& compare) const;
+    [[nodiscard]] bool succeeds(const kvstore::Txn& txn) const;
+    [[nodiscard]] kvstore::Status refusal(const kvstore::Put& put, const consensus::ClientId& client) const;
     [[nodiscard]] kvstore::Status refusal(const kvstore::TxnOperation& operation,
                                           const consensus::ClientId& client) const;
     void step();

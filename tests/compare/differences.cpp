@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "kvstore/operation/branches.h"
+
 namespace loyal::compare {
 
 using kvstore::CompareAndSet;
@@ -14,20 +16,39 @@ using kvstore::TxnOperation;
 
 namespace {
 
-template <class Predicate>
-bool any_branch(const kvstore::Operation& operation, const Predicate& predicate) {
-    const auto* txn = std::get_if<Txn>(&operation);
-    return txn != nullptr && (predicate(txn->then) || predicate(txn->otherwise));
+// How many of its operations could be refused for what the state is.
+std::size_t reasons_in(const Txn& txn) {
+    std::size_t most = 0;
+    for (const auto* branch : {&txn.then, &txn.otherwise}) {
+        std::size_t reasons = 0;
+        for (const TxnOperation& each : *branch) {
+            if (const auto* put = std::get_if<Put>(&each)) {
+                reasons += (put->lease.value != 0 ? 1U : 0U) + (put->keep_value || put->keep_lease ? 1U : 0U);
+            } else if (const auto* range = std::get_if<Range>(&each)) {
+                reasons += range->revision ? 1U : 0U;
+            } else if (const auto* inner = std::get_if<Txn>(&each)) {
+                reasons += reasons_in(*inner);
+            }
+        }
+        most = std::max(most, reasons);
+    }
+    return most;
 }
 
-bool asks_for_a_lease(const TxnOperation& operation) {
-    const auto* put = std::get_if<Put>(&operation);
-    return put != nullptr && put->lease.value != 0;
-}
-
-bool asks_for_a_revision(const TxnOperation& operation) {
-    const auto* range = std::get_if<Range>(&operation);
-    return range != nullptr && range->revision.has_value();
+// Without the deletes that etcd may overlook.
+Txn as_etcd_checks(Txn txn, bool is_inner) {
+    for (auto* branch : {&txn.then, &txn.otherwise}) {
+        std::erase_if(*branch, [&](const TxnOperation& each) {
+            const auto* erase = std::get_if<Delete>(&each);
+            return erase != nullptr && (is_inner || (erase->end && erase->end->empty()));
+        });
+        for (TxnOperation& each : *branch) {
+            if (auto* inner = std::get_if<Txn>(&each)) {
+                *inner = as_etcd_checks(*inner, true);
+            }
+        }
+    }
+    return txn;
 }
 
 // Nothing passes of a thousand times a time to live of seconds: blocks are a millisecond apart, and etcd lives for
@@ -41,7 +62,7 @@ bool is_in_common(const Range& range) {
 }
 void reduce(Put& put) {
     put.fence.reset();
-    put.ttl_ms = long_enough(put.ttl_ms);
+    put.ttl_ms = put.keep_value ? 0 : long_enough(put.ttl_ms);
 }
 void reduce(Range& range) {
     range.at.reset();
@@ -57,6 +78,9 @@ void reduce(std::vector<TxnOperation>& branch) {
             put->ttl_ms = 0;
         } else if (auto* erase = std::get_if<Delete>(&each)) {
             erase->fence.reset();
+        } else if (auto* inner = std::get_if<Txn>(&each)) {
+            reduce(inner->then);
+            reduce(inner->otherwise);
         } else {
             reduce(std::get<Range>(each));
         }
@@ -78,11 +102,12 @@ std::optional<Operation> in_common(Operation operation) {
     } else if (auto* txn = std::get_if<Txn>(&operation)) {
         reduce(txn->then);
         reduce(txn->otherwise);
+    } else if (auto* query = std::get_if<kvstore::LeaseQuery>(&operation)) {
+        query->after_key.clear();
     } else if (auto* grant = std::get_if<kvstore::LeaseGrant>(&operation)) {
         grant->ttl_ms = long_enough(grant->ttl_ms);
     } else if (!std::holds_alternative<kvstore::LeaseRevoke>(operation) &&
                !std::holds_alternative<kvstore::LeaseKeepAlive>(operation) &&
-               !std::holds_alternative<kvstore::LeaseQuery>(operation) &&
                !std::holds_alternative<kvstore::Compact>(operation)) {
         return std::nullopt;
     }
@@ -90,23 +115,15 @@ std::optional<Operation> in_common(Operation operation) {
 }
 
 bool may_have_several_reasons(const kvstore::Operation& operation) {
-    return any_branch(operation, [](const std::vector<TxnOperation>& branch) {
-        return std::any_of(branch.begin(), branch.end(), asks_for_a_lease) &&
-               std::any_of(branch.begin(), branch.end(), asks_for_a_revision);
-    });
+    if (const auto* put = std::get_if<Put>(&operation)) {
+        return put->lease.value != 0 && put->keep_value;
+    }
+    return std::holds_alternative<Txn>(operation) && reasons_in(std::get<Txn>(operation)) > 1;
 }
 
-bool overlaps_to_the_end(const kvstore::Operation& operation) {
-    return any_branch(operation, [](const std::vector<TxnOperation>& branch) {
-        return std::any_of(branch.begin(), branch.end(), [&](const TxnOperation& each) {
-            const auto* erase = std::get_if<Delete>(&each);
-            return erase != nullptr && erase->end && erase->end->empty() &&
-                   std::any_of(branch.begin(), branch.end(), [&](const TxnOperation& other) {
-                       const auto* put = std::get_if<Put>(&other);
-                       return put != nullptr && text_of(put->key) >= text_of(erase->key);
-                   });
-        });
-    });
+bool overlaps_unseen(const kvstore::Operation& operation) {
+    const auto* txn = std::get_if<Txn>(&operation);
+    return txn != nullptr && !kvstore::is_consistent(*txn) && kvstore::is_consistent(as_etcd_checks(*txn, false));
 }
 
 }  // namespace loyal::compare

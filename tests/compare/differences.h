@@ -15,10 +15,9 @@
 //   cas              is a transaction of one comparison there
 //   put with a ttl   is a grant and a put there; within a transaction it is not asked for
 // Allowed for, or left out: below (fences and times are taken from operations, histories and locks are left out).
-// Not asked for: fences, locks, histories, reads as of a time, which etcd lacks; prev_kv, ignore_value, ignore_lease,
-// nested transactions, comparisons of ranges, sorting by anything but the key, and revision bounds of ranges, which
-// this store lacks; reads as of revision 0, which are bad input here and the present there; limits of size and number,
-// the time that leases take and the history's end, which are tested apart.
+// Not asked for: fences, locks, histories, reads as of a time, which etcd lacks; reads as of revision 0, which are bad
+// input here and the present there; limits of size and number, the time that leases take and the history's end, which
+// are tested apart.
 #pragma once
 
 #include <optional>
@@ -35,8 +34,8 @@ namespace loyal::compare {
 // at leases before it looks at revisions. Both refuse.
 [[nodiscard]] bool may_have_several_reasons(const kvstore::Operation& operation);
 
-// A branch that puts a key and deletes it by a range to the end: refused here as any other overlap is; etcd 3.4 looks
-// for overlaps as if such a range were empty, and executes it.
-[[nodiscard]] bool overlaps_to_the_end(const kvstore::Operation& operation);
+// A branch that puts a key and deletes it by a range to the end, or in a later inner transaction: refused here as any
+// other overlap is; etcd 3.4 does not see these, and executes it.
+[[nodiscard]] bool overlaps_unseen(const kvstore::Operation& operation);
 
 }  // namespace loyal::compare

@@ -93,7 +93,7 @@ void Pair::ask(const Query& query) {
 void Pair::compare(const Operation& operation, const Outcome& outcome) {
     ++answers_;
     const json ours = said_by_us(operation, outcome);
-    if (overlaps_to_the_end(operation)) {
+    if (overlaps_unseen(operation)) {
         if (ours != refused(Status::invalid)) {
             throw Difference(told_ + "an overlap is not refused by this store: " + ours.dump());
         }

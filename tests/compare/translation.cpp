@@ -4,6 +4,7 @@
 #include <stdexcept>
 
 #include "crypto/identity.h"
+#include "kvstore/operation/branches.h"
 
 namespace loyal::compare {
 
@@ -40,10 +41,11 @@ void set_bounds(json& body, const Bytes& begin, const std::optional<Bytes>& end)
 }
 
 json body_of(const Put& put, LeaseId lease) {
-    return {{"key", base64(put.key)}, {"value", base64(put.value)}, {"lease", number(lease.value)}};
+    return {{"key", base64(put.key)},       {"value", base64(put.value)},     {"lease", number(lease.value)},
+            {"prev_kv", put.want_previous}, {"ignore_value", put.keep_value}, {"ignore_lease", put.keep_lease}};
 }
 json body_of(const Delete& erase) {
-    json body;
+    json body{{"prev_kv", erase.want_previous}};
     set_bounds(body, erase.key, erase.end);
     return body;
 }
@@ -57,12 +59,24 @@ json body_of(const Range& range, Revision empty) {
         body["sort_order"] = "DESCEND";
         body["sort_target"] = "KEY";
     }
+    if (range.selection) {
+        static constexpr const char* targets[] = {"KEY", "VERSION", "CREATE", "MOD", "VALUE"};
+        body["sort_order"] = range.reverse ? "DESCEND" : "ASCEND";
+        body["sort_target"] = targets[static_cast<std::size_t>(range.selection->order)];
+        const auto bound = [&](const std::string& name, const Revisions& revisions) {
+            body["min_" + name] = etcd_revision(revisions.first.value, empty);
+            body["max_" + name] = etcd_revision(revisions.last == Revisions().last ? 0 : revisions.last.value, empty);
+        };
+        bound("create_revision", range.selection->created);
+        bound("mod_revision", range.selection->modified);
+    }
     return body;
 }
 
 json body_of(const Compare& compare, Revision empty) {
     static constexpr const char* relations[] = {"", "EQUAL", "NOT_EQUAL", "LESS", "GREATER"};
-    json body{{"key", base64(compare.key)}, {"result", relations[static_cast<std::size_t>(compare.relation)]}};
+    json body{{"result", relations[static_cast<std::size_t>(compare.relation)]}};
+    set_bounds(body, compare.key, compare.end);
     switch (compare.target) {
         case CompareTarget::value:
             body["target"] = "VALUE";
@@ -88,7 +102,12 @@ json body_of(const Compare& compare, Revision empty) {
     return body;
 }
 
+json body_of(const Txn& txn, Revision empty);
+
 json part_of(const TxnOperation& operation, Revision empty) {
+    if (const auto* inner = std::get_if<Txn>(&operation)) {
+        return {{"request_txn", body_of(*inner, empty)}};
+    }
     if (const auto* put = std::get_if<Put>(&operation)) {
         return {{"request_put", body_of(*put, put->lease)}};
     }
@@ -141,13 +160,9 @@ std::uint64_t revision_in(const json& object, const char* name, Revision empty) 
     return number_in(object, name) - empty.value;
 }
 
-json range_said_by_etcd(const Range& range, const json& answer, Revision empty) {
-    const std::uint64_t count = number_in(answer, "count");
-    if (range.count_only) {
-        return {{"counted", count}};
-    }
+json items_in(const json& kvs, Revision empty) {
     json items = json::array();
-    for (const json& each : answer.value("kvs", json::array())) {
+    for (const json& each : kvs) {
         items.push_back({{"key", each.at("key")},
                          {"value", each.value("value", "")},
                          {"revision", revision_in(each, "mod_revision", empty)},
@@ -155,7 +170,19 @@ json range_said_by_etcd(const Range& range, const json& answer, Revision empty) 
                          {"version", number_in(each, "version")},
                          {"lease", number_in(each, "lease")}});
     }
+    return items;
+}
+
+json range_said_by_etcd(const Range& range, const json& answer, Revision empty) {
+    const std::uint64_t count = number_in(answer, "count");
+    if (range.count_only) {
+        return {{"counted", count}};
+    }
+    json items = items_in(answer.value("kvs", json::array()), empty);
     const bool more = answer.value("more", false);
+    if (range.selection) {
+        return {{"items", std::move(items)}, {"more", more}, {"total", count}};
+    }
     if (more != (count > items.size())) {
         throw std::runtime_error("etcd: neither count nor `more` is as documented: " + answer.dump());
     }
@@ -172,9 +199,18 @@ json parts_said_by_etcd(const std::vector<TxnOperation>& branch, const json& ans
         if (const auto* range = std::get_if<Range>(&branch[i])) {
             parts.push_back(range_said_by_etcd(*range, responses[i].at("response_range"), empty));
         } else if (std::holds_alternative<Delete>(branch[i])) {
-            parts.push_back({{"deleted", number_in(responses[i].at("response_delete_range"), "deleted")}});
+            const json& done = responses[i].at("response_delete_range");
+            parts.push_back({{"deleted", number_in(done, "deleted")},
+                             {"were", items_in(done.value("prev_kvs", json::array()), empty)}});
+        } else if (const auto* inner = std::get_if<Txn>(&branch[i])) {
+            const json& done = responses[i].at("response_txn");
+            const json steps =
+                parts_said_by_etcd(done.value("succeeded", false) ? inner->then : inner->otherwise, done, empty);
+            parts.insert(parts.end(), steps.begin(), steps.end());
         } else {
-            parts.push_back({{"put", responses[i].contains("response_put")}});
+            const json& done = responses[i].at("response_put");
+            parts.push_back(
+                {{"was", items_in(done.contains("prev_kv") ? json::array({done["prev_kv"]}) : json::array(), empty)}});
         }
     }
     return parts;
@@ -216,6 +252,7 @@ std::string refusal_of(const std::string& error) {
     static const std::vector<std::pair<const char*, Status>> known{
         {"etcdserver: mvcc: required revision has been compacted", Status::compacted},
         {"etcdserver: mvcc: required revision is a future revision", Status::future_revision},
+        {"etcdserver: key not found", Status::not_found},
         {"etcdserver: requested lease not found", Status::no_lease},
         {"etcdserver: duplicate key given in txn request", Status::invalid}};
     for (const auto& [text, status] : known) {
@@ -252,22 +289,31 @@ json range_said_by_us(const Range& range, const RangeResult& result) {
                          {"version", item.version},
                          {"lease", item.lease.value}});
     }
-    return {{"items", std::move(items)}, {"more", result.more}};
+    json said{{"items", std::move(items)}, {"more", result.more}};
+    if (result.total) {
+        said["total"] = *result.total;
+    }
+    return said;
 }
 
-json parts_said_by_us(const std::vector<TxnOperation>& branch, const TxnResult& result) {
+json previous_said_by_us(const std::optional<RangeResult>& previous) {
+    return range_said_by_us({}, previous.value_or(RangeResult{})).at("items");
+}
+
+json parts_said_by_us(const Txn& txn, const TxnResult& result) {
+    const Steps branch = steps_of(txn, result.succeeded, result.path.value_or(TxnPath{}).inner).value();
     if (!result.parts || result.parts->size() != branch.size()) {
         throw std::runtime_error("this store: not one part an operation");
     }
     json parts = json::array();
     for (std::size_t i = 0; i < branch.size(); ++i) {
         const TxnPart& part = (*result.parts)[i];
-        if (const auto* range = std::get_if<Range>(&branch[i])) {
+        if (const auto* range = std::get_if<Range>(branch[i])) {
             parts.push_back(range_said_by_us(*range, std::get<RangeResult>(part)));
         } else if (const auto* deleted = std::get_if<DeleteDone>(&part)) {
-            parts.push_back({{"deleted", deleted->keys}});
+            parts.push_back({{"deleted", deleted->keys}, {"were", previous_said_by_us(deleted->previous)}});
         } else {
-            parts.push_back({{"put", std::holds_alternative<PutDone>(part)}});
+            parts.push_back({{"was", previous_said_by_us(std::get<PutDone>(part).previous)}});
         }
     }
     return parts;
@@ -377,8 +423,7 @@ json said_by_us(const Operation& operation, const Outcome& outcome) {
         said = {{"deleted", erase->end ? decoded(decode_count(outcome.result)) : 1}};
     } else if (const auto* txn = std::get_if<Txn>(&operation)) {
         const TxnResult result = decoded(decode_txn_result(outcome.result));
-        said = {{"succeeded", result.succeeded},
-                {"parts", parts_said_by_us(branch_of(*txn, result.succeeded), result)}};
+        said = {{"succeeded", result.succeeded}, {"parts", parts_said_by_us(*txn, result)}};
     } else if (const auto* grant = std::get_if<LeaseGrant>(&operation)) {
         said = {{"lease", decoded(decode_count(outcome.result))}, {"seconds", grant->ttl_ms / 1000}};
     } else if (std::holds_alternative<LeaseKeepAlive>(operation)) {

@@ -1,7 +1,7 @@
 # loyal-mutations: makes false receipts and proofs of state out of valid ones. A program of its own and not a GoogleTest,
 # because its figures are as much its purpose as its verdict; CTest runs a small number.
 add_executable(loyal-mutations main.cpp proof_mutator.cpp proof_world.cpp)
-target_link_libraries(loyal-mutations PRIVATE loyal_proof fmt::fmt CLI11::CLI11 Threads::Threads loyal_flags)
+target_link_libraries(loyal-mutations PRIVATE loyal_proof loyal_kvstore fmt::fmt CLI11::CLI11 Threads::Threads loyal_flags)
 target_include_directories(loyal-mutations PRIVATE ${PROJECT_SOURCE_DIR})
 add_test(NAME mutations COMMAND loyal-mutations --count 20000)
 set_tests_properties(mutations PROPERTIES LABELS "unit;memory" TIMEOUT 300)

@@ -16,6 +16,17 @@ says() {
     fi
 }
 
+# install_both FOLDER: in an empty folder that goes at the end, its packages below deb/ and their build below cmake/.
+install_both() {
+    packages="$(realpath "$1")"
+    work="$(mktemp -d)"
+    cd "$work" || exit
+    unset LOYAL_CLUSTER LOYAL_KEY
+    trap '"$work/cmake/bin/loyal" cluster down > /dev/null 2>&1 || true; rm -rf "$work"' EXIT
+    for package in "$packages"/*.deb; do dpkg-deb --extract "$package" deb; done
+    cmake --install "${root:?}/build/package" --prefix cmake > /dev/null
+}
+
 summary() {
     printf '%d passed, %d failed\n' "$passed" "$failed"
     ((failed == 0))

@@ -17,7 +17,6 @@ from versus.systems import Contender, Place
 NODES = 3
 ATTEMPTS = 5
 START_S = 60.0
-END_S = 10.0
 
 
 class EtcdFailed(Exception):
@@ -109,14 +108,10 @@ def is_up(processes: list["subprocess.Popen[bytes]"], cluster: EtcdCluster) -> b
 
 
 def stop(processes: list["subprocess.Popen[bytes]"]) -> None:
+    """At once: its data is not needed, and a leader would look for a successor for 7 s."""
     for process in processes:
-        process.terminate()
-    for process in processes:
-        try:
-            process.wait(END_S)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
+        process.kill()
+        process.wait()
 
 
 @contextmanager

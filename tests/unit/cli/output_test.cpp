@@ -7,6 +7,7 @@
 
 #include "cli/terminal/bytes_argument.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/operation.h"
 
 namespace loyal::cli {
 namespace {
@@ -68,16 +69,16 @@ RC_GTEST_FIXTURE_PROP(OutputTest, the_end_of_a_prefix_divides_keys_with_it_from_
     const auto byte = rc::gen::elementOf(Bytes{0x00, 0x61, 0xFE, 0xFF});
     const auto prefix = *rc::gen::container<Bytes>(byte);
     const auto key = *rc::gen::container<Bytes>(byte);
-    const Bytes end = end_of_prefix(prefix);
+    const Bytes end = kvstore::end_of_prefix(prefix);
     const bool has_prefix = key.size() >= prefix.size() && std::equal(prefix.begin(), prefix.end(), key.begin());
     const bool in_range = key >= prefix && (end.empty() || key < end);
     RC_ASSERT(has_prefix == in_range || (end.empty() && !prefix.empty() && key >= prefix));
 }
 
 TEST_F(OutputTest, a_prefix_of_the_last_bytes_has_no_end) {
-    EXPECT_EQ(end_of_prefix(view_of("")), Bytes{});
-    EXPECT_EQ(end_of_prefix(view_of("\xFF\xFF")), Bytes{});
-    EXPECT_EQ(end_of_prefix(view_of("a\xFF")), bytes_of("b"));
+    EXPECT_EQ(kvstore::end_of_prefix(view_of("")), Bytes{});
+    EXPECT_EQ(kvstore::end_of_prefix(view_of("\xFF\xFF")), Bytes{});
+    EXPECT_EQ(kvstore::end_of_prefix(view_of("a\xFF")), bytes_of("b"));
 }
 
 }  // namespace

@@ -21,5 +21,5 @@ loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_f
 loyal_test(proof_test
     SOURCES proof_test.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/proof_mutator.cpp
             ${PROJECT_SOURCE_DIR}/tests/mutations/proof_world.cpp
-    LINK loyal_proof
+    LINK loyal_proof loyal_kvstore
     LABELS unit memory)

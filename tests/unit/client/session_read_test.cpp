@@ -440,5 +440,36 @@ TEST(SessionReadCrash, a_majority_sets_the_index_and_one_answer_that_reaches_it_
     EXPECT_EQ(string_of(cluster.reads[index]->range.items.at(0).value), "new");
 }
 
+TEST_F(SessionRead, an_exact_revision_is_not_a_liars) {
+    cluster.connect_all();
+    std::optional<ReadResult> answer;
+    cluster.session.read(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; }, {},
+                         {.exact_revision = true});
+    wire::ReadReply reply;
+    reply.nonce = cluster.take_reads().at(0).second.nonce;
+    reply.result = kvstore::encode_query_answer({kvstore::Status::ok, new_value});
+    reply.digest = crypto::digest_of("read", *reply.result);
+    for (std::size_t from = 0; from < 3; ++from) {  // the liar's height is the w-th lowest
+        reply.executed = Height(10 + from);
+        reply.revision = kvstore::Revision(from == 1 ? 999 : 7);
+        cluster.deliver(from, reply);
+    }
+    EXPECT_EQ(answer.value().revision, kvstore::Revision(7));
+}
+
+TEST_F(SessionRead, an_ordered_denial_tells_who_agreed_at_which_revision) {
+    cluster.connect_all();
+    ReadResult answer;
+    cluster.session.read_in_order(key_range("k"), cluster.now_ms, [&](const ReadResult& read) { answer = read; });
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, kvstore::Status::denied);
+    outcome.revision = kvstore::Revision(7);
+    cluster.reply(0, envelope, outcome);
+    cluster.reply(1, envelope, outcome);
+    EXPECT_EQ(answer.verdict(), Verdict::refused);
+    EXPECT_EQ(answer.replicas.size(), 2U);
+    EXPECT_EQ(answer.revision, outcome.revision);
+}
+
 }  // namespace
 }  // namespace loyal::client

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "client/write_group.h"
 #include "tests/unit/client/session_write_fixture.h"
 
 namespace loyal::client {
@@ -409,7 +410,7 @@ TEST_F(SessionWrite, what_has_to_follow_earlier_puts_waits_for_their_envelope_an
     const OnWrite ignore = [](const WriteResult&) {};
     cluster.session.write(put("other"), cluster.now_ms, ignore);
     for (const char* value : {"2", "3", "4"}) {
-        cluster.session.write(put("k", value), cluster.now_ms, ignore, Order::after_earlier_puts);
+        cluster.session.write(put("k", value), cluster.now_ms, ignore, {.order = Order::after_earlier_puts});
     }
     const auto beside = cluster.take_envelopes();
     ASSERT_EQ(beside.size(), 1U);
@@ -422,6 +423,52 @@ TEST_F(SessionWrite, what_has_to_follow_earlier_puts_waits_for_their_envelope_an
     const auto after = cluster.take_envelopes();
     ASSERT_EQ(after.size(), 1U);
     EXPECT_EQ(after[0].second.count, 3U);
+}
+
+TEST(SessionCalls, each_has_its_own_time_out_and_can_be_cancelled) {
+    for (const Verdict verdict : {Verdict::not_applied, Verdict::maybe_applied}) {
+        ScriptedCluster cluster;
+        if (verdict == Verdict::maybe_applied) {
+            cluster.connect_all();
+        }
+        std::stop_source cancel;
+        std::vector<Verdict> writes, reads;
+        for (const CallOptions& call :
+             {CallOptions{.timeout_ms = UINT64_MAX, .stop = cancel.get_token()}, CallOptions{50}}) {
+            cluster.session.write(
+                put("k"), cluster.now_ms, [&](const auto& result) { writes.push_back(result.verdict()); }, call);
+            cluster.session.read(
+                key_range("k"), cluster.now_ms, [&](const auto& result) { reads.push_back(result.verdict()); }, {},
+                call);
+        }
+        (void)cluster.take();
+        for (const std::uint64_t ms : {50U, 20'000U}) {
+            cluster.advance(ms);
+            EXPECT_EQ(writes.size() + reads.size(), 2U);
+        }
+        cancel.request_stop();
+        cluster.advance(10);
+        EXPECT_EQ(writes, std::vector(2, verdict));
+        EXPECT_EQ(reads, std::vector(2, Verdict::not_applied));
+    }
+}
+
+TEST(WriteGroup, waits_a_moment_for_those_that_were_answered_together_and_never_for_a_single_caller) {
+    WriteGroup group;
+    WriteGroup::Time now(std::chrono::seconds(1));
+    for (const int callers : {1, 3, 10'000}) {
+        group.answered(now);  // one that does not come back
+        now += std::chrono::seconds(1);
+        for (int i = 0; i < callers; ++i) {
+            group.answered(now);
+        }
+        EXPECT_LT(group.leaves_at(), now + std::chrono::milliseconds(7));
+        for (int i = 0; i < callers; ++i) {
+            ASSERT_GT(group.leaves_at(), now);
+            group.arrived();
+        }
+        EXPECT_LE(group.leaves_at(), now);
+    }
 }
 
 }  // namespace

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from versus.figures import Figures
 from versus.parts.against_etcd import clients, crash, values, ycsb
 from versus.parts.effort import Effort
+from versus.parts.gateway import gateway
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
@@ -34,6 +35,7 @@ PARTS = {
     "crash": Part(
         "3 replicas of which none may lie, beside etcd", crash, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
     ),
+    "gateway": Part("through the gateway, beside etcd", gateway, Effort(3, 3), Effort(1, 2, True), beside_etcd=True),
     "replicas": Part("7 replicas beside 4", replicas, Effort(3, 5), Effort(1, 2, True)),
     "values": Part("values of 16 B to 64 KiB, beside etcd", values, Effort(3, 4), Effort(1, 1, True), beside_etcd=True),
     "keys": Part("10 million keys beside 100 thousand", keys, Effort(3, 10), Effort(1, 5, True)),

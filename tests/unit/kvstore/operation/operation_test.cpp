@@ -168,7 +168,7 @@ TEST(Operations, a_query_decodes_alone_and_nothing_else_as_a_query) {
     EXPECT_FALSE(decode_query(encode_operations({put("k", "v")})));
 }
 
-TEST(Operations, transactions_do_not_nest_and_have_their_limits) {
+TEST(Operations, transactions_nest_once_and_have_their_limits) {
     Txn txn;
     txn.then.resize(limits::txn_parts_max, put("k", "v"));
     EXPECT_TRUE(decode_operations(encode_operations({txn}), 1));
@@ -176,11 +176,15 @@ TEST(Operations, transactions_do_not_nest_and_have_their_limits) {
     EXPECT_FALSE(decode_operations(encode_operations({txn}), 1));
     EXPECT_FALSE(check_operation(txn));
 
-    Bytes nested = encode_operations({Txn{}});
-    nested[4] = 1;  // one operation in the first branch: another transaction
-    const Bytes inner = encode_operations({Txn{}});
-    nested.insert(nested.end(), inner.begin(), inner.end());
-    EXPECT_FALSE(decode_operations(nested, 1));
+    const auto around = [](const Txn& inner) { return Txn{{}, {inner}, {}}; };
+    txn.then.pop_back();
+    Txn outer = around(txn);
+    EXPECT_TRUE(decode_operations(encode_operations({outer}), 1));
+    outer.then.emplace_back(get("k"));
+    for (const Txn& wrong : {outer, around(around({}))}) {
+        EXPECT_FALSE(decode_operations(encode_operations({wrong}), 1));
+        EXPECT_FALSE(check_operation(wrong));
+    }
 }
 
 RangeResult some_result() {

@@ -24,7 +24,7 @@ Operation OperationGenerator::operation() const {
 Query OperationGenerator::query() const {
     switch (one_of(5)) {
         case 0: return LockQuery{name()};
-        case 1: return LeaseQuery{maybe() ? lease() : LeaseId(), {}, 0};
+        case 1: return maybe() ? LeaseQuery{lease(), {}, 0, maybe() ? key() : Bytes()} : LeaseQuery{};
         default: return range();
     }
 }
@@ -55,7 +55,12 @@ Put OperationGenerator::put() const {
     switch (one_of(6)) {
         case 0: put.lease = lease(); break;
         case 1: put.ttl_ms = 1'000 + up_to(3'000); break;
+        case 2: put.keep_lease = maybe(); break;
         default: break;
+    }
+    if (one_of(12) == 11) {
+        put.keep_value = true;
+        put.value.clear();
     }
     return put;
 }
@@ -100,11 +105,22 @@ Range OperationGenerator::range() const {
     }
     range.reverse = maybe();
     range.count_only = one_of(5) == 0;
+    if (maybe()) {
+        Selection& selection = range.selection.emplace();
+        selection.order = static_cast<SortBy>(one_of(5));
+        for (Revision* bound :
+             {&selection.created.first, &selection.created.last, &selection.modified.first, &selection.modified.last}) {
+            *bound = one_of(5) == 4 ? revision() : *bound;
+        }
+    }
     return range;
 }
 Compare OperationGenerator::compare() const {
     Compare compare;
     compare.key = key();
+    if (one_of(4) == 3) {
+        compare.end = maybe() ? key() : Bytes();
+    }
     compare.target = pick({CompareTarget::value, CompareTarget::version, CompareTarget::created,
                            CompareTarget::modified, CompareTarget::lease});
     compare.relation = pick({Relation::equal, Relation::not_equal, Relation::less, Relation::greater});
@@ -116,24 +132,30 @@ Compare OperationGenerator::compare() const {
     }
     return compare;
 }
-std::vector<TxnOperation> OperationGenerator::branch() const {
+std::vector<TxnOperation> OperationGenerator::branch(bool of_inner) const {
     std::vector<TxnOperation> branch;
-    for (std::uint64_t left = up_to(4); left > 0; --left) {
-        switch (one_of(4)) {
-            case 0: branch.emplace_back(erase()); break;
+    const auto with_previous = [](auto write) {
+        write.want_previous = maybe();
+        return write;
+    };
+    for (std::uint64_t left = up_to(of_inner ? 2 : 4); left > 0; --left) {
+        switch (one_of(of_inner ? 4 : 5)) {
+            case 0: branch.emplace_back(with_previous(erase())); break;
             case 1: branch.emplace_back(range()); break;
-            default: branch.emplace_back(put()); break;
+            case 4: branch.emplace_back(txn(true)); break;
+            default: branch.emplace_back(with_previous(put())); break;
         }
     }
     return branch;
 }
-Txn OperationGenerator::txn() const {
+Txn OperationGenerator::txn(bool is_inner) const {
     Txn txn;
+    txn.want_path = !is_inner && maybe();
     for (std::uint64_t left = one_of(3); left > 0; --left) {
         txn.compares.push_back(compare());
     }
-    txn.then = branch();
-    txn.otherwise = branch();
+    txn.then = branch(is_inner);
+    txn.otherwise = branch(is_inner);
     return txn;
 }
 

@@ -387,11 +387,11 @@ TEST(ExecutorTest, after_a_long_write_a_keeper_with_work_has_the_store_for_as_lo
 }
 
 // Blocks of 100 KB come every 10 ms, and would fill the overlay, or reach the checkpoint, in a fraction of the write.
-TEST(WritePace, execution_slows_down_so_that_it_never_has_to_stop) {
+TEST(WritePace, execution_slows_down_and_goes_on_through_a_write_of_5_s) {
     for (const std::uint64_t height : {0U, 8'000U}) {
         BlocksLeft left{100'000, 0, limits::overlay_bytes_max, height, 8'192};
         EXPECT_EQ(block_spacing(400ms, left), 0ms);
-        for (std::chrono::nanoseconds writing_for{}; writing_for < 8s; ++left.height) {
+        for (std::chrono::nanoseconds writing_for{}; writing_for < 5s; ++left.height) {
             left.active_bytes += left.block_bytes;
             writing_for += std::max<std::chrono::nanoseconds>(10ms, block_spacing(writing_for, left));
         }

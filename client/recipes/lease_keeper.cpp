@@ -1,17 +1,16 @@
-#include "cli/data/lease_keeper.h"
+#include "client/recipes/lease_keeper.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "cli/terminal/failure.h"
+#include "client/recipes/pause.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
 using std::chrono::milliseconds;
 
-LeaseKeeper::LeaseKeeper(client::Client& client, kvstore::LeaseId lease, std::uint64_t ttl_ms,
-                         Clock::time_point granted)
+LeaseKeeper::LeaseKeeper(Client& client, kvstore::LeaseId lease, std::uint64_t ttl_ms, Clock::time_point granted)
     : client_(client),
       lease_(lease),
       ttl_(ttl_ms),
@@ -23,11 +22,7 @@ LeaseKeeper::~LeaseKeeper() {
 }
 
 void LeaseKeeper::stop() {
-    {
-        const std::lock_guard lock(mutex_);
-        stopping_ = true;
-    }
-    changed_.notify_all();
+    stopping_.request_stop();
     if (thread_.joinable()) {
         thread_.join();
     }
@@ -46,17 +41,24 @@ std::string LeaseKeeper::why() const {
                        last_error_.empty() ? "" : ": " + last_error_);
 }
 
-bool LeaseKeeper::pause(milliseconds time) {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, time, [this] { return stopping_; });
-    return !stopping_;
+Answer<std::unique_ptr<LeaseKeeper>> LeaseKeeper::grant(Client& client, std::uint64_t ttl_ms, const CallOptions& call) {
+    const Clock::time_point sent = Clock::now();
+    const WriteResult granted = client.write_sync(kvstore::LeaseGrant{ttl_ms}, call);
+    TRY(answer_to(granted));
+    const std::uint64_t id = TRY(kvstore::decode_count(granted.outcome.result).map_error(undecodable));
+    return std::make_unique<LeaseKeeper>(client, kvstore::LeaseId(id), ttl_ms, sent);
+}
+
+Answer<void> LeaseKeeper::revoke(const CallOptions& call) {
+    stop();
+    return answer_to(client_.write_sync(kvstore::LeaseRevoke{lease_}, call));
 }
 
 // An answer that comes too late to count still says whether the lease is there.
 bool LeaseKeeper::renew() {
     const Clock::time_point sent = Clock::now();
-    const client::WriteResult result = client_.write_sync(kvstore::LeaseKeepAlive{lease_});
-    const bool done = result.certainty == client::Certainty::done;
+    const WriteResult result = client_.write_sync(kvstore::LeaseKeepAlive{lease_}, {.stop = stopping_.get_token()});
+    const bool done = result.certainty == Certainty::done;
     if (done && result.outcome.status == kvstore::Status::ok) {
         good_until_ = (sent + ttl_).time_since_epoch().count();
         return true;
@@ -71,9 +73,9 @@ void LeaseKeeper::run() {
     const milliseconds often = ttl_ / 3;
     const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
     milliseconds next = often;
-    while (pause(next) && !ended_) {
+    while (pause_for(next, stopping_.get_token()) && !ended_) {
         next = renew() ? often : soon;
     }
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

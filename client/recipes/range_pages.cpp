@@ -1,29 +1,30 @@
-#include "cli/data/range_pages.h"
+#include "client/recipes/range_pages.h"
 
 #include <algorithm>
 
 #include "base/limits.h"
 
-namespace loyal::cli {
+namespace loyal::client {
 
-RangePages::RangePages(client::Client& client, kvstore::Range range, std::uint64_t limit,
-                       std::optional<StaleSource> stale)
+RangePages::RangePages(Client& client, kvstore::Range range, std::uint64_t limit, std::optional<StaleSource> stale,
+                       CallOptions call)
     : client_(client),
       range_(std::move(range)),
       left_(limit == 0 || range_.count_only ? UINT64_MAX : limit),
-      stale_(stale) {}
+      stale_(stale),
+      call_(std::move(call)) {}
 
-client::ReadResult RangePages::ask() {
-    return stale_ ? client_.read_stale_sync(range_, stale_->from) : client_.read_sync(range_);
+ReadResult RangePages::ask() {
+    return stale_ ? client_.read_stale_sync(range_, stale_->from, call_) : client_.read_sync(range_, call_);
 }
 
 // A fast answer's revision is one replica's word; in the order of writes it is part of what was agreed on.
-Answer<void> RangePages::pin(client::ReadResult& page) {
+Answer<void> RangePages::pin(ReadResult& page) {
     if (stale_) {
         stale_->from = page.replicas.front();
     } else {
-        page = client_.read_in_order_sync(range_);
-        TRY(judge(page));
+        page = client_.read_in_order_sync(range_, call_);
+        TRY(answer_to(page));
     }
     if (range_.at && *range_.at <= page.hlc) {
         pinned_ = true;  // later blocks have later times
@@ -34,26 +35,38 @@ Answer<void> RangePages::pin(client::ReadResult& page) {
     return {};
 }
 
-// The part of the range that is behind `last`.
-void RangePages::continue_behind(const Bytes& last) {
-    if (range_.reverse) {
-        range_.end = last;  // exclusive
-        return;
+void continue_behind(kvstore::Range& range, const Bytes& last) {
+    if (range.reverse) {
+        range.end = last;  // exclusive
+    } else {
+        range.begin = kvstore::key_after(last);
     }
-    range_.begin = last;
-    range_.begin.push_back(0);
 }
 
-Answer<bool> RangePages::next(client::ReadResult& page) {
+RangePages::Iterator& RangePages::Iterator::operator++() {
+    const Answer<bool> got = page_ ? pages_->next(*page_) : Answer<bool>(false);
+    if (!got) {
+        page_ = tl::unexpected(got.error());
+    } else if (!*got) {
+        pages_ = nullptr;
+    }
+    return *this;
+}
+
+Answer<bool> RangePages::next(ReadResult& page) {
     if (done_) {
         return false;
     }
+    if (range_.selection) {
+        return tl::unexpected(
+            Failure{Verdict::refused, kvstore::Status::invalid, "a selection has no pages; read_whole() gives it"});
+    }
     range_.limit = static_cast<std::uint32_t>(std::min<std::uint64_t>(left_, limits::range_items_max));
     page = ask();
-    if (const Answer<void> answer = judge(page); !answer) {
+    if (const Answer<void> answer = answer_to(page); !answer) {
         Failure failure = answer.error();
         if (!first_ && page.status == kvstore::Status::compacted) {
-            failure.message =
+            failure.why =
                 "the revision that this range is read at was compacted meanwhile, so the answer is "
                 "incomplete; read it again, or have more revisions kept (history_revisions)";
         }
@@ -72,9 +85,9 @@ Answer<bool> RangePages::next(client::ReadResult& page) {
         left_ -= std::min<std::uint64_t>(left_, page.range.items.size());
     }
     if (!done_) {
-        continue_behind(page.range.items.back().key);
+        continue_behind(range_, page.range.items.back().key);
     }
     return true;
 }
 
-}  // namespace loyal::cli
+}  // namespace loyal::client

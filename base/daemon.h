@@ -1,0 +1,28 @@
+// What loyald and loyal-gateway do alike before they serve.
+#pragma once
+
+#include <sys/resource.h>
+
+#include <csignal>
+#include <string>
+
+namespace loyal {
+
+// For spdlog. `who`: "replica=2".
+[[nodiscard]] inline std::string log_pattern(const std::string& who) {
+    return "time=%Y-%m-%dT%H:%M:%S.%e%z level=%l " + who + " %v";
+}
+
+// Neither a client nor a terminal that goes away ends it. Many clients need many descriptors; the soft limit is often
+// 1024.
+inline void prepare_to_serve() {
+    std::signal(SIGPIPE, SIG_IGN);
+    std::signal(SIGHUP, SIG_IGN);
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = limit.rlim_max;
+        ::setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+}  // namespace loyal

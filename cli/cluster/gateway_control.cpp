@@ -1,0 +1,57 @@
+#include "cli/cluster/gateway_control.h"
+
+#include <csignal>
+
+#include <fmt/format.h>
+
+#include "config/processes.h"
+
+namespace loyal::cli {
+
+namespace {
+
+constexpr int gateway_patience_ms = 10'000, gateway_look_ms = 10;
+
+std::string last_line_of(const config::Cluster& cluster, const std::string& kind) {
+    const std::vector<std::string> lines = config::last_lines(config::gateway_file(cluster, kind), 1);
+    return lines.empty() ? "" : lines.back();
+}
+
+}  // namespace
+
+Answer<GatewayLine> bring_gateway_up(const config::Cluster& cluster, const Globals& globals,
+                                     const std::string& listen) {
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
+    if (!process) {
+        process =
+            TRY(config::start_gateway(cluster, key_path_of(globals, cluster, "default"), listen).map_error(failure_of));
+    }
+    for (int waited = 0; waited < gateway_patience_ms && !process->wait_for_end(gateway_look_ms);
+         waited += gateway_look_ms) {
+        if (std::string url = last_line_of(cluster, "url"); !url.empty()) {
+            return GatewayLine{process->pid(), std::move(url)};
+        }
+    }
+    return refuse(
+        Exit::negative, "gateway_died",
+        fmt::format(
+            "the replicas run, but the gateway does not (--gateway-listen names its address); the end of {}:\n  {}",
+            config::gateway_file(cluster, "log").string(), last_line_of(cluster, "log")));
+}
+
+Answer<std::optional<GatewayLine>> bring_gateway_down(const config::Cluster& cluster) {
+    const std::optional<config::ProcessHandle> process = config::find_gateway(cluster);
+    if (!process) {
+        return std::nullopt;
+    }
+    for (const int signal : {SIGTERM, SIGKILL}) {
+        (void)process->signal(signal);
+        if (process->wait_for_end(gateway_patience_ms)) {
+            return GatewayLine{process->pid(), last_line_of(cluster, "url")};
+        }
+    }
+    return refuse(Exit::internal, "system", "the gateway does not end, even after SIGKILL");
+}
+
+}  // namespace loyal::cli

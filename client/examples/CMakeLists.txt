@@ -1,0 +1,9 @@
+# A project of its own, against an installed LoyalKV.
+cmake_minimum_required(VERSION 3.25)
+project(examples LANGUAGES CXX)
+
+find_package(LoyalKV REQUIRED)
+foreach(name put_get lock watch transaction)
+    add_executable(${name} ${name}.cpp)
+    target_link_libraries(${name} PRIVATE LoyalKV::client)
+endforeach()

@@ -1,0 +1,29 @@
+// Waits for a lock and writes under its fence. The lock is given up at the end of its scope.
+#include <loyalkv/loyalkv.h>
+
+#include <iostream>
+
+using namespace loyal::client;
+
+int main() {
+    const auto opened = Client::open("loyal-cluster", "default");
+    if (!opened) {
+        std::cerr << opened.error().message << '\n';
+        return 2;
+    }
+    Client& client = **opened;
+
+    const auto lock = Lock::acquire(client, "reports", {.ttl_ms = 10'000}, {.timeout_ms = 60'000});
+    if (!lock) {
+        std::cerr << lock.error().why << '\n';
+        return 1;
+    }
+    // Should this process sleep until another has the lock, the cluster refuses the write.
+    const loyal::kvstore::Put report{
+        .key = loyal::bytes_of("report"), .value = loyal::bytes_of("done"), .fence = lock->fence()};
+    if (const auto written = answer_to(client.write_sync(report)); !written) {
+        std::cerr << written.error().why << '\n';
+        return 1;
+    }
+    std::cout << "written with token " << lock->token() << '\n';
+}

@@ -1,0 +1,32 @@
+// Takes a seat if it is free, and says who has it otherwise.
+#include <loyalkv/loyalkv.h>
+
+#include <iostream>
+
+using namespace loyal::client;
+
+int main() {
+    const auto opened = Client::open("loyal-cluster", "default");
+    if (!opened) {
+        std::cerr << opened.error().message << '\n';
+        return 2;
+    }
+    Client& client = **opened;
+
+    Transaction txn;
+    txn.if_absent("seat/12");
+    txn.then.put("seat/12", "alice");
+    txn.then.erase("waiting/alice");
+    const auto holder = txn.otherwise.get("seat/12");
+
+    const auto done = txn.commit(client);
+    if (!done) {
+        std::cerr << done.error().why << '\n';
+        return 1;
+    }
+    if (done->succeeded()) {
+        std::cout << "booked at revision " << done->revision().value << '\n';
+    } else {
+        std::cout << "taken by " << loyal::text_of((*done)[holder]->value) << '\n';
+    }
+}

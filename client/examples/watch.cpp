@@ -1,0 +1,33 @@
+// Prints the changes below jobs/ until one says "stop". Started again, it goes on where it was.
+#include <loyalkv/loyalkv.h>
+
+#include <fstream>
+#include <iostream>
+
+using namespace loyal::client;
+
+int main() {
+    const auto opened = Client::open("loyal-cluster", "default");
+    if (!opened) {
+        std::cerr << opened.error().message << '\n';
+        return 2;
+    }
+    Client& client = **opened;
+
+    loyal::kvstore::Revision handled;
+    std::ifstream("position") >> handled.value;
+    const auto jobs = with_prefix("jobs/");
+    auto watcher = Watcher::open(client, {.begin = jobs.begin, .end = jobs.end, .from = handled.next()});
+    for (bool stop = false; !stop;) {
+        const auto changes = watcher.and_then([](Watcher& open) { return open.next(); });
+        if (!changes) {
+            std::cerr << changes.error().why << '\n';
+            return 1;
+        }
+        for (const auto& change : *changes) {
+            std::cout << loyal::text_of(change.key) << std::endl;
+            stop = stop || loyal::text_of(change.now.value) == "stop";
+        }
+        std::ofstream("position") << watcher->revision().value;
+    }
+}

@@ -1,0 +1,44 @@
+# The client library as applications get it: LoyalKV::client (shared) and LoyalKV::client_static, of the same objects as
+# the programs.
+set(parts loyal_base loyal_crypto loyal_consensus loyal_config loyal_data loyal_wire_proto loyal_wire loyal_client
+    loyal_proof loyal_proof_collect)
+set(objects)
+foreach(part ${parts})
+    set_target_properties(${part} PROPERTIES POSITION_INDEPENDENT_CODE ON VISIBILITY_INLINES_HIDDEN ON)
+    target_compile_options(${part} PRIVATE -fno-semantic-interposition)
+    list(APPEND objects $<TARGET_OBJECTS:${part}>)
+endforeach()
+
+include(headers.cmake)
+add_library(loyalkv SHARED ${objects})
+add_library(loyalkv_static STATIC ${objects})
+foreach(suffix "" _static)
+    set_target_properties(loyalkv${suffix} PROPERTIES OUTPUT_NAME loyalkv EXPORT_NAME client${suffix} LINKER_LANGUAGE CXX)
+    target_compile_features(loyalkv${suffix} INTERFACE cxx_std_20)
+    target_include_directories(loyalkv${suffix} SYSTEM INTERFACE $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/include>)
+    target_link_libraries(loyalkv${suffix} PUBLIC tl::expected Threads::Threads PRIVATE
+        "$<BUILD_INTERFACE:PkgConfig::sodium;PkgConfig::xxhash;protobuf::libprotobuf-lite;fmt::fmt;tomlplusplus::tomlplusplus>")
+    add_library(LoyalKV::client${suffix} ALIAS loyalkv${suffix})
+endforeach()
+set(needed -lsodium -lxxhash -lprotobuf-lite -lfmt -ltomlplusplus)
+target_link_libraries(loyalkv_static INTERFACE "$<INSTALL_INTERFACE:${needed}>")
+# Types of the interface may grow from one minor version to the next.
+set_target_properties(loyalkv PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
+    LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/interface.map)
+target_link_options(loyalkv PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/interface.map LINKER:--gc-sections)
+
+if(NOT PROJECT_IS_TOP_LEVEL)
+    return()
+endif()
+include(GNUInstallDirs)
+include(CMakePackageConfigHelpers)
+set(package ${CMAKE_INSTALL_LIBDIR}/cmake/LoyalKV)
+write_basic_package_version_file(LoyalKVConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+list(JOIN needed " " needed)
+file(RELATIVE_PATH to_headers ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+configure_file(loyalkv.pc.in loyalkv.pc @ONLY)
+install(TARGETS loyalkv loyalkv_static EXPORT LoyalKVTargets INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(EXPORT LoyalKVTargets NAMESPACE LoyalKV:: DESTINATION ${package})
+install(FILES LoyalKVConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/LoyalKVConfigVersion.cmake DESTINATION ${package})
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/loyalkv.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/include/loyalkv TYPE INCLUDE)

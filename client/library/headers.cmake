@@ -1,0 +1,23 @@
+# Copies loyalkv.h and all that it includes to include/loyalkv/ in the build folder. The copies name each other with that
+# folder, so that an application may have headers of the same names; and they lack the macro TRY.
+set(left client/library/loyalkv.h)
+set(copied)
+while(left)
+    list(POP_FRONT left header)
+    if(header IN_LIST copied)
+        continue()
+    endif()
+    list(APPEND copied ${header})
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${header})
+    file(READ ${PROJECT_SOURCE_DIR}/${header} text)
+
+    set(directive "#include \"([^\"]+)\"")
+    string(REGEX MATCHALL ${directive} included "${text}")
+    list(TRANSFORM included REPLACE ${directive} "\\1")
+    list(APPEND left ${included})
+
+    string(REGEX REPLACE ${directive} "#include <loyalkv/\\1>" text "${text}")
+    string(REGEX REPLACE "\n(//[^\n]*\n)*#define TRY.*" "" text "${text}")
+    string(REPLACE client/library/ "" name ${header})
+    file(CONFIGURE OUTPUT include/loyalkv/${name} CONTENT "@text@" @ONLY)
+endwhile()

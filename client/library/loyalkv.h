@@ -1,0 +1,14 @@
+// All of the client library: #include <loyalkv/loyalkv.h>. docs/LIBRARY.md is its guide.
+#pragma once
+
+#include "client/client.h"
+#include "client/proof/collect.h"
+#include "client/proof/verify_proof.h"
+#include "client/recipes/keys.h"
+#include "client/recipes/lock.h"
+#include "client/recipes/range_pages.h"
+#include "client/recipes/transaction.h"
+#include "client/recipes/watcher.h"
+#include "client/recipes/whole_range.h"
+#include "crypto/identity.h"
+#include "kvstore/operation/branches.h"

@@ -1,0 +1,43 @@
+#include "client/recipes/answer.h"
+
+namespace loyal::client {
+
+namespace {
+
+Answer<void> in_words(Failure failure, bool denied, ByteView result) {
+    if (denied && failure.verdict == Verdict::refused) {
+        failure.status = kvstore::Status::denied;
+    }
+    if (failure.status == kvstore::Status::compacted) {
+        failure.revision = kvstore::Revision(kvstore::decode_count(result).value_or(0));
+    }
+    if (failure.why.empty()) {
+        failure.why = to_string(failure.status);
+    }
+    return tl::unexpected(std::move(failure));
+}
+
+}  // namespace
+
+Answer<void> answer_to(const WriteResult& result) {
+    if (result.verdict() == Verdict::success) {
+        return {};
+    }
+    const kvstore::Outcome& outcome = result.outcome;
+    return in_words({result.verdict(), outcome.status, result.why, outcome.revision, false, result.malformed},
+                    result.denied, outcome.result);
+}
+
+Answer<void> answer_to(const ReadResult& result) {
+    if (result.verdict() == Verdict::success) {
+        return {};
+    }
+    return in_words({result.verdict(), result.status, result.why, result.revision, result.integrity && !result.denied},
+                    result.denied, result.result);
+}
+
+Failure undecodable(const Error& error) {
+    return {Verdict::maybe_applied, {}, "a quorum of replicas agrees on a " + error.message, {}, true};
+}
+
+}  // namespace loyal::client

@@ -1,0 +1,77 @@
+// Transaction: each step gives a handle, by which its result is found.
+//
+//     Transaction txn;
+//     txn.if_absent("leader").then.put("leader", "me");
+//     const auto leader = txn.otherwise.get("leader");
+//     if (const auto done = txn.commit(client); done && !done->succeeded()) { follow((*done)[leader]->value); }
+#pragma once
+
+#include <string_view>
+
+#include "client/recipes/whole_txn.h"
+
+namespace loyal::client {
+
+template <class Gives>
+struct TxnStep {
+    bool of_then = true;
+    std::size_t index = 0;
+};
+using KeyStep = TxnStep<std::optional<kvstore::Item>>;
+using RangeStep = TxnStep<kvstore::RangeResult>;
+using DeleteStep = TxnStep<std::uint64_t>;
+
+class Committed {
+ public:
+    explicit Committed(WholeTxn answer) : answer_(std::move(answer)) {}
+
+    // Every condition held, so `then` was done.
+    [[nodiscard]] bool succeeded() const { return answer_.result.succeeded; }
+    [[nodiscard]] kvstore::Revision revision() const { return answer_.revision; }
+    // Of a step of the branch that was done (asserted): the key, unless it was absent; the range; the keys deleted.
+    [[nodiscard]] std::optional<kvstore::Item> operator[](KeyStep step) const;
+    [[nodiscard]] const kvstore::RangeResult& operator[](RangeStep step) const;
+    [[nodiscard]] std::uint64_t operator[](DeleteStep step) const;
+
+ private:
+    [[nodiscard]] const kvstore::TxnPart& part(bool of_then, std::size_t index) const;
+
+    WholeTxn answer_;
+};
+
+class Transaction {
+ public:
+    class Branch {
+     public:
+        void put(std::string_view key, std::string_view value) { put({bytes_of(key), bytes_of(value)}); }
+        void put(kvstore::Put put) { steps_.emplace_back(std::move(put)); }
+        DeleteStep erase(std::string_view key) { return erase(kvstore::Delete{bytes_of(key)}); }
+        DeleteStep erase(kvstore::Delete keys) { return {is_then_, add(std::move(keys))}; }
+        [[nodiscard]] KeyStep get(std::string_view key) { return {is_then_, add(kvstore::Range{bytes_of(key)})}; }
+        [[nodiscard]] RangeStep get(kvstore::Range range) { return {is_then_, add(std::move(range))}; }
+
+     private:
+        friend class Transaction;
+        explicit Branch(bool is_then) : is_then_(is_then) {}
+        std::size_t add(kvstore::TxnOperation step);
+
+        bool is_then_;
+        std::vector<kvstore::TxnOperation> steps_;
+    };
+
+    Transaction& if_absent(std::string_view key);
+    Transaction& if_value(std::string_view key, std::string_view value);
+    // Since `item` was read.
+    Transaction& if_unchanged(const kvstore::Item& item);
+    Transaction& if_holds(kvstore::Compare compare);
+    // Blocks.
+    [[nodiscard]] Answer<Committed> commit(Client& client, const CallOptions& call = {}) const;
+
+    Branch then{true};
+    Branch otherwise{false};
+
+ private:
+    std::vector<kvstore::Compare> compares_;
+};
+
+}  // namespace loyal::client

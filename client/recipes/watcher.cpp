@@ -1,0 +1,101 @@
+#include "client/recipes/watcher.h"
+
+#include <utility>
+
+#include "base/limits.h"
+#include "client/recipes/pause.h"
+
+namespace loyal::client {
+
+namespace {
+
+Failure end_of_watch(const WatchNews& news) {
+    switch (news.ending) {
+        case WatchNews::Ending::compacted:
+            return {Verdict::refused, kvstore::Status::compacted, news.why, news.revision};
+        case WatchNews::Ending::denied: return {Verdict::refused, kvstore::Status::denied, news.why};
+        case WatchNews::Ending::too_many: return {Verdict::refused, kvstore::Status::exhausted, news.why};
+        case WatchNews::Ending::invalid: return {Verdict::refused, kvstore::Status::invalid, news.why};
+        default: return {Verdict::not_applied, {}, news.why};
+    }
+}
+
+}  // namespace
+
+// Of one watch of the client's.
+struct Watcher::Inbox {
+    void take(Client& client, const WatchNews& news) {
+        const std::lock_guard lock(mutex);
+        if (is_full()) {
+            return client.unwatch(id);
+        }
+        for (const kvstore::Change& change : news.changes) {
+            bytes += sizeof(change) + change.key.size() + change.now.value.size() +
+                     (change.previous ? change.previous->value.size() : 0);
+            changes.push_back(change);
+        }
+        if (news.kind == WatchNews::Kind::ended) {
+            ended = end_of_watch(news);
+        } else {
+            upto = std::max(upto, news.revision);
+        }
+        told.notify_all();
+    }
+    [[nodiscard]] bool is_full() const { return bytes >= limits::watch_backlog_bytes_max; }
+
+    std::mutex mutex;
+    std::condition_variable_any told;
+    WatchId id;
+    std::vector<kvstore::Change> changes;
+    std::size_t bytes = 0;
+    kvstore::Revision upto;
+    std::optional<Failure> ended;
+};
+
+Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
+    const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
+                                            {.timeout_ms = call.timeout_ms, .stop = call.stop, .exact_revision = true});
+    TRY(answer_to(now));
+    const kvstore::Revision after = watched.from ? watched.from->minus(1) : now.revision;
+    return Watcher(client, std::move(watched), after);
+}
+
+Watcher::Watcher(Client& client, WatchOptions watched, kvstore::Revision after)
+    : client_(client), watched_(std::move(watched)), revision_(after) {
+    watched_.whole_revisions = true;
+    begin();
+}
+
+Watcher::~Watcher() {
+    if (inbox_) {
+        client_.unwatch(inbox_->id);
+    }
+}
+
+void Watcher::begin() {
+    watched_.from = revision_.next();
+    inbox_ = std::make_shared<Inbox>();
+    const WatchId id = client_.watch(
+        watched_, [inbox = inbox_, &client = client_](const WatchNews& news) { inbox->take(client, news); });
+    const std::lock_guard lock(inbox_->mutex);
+    inbox_->id = id;
+}
+
+Answer<std::vector<kvstore::Change>> Watcher::next(const CallOptions& call) {
+    const std::shared_ptr<Inbox> inbox = inbox_;
+    std::unique_lock lock(inbox->mutex);
+    inbox->told.wait_until(lock, call.stop, end_of_wait(call), [&] { return !inbox->changes.empty() || inbox->ended; });
+    if (inbox->changes.empty() && inbox->ended) {
+        return tl::unexpected(*inbox->ended);
+    }
+    revision_ = std::max(revision_, inbox->upto);
+    if (inbox->is_full()) {
+        client_.unwatch(inbox->id);
+        begin();
+    } else {
+        inbox->bytes = 0;
+    }
+    return std::exchange(inbox->changes, {});
+}
+
+}  // namespace loyal::client

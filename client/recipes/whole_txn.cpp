@@ -1,0 +1,157 @@
+#include "client/recipes/whole_txn.h"
+
+#include "client/recipes/whole_range.h"
+#include "kvstore/operation/branches.h"
+#include "kvstore/operation/selector.h"
+
+namespace loyal::client {
+
+namespace {
+
+class Completion : public std::enable_shared_from_this<Completion> {
+ public:
+    Completion(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call)
+        : client_(client),
+          txn_(std::move(txn)),
+          answer_(std::move(answer)),
+          done_(std::move(done)),
+          call_(std::move(call)) {}
+
+    void begin() {
+        kvstore::TxnResult& result = answer_.result;
+        auto steps = result.path ? kvstore::steps_of(txn_, result.succeeded, result.path->inner) : std::nullopt;
+        const auto fits = [](const kvstore::TxnOperation* step, const kvstore::TxnPart& part) {
+            return step->index() == part.index();
+        };
+        if (!steps || (result.parts &&
+                       !std::equal(steps->begin(), steps->end(), result.parts->begin(), result.parts->end(), fits))) {
+            return done_(tl::unexpected(undecodable({Errc::invalid_argument, "result of another transaction"})));
+        }
+        steps_ = std::move(*steps);
+        is_lost_ = !result.parts;
+        if (is_lost_) {
+            result.parts.emplace(steps_.size());
+        }
+        go_on();
+    }
+
+ private:
+    void go_on() {
+        while (at_ < steps_.size() && !lacks_something()) {
+            ++at_;
+        }
+        if (at_ == steps_.size()) {
+            return done_(std::move(answer_));
+        }
+        kvstore::Range range = kvstore::range_of(*steps_[at_]);
+        if (range.history) {
+            return give_up({Verdict::refused, kvstore::Status::too_large, "a history is not read again"});
+        }
+        if (const auto* erase = std::get_if<kvstore::Delete>(steps_[at_])) {
+            range.count_only = !erase->want_previous;
+        }
+        gather(
+            client_, range, sources_of(range), [self = shared_from_this()](auto read) { self->take(std::move(read)); },
+            call_);
+    }
+
+    [[nodiscard]] kvstore::TxnPart& part() { return (*answer_.result.parts)[at_]; }
+
+    [[nodiscard]] bool lacks_something() {
+        const auto is_cut = [](const auto& done) { return !done.previous || done.previous->more; };
+        if (const auto* put = std::get_if<kvstore::Put>(steps_[at_])) {
+            return put->want_previous && is_cut(std::get<kvstore::PutDone>(part()));
+        }
+        if (const auto* erase = std::get_if<kvstore::Delete>(steps_[at_])) {
+            return is_lost_ || (erase->want_previous && is_cut(std::get<kvstore::DeleteDone>(part())));
+        }
+        return is_lost_ || !is_whole(std::get<kvstore::Range>(*steps_[at_]), std::get<kvstore::RangeResult>(part()));
+    }
+
+    [[nodiscard]] std::vector<RangeSource> sources_of(const kvstore::Range& range) const {
+        std::vector<RangeSource> sources{{range}};
+        if (range.revision || range.at) {
+            return sources;
+        }
+        sources.front().keys.revision = answer_.revision.minus(answer_.result.path->changed ? 1 : 0);
+        for (std::size_t earlier = 0; earlier < at_; ++earlier) {
+            kvstore::Range keys = kvstore::range_of(*steps_[earlier]);
+            keys.revision = answer_.revision;
+            if (!std::holds_alternative<kvstore::Range>(*steps_[earlier])) {
+                sources.front().without.push_back(keys);
+            }
+            if (std::holds_alternative<kvstore::Put>(*steps_[earlier]) &&
+                kvstore::covers(range.begin, range.end, keys.begin)) {
+                sources.push_back({keys});
+            }
+        }
+        return sources;
+    }
+
+    void take(Answer<kvstore::RangeResult> read) {
+        if (!read) {
+            return give_up(std::move(read.error()));
+        }
+        for (const kvstore::Item& item : read->items) {
+            bytes_ += kvstore::item_bytes(item.key, item.value);
+        }
+        if (bytes_ > whole_bytes_max) {
+            return give_up({Verdict::refused, kvstore::Status::too_large, "its parts are too large together"});
+        }
+        if (!kvstore::range_of(*steps_[at_]).selection) {
+            read->total.reset();
+        }
+        if (std::holds_alternative<kvstore::Put>(*steps_[at_])) {
+            part() = kvstore::PutDone{std::move(*read)};
+        } else if (const auto* erase = std::get_if<kvstore::Delete>(steps_[at_])) {
+            const std::uint64_t keys = read->count;
+            part() = kvstore::DeleteDone{keys, erase->want_previous ? std::optional(std::move(*read)) : std::nullopt};
+        } else {
+            part() = std::move(*read);
+        }
+        ++at_;
+        go_on();
+    }
+
+    void give_up(Failure failure) {
+        if (answer_.result.path->changed) {
+            failure = {Verdict::maybe_applied,
+                       {},
+                       "it was applied at revision " + std::to_string(answer_.revision.value) +
+                           ", but its answer cannot be read: " + failure.why,
+                       answer_.revision};
+        }
+        done_(tl::unexpected(std::move(failure)));
+    }
+
+    Client& client_;
+    const kvstore::Txn txn_;
+    WholeTxn answer_;
+    OnWholeTxn done_;
+    CallOptions call_;
+    kvstore::Steps steps_;
+    bool is_lost_ = false;
+    std::size_t at_ = 0;
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace
+
+void make_whole(Client& client, kvstore::Txn txn, WholeTxn answer, OnWholeTxn done, CallOptions call) {
+    std::make_shared<Completion>(client, std::move(txn), std::move(answer), std::move(done), std::move(call))->begin();
+}
+
+void write_whole(Client& client, kvstore::Txn txn, OnWholeTxn done, CallOptions call) {
+    txn.want_path = true;
+    auto take = [&client, txn, call, done = std::move(done)](const WriteResult& written) mutable {
+        auto result = answer_to(written).and_then(
+            [&] { return kvstore::decode_txn_result(written.outcome.result).map_error(undecodable); });
+        if (!result) {
+            return done(tl::unexpected(std::move(result.error())));
+        }
+        make_whole(client, std::move(txn), {std::move(*result), written.outcome.revision}, std::move(done), call);
+    };
+    client.write(std::move(txn), std::move(take), call);
+}
+
+}  // namespace loyal::client

@@ -1,0 +1,98 @@
+// Members, status, alarms and health.
+#include <algorithm>
+
+#include <nlohmann/json.hpp>
+
+#include "gateway/etcd/services.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+constexpr std::uint64_t status_timeout_ms = 500;
+
+// Of what replicas say of themselves, which a minority cannot push beyond the honest ones.
+std::int64_t median_db_bytes(const std::vector<client::ReplicaStatus>& replicas) {
+    std::vector<std::int64_t> sizes;
+    for (const client::ReplicaStatus& replica : replicas) {
+        const auto said = nlohmann::json::parse(replica.json, nullptr, false);
+        if (const auto size = said.find("db_bytes"); size != said.end() && size->is_number_integer()) {
+            sizes.push_back(size->get<std::int64_t>());
+        }
+    }
+    std::sort(sizes.begin(), sizes.end());
+    return sizes.empty() ? 0 : sizes[sizes.size() / 2];
+}
+
+}  // namespace
+
+Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
+    auto response = backend.response_at<etcd::MemberListResponse>(backend.newest());
+    etcd::Member& member = *response.add_members();
+    member.set_id(backend.member_id());
+    member.set_name("loyal-gateway");
+    member.add_peerurls(call->url);
+    member.add_clienturls(call->url);
+    backend.finish(*call, response);
+    return {};
+}
+
+Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
+    using Replicas = std::vector<client::ReplicaStatus>;
+    auto done = [&backend, call](const Replicas& replicas) {
+        backend.read_revision({probe_timeout_ms},
+                              [&backend, call, bytes = median_db_bytes(replicas)](const auto& read) {
+                                  auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
+                                  response.set_version(std::string(etcd_version));
+                                  response.set_dbsize(bytes);
+                                  response.set_dbsizeinuse(bytes);
+                                  response.set_raftterm(only_term);
+                                  response.set_raftindex(backend.newest().next().value);
+                                  response.set_raftappliedindex(response.raftindex());
+                                  if (read) {
+                                      response.set_leader(backend.member_id());
+                                  } else {
+                                      response.add_errors(errors::no_leader.value().message);
+                                  }
+                                  backend.finish(*call, response);
+                              });
+    };
+    backend.client().status(backend.back<Replicas>(done), status_timeout_ms);
+    return {};
+}
+
+// An alarm ends by itself when there is room again, so none is ever deactivated.
+Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::AlarmRequest& request) {
+    if (request.action() == etcd::AlarmRequest::ACTIVATE) {
+        return refuse(Code::unimplemented, "replicas raise their alarms themselves; see `loyal status`");
+    }
+    auto response = backend.response_at<etcd::AlarmResponse>(backend.newest());
+    if (request.action() == etcd::AlarmRequest::GET && backend.client().session_status().disks_full) {
+        etcd::AlarmMember& alarm = *response.add_alarms();
+        alarm.set_memberid(backend.member_id());
+        alarm.set_alarm(etcd::AlarmMember::NOSPACE);
+    }
+    backend.finish(*call, response);
+    return {};
+}
+
+// Replicas use free pages again, and give them back when room is short.
+Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
+    backend.finish(*call, backend.response_at<etcd::HeaderResponse>(backend.newest()));
+    return {};
+}
+
+// Clients with a password go on without it then.
+Reply<void> serve_authenticate(Backend&, const CallPtr&, const etcd::EmptyRequest&) {
+    return errors::no_authentication;
+}
+
+Reply<void> serve_health(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
+    etcd::HealthCheckResponse response;
+    response.set_status(backend.has_quorum() ? etcd::HealthCheckResponse::SERVING
+                                             : etcd::HealthCheckResponse::NOT_SERVING);
+    backend.finish(*call, response);
+    return {};
+}
+
+}  // namespace loyal::gateway

@@ -1,0 +1,38 @@
+// etcd's errors. Its clients compare the texts letter by letter.
+#pragma once
+
+#include "gateway/transport/call.h"
+
+namespace loyal::gateway {
+
+namespace errors {
+
+inline const tl::unexpected<Ending> empty_key = refuse(Code::invalid_argument, "etcdserver: key is not provided");
+inline const tl::unexpected<Ending> no_key = refuse(Code::invalid_argument, "etcdserver: key not found");
+inline const tl::unexpected<Ending> value_given = refuse(Code::invalid_argument, "etcdserver: value is provided");
+inline const tl::unexpected<Ending> lease_given = refuse(Code::invalid_argument, "etcdserver: lease is provided");
+inline const tl::unexpected<Ending> too_many_operations =
+    refuse(Code::invalid_argument, "etcdserver: too many operations in txn request");
+inline const tl::unexpected<Ending> duplicate_key =
+    refuse(Code::invalid_argument, "etcdserver: duplicate key given in txn request");
+inline const tl::unexpected<Ending> bad_order = refuse(Code::invalid_argument, "etcdserver: invalid sort option");
+inline const tl::unexpected<Ending> too_large = refuse(Code::invalid_argument, "etcdserver: request is too large");
+inline const tl::unexpected<Ending> compacted =
+    refuse(Code::out_of_range, "etcdserver: mvcc: required revision has been compacted");
+inline const tl::unexpected<Ending> future_revision =
+    refuse(Code::out_of_range, "etcdserver: mvcc: required revision is a future revision");
+inline const tl::unexpected<Ending> no_space =
+    refuse(Code::resource_exhausted, "etcdserver: mvcc: database space exceeded");
+inline const tl::unexpected<Ending> too_many_requests =
+    refuse(Code::resource_exhausted, "etcdserver: too many requests");
+inline const tl::unexpected<Ending> no_lease = refuse(Code::not_found, "etcdserver: requested lease not found");
+inline const tl::unexpected<Ending> ttl_too_large = refuse(Code::out_of_range, "etcdserver: too large lease TTL");
+inline const tl::unexpected<Ending> denied = refuse(Code::permission_denied, "etcdserver: permission denied");
+inline const tl::unexpected<Ending> no_authentication =
+    refuse(Code::failed_precondition, "etcdserver: authentication is not enabled");
+inline const tl::unexpected<Ending> no_leader = refuse(Code::unavailable, "etcdserver: no leader");
+inline const tl::unexpected<Ending> timed_out = refuse(Code::unavailable, "etcdserver: request timed out");
+
+}  // namespace errors
+
+}  // namespace loyal::gateway

@@ -1,0 +1,140 @@
+// Range, Put, DeleteRange, Txn and Compact.
+#include "client/recipes/whole_range.h"
+#include "client/recipes/whole_txn.h"
+#include "gateway/etcd/services.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+using TxnAnswer = client::Answer<client::WholeTxn>;
+
+// At one revision where one operation can; otherwise in parts, from the first key on.
+class Deletion : public std::enable_shared_from_this<Deletion> {
+ public:
+    Deletion(Backend& backend, CallPtr call, kvstore::Delete keys)
+        : backend_(backend), call_(std::move(call)), rest_(std::move(keys)) {}
+
+    void erase_up_to(const std::optional<Bytes>& end) {
+        kvstore::Delete part = rest_;
+        part.end = end;
+        auto done = [self = shared_from_this(), end](const TxnAnswer& answer) { self->erased(end, answer); };
+        client::write_whole(backend_.client(), {{}, {std::move(part)}, {}}, backend_.back<TxnAnswer>(done),
+                            Backend::options_of(*call_));
+    }
+
+ private:
+    void erased(const std::optional<Bytes>& end, const TxnAnswer& answer) {
+        if (!answer && answer.error().status == kvstore::Status::too_large && end && part_keys_ > 1) {
+            part_keys_ /= 2;
+            return find_part();
+        }
+        if (!answer) {
+            return give_up(answer.error());
+        }
+        fill(response_, std::get<kvstore::DeleteDone>(answer->result.parts->front()));
+        if (end == rest_.end) {
+            response_.MergeFrom(backend_.response_at<etcd::DeleteRangeResponse>(answer->revision));
+            return backend_.finish(*call_, response_);
+        }
+        if (response_.ByteSizeLong() > client::whole_bytes_max) {
+            return give_up({client::Verdict::refused, kvstore::Status::too_large, "the previous values are too large"});
+        }
+        rest_.key = *end;
+        find_part();
+    }
+
+    void find_part() {
+        auto done = [self = shared_from_this()](const client::ReadResult& page) {
+            if (!page.ok) {
+                return self->give_up(client::answer_to(page).error());
+            }
+            const bool is_last = !page.range.more || page.range.items.empty();
+            self->erase_up_to(is_last ? self->rest_.end : kvstore::key_after(page.range.items.back().key));
+        };
+        backend_.client().read(
+            kvstore::Range{.begin = rest_.key, .end = rest_.end, .limit = part_keys_, .keys_only = true},
+            backend_.back<client::ReadResult>(done), Backend::options_of(*call_));
+    }
+
+    void give_up(client::Failure failure) {
+        failure.verdict = response_.deleted() > 0 ? client::Verdict::maybe_applied : failure.verdict;
+        backend_.fail(*call_, failure);
+    }
+
+    Backend& backend_;
+    CallPtr call_;
+    kvstore::Delete rest_;
+    std::uint32_t part_keys_ = 2 * limits::range_items_max;
+    etcd::DeleteRangeResponse response_;
+};
+
+}  // namespace
+
+// Linearizable also when it asks to be `serializable`: one replica's word is what a traitor needs.
+Reply<void> serve_range(Backend& backend, const CallPtr& call, const etcd::RangeRequest& request) {
+    using Whole = client::Answer<client::WholeRange>;
+    kvstore::Range range = TRY(translate(request));
+    auto done = [&backend, call](const Whole& whole) {
+        if (backend.goes_on(*call, whole)) {
+            auto response = backend.response_at<etcd::RangeResponse>(whole->revision);
+            fill(response, whole->range);
+            backend.finish(*call, response);
+        }
+    };
+    client::read_whole(backend.client(), std::move(range), backend.back<Whole>(std::move(done)),
+                       Backend::options_of(*call));
+    return {};
+}
+
+Reply<void> serve_put(Backend& backend, const CallPtr& call, const etcd::PutRequest& request) {
+    kvstore::Put put = TRY(translate(request));
+    if (!put.want_previous) {
+        backend.write(call, std::move(put));
+        return {};
+    }
+    auto done = [&backend, call](const TxnAnswer& answer) {
+        if (backend.goes_on(*call, answer)) {
+            auto response = backend.response_at<etcd::PutResponse>(answer->revision);
+            fill(response, std::get<kvstore::PutDone>(answer->result.parts->front()));
+            backend.finish(*call, response);
+        }
+    };
+    client::write_whole(backend.client(), {{}, {std::move(put)}, {}}, backend.back<TxnAnswer>(done),
+                        Backend::options_of(*call));
+    return {};
+}
+
+Reply<void> serve_delete_range(Backend& backend, const CallPtr& call, const etcd::DeleteRangeRequest& request) {
+    const kvstore::Delete keys = TRY(translate(request));
+    std::make_shared<Deletion>(backend, call, keys)->erase_up_to(keys.end);
+    return {};
+}
+
+Reply<void> serve_txn(Backend& backend, const CallPtr& call, const etcd::TxnRequest& request) {
+    kvstore::Txn txn = TRY(translate(request));
+    auto done = [&backend, call, txn](const TxnAnswer& answer) {
+        if (backend.goes_on(*call, answer)) {
+            auto response = backend.response_at<etcd::TxnResponse>(answer->revision);
+            fill(response, txn, answer->result);
+            backend.finish(*call, response);
+        }
+    };
+    client::write_whole(backend.client(), std::move(txn), backend.back<TxnAnswer>(std::move(done)),
+                        Backend::options_of(*call));
+    return {};
+}
+
+Reply<void> serve_compact(Backend& backend, const CallPtr& call, const etcd::CompactionRequest& request) {
+    if (request.revision() < 0) {
+        return errors::compacted;
+    }
+    if (request.revision() <= 1) {  // nothing is before it, so it only has to be there still
+        backend.write(call, kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()});
+    } else {
+        backend.write(call, kvstore::Compact{inner(request.revision())});
+    }
+    return {};
+}
+
+}  // namespace loyal::gateway

@@ -1,0 +1,163 @@
+// Leases. One that is gone is no error to a keep-alive (its TTL is 0) nor to a question (-1).
+#include <algorithm>
+
+#include "gateway/etcd/services.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+constexpr std::int64_t etcd_ttl_seconds_max = 9'000'000'000;
+
+constexpr std::int64_t seconds_of(std::uint64_t ms) {
+    return static_cast<std::int64_t>(ms / 1'000);
+}
+
+// 0 would mean "none" or "all" to the store; here it is one more that was never granted.
+kvstore::LeaseId lease_of(const etcd::LeaseRequest& request) {
+    return kvstore::LeaseId(request.id() == 0 ? UINT64_MAX : static_cast<std::uint64_t>(request.id()));
+}
+
+client::Answer<std::uint64_t> count_in(const client::WriteResult& written) {
+    TRY(client::answer_to(written));
+    return kvstore::decode_count(written.outcome.result).map_error(client::undecodable);
+}
+
+// All pages of one lease's keys, or of the list. Of a lease that is gone the report is empty.
+struct LeasePages {
+    Backend& backend;
+    CallPtr call;
+    kvstore::LeaseQuery query;  // with a limit: one page
+    std::function<void(const kvstore::LeaseReport&, kvstore::Revision)> done;
+    kvstore::LeaseReport all{};
+
+    void read() && {
+        const kvstore::LeaseQuery page = query;
+        const client::CallOptions options = Backend::options_of(*call);
+        backend.client().read(page, backend.back<client::ReadResult>(std::move(*this)), options);
+    }
+    void operator()(const client::ReadResult& result) {
+        if (result.status == kvstore::Status::no_lease) {
+            return done({}, result.revision);
+        }
+        const auto page = client::answer_to(result).and_then(
+            [&] { return kvstore::decode_lease_report(result.result).map_error(client::undecodable); });
+        if (!backend.goes_on(*call, page)) {
+            return;
+        }
+        std::copy_if(page->leases.begin(), page->leases.end(), std::back_inserter(all.leases),
+                     [](const kvstore::LeaseState& lease) { return lease.ttl_ms != 0; });  // else it is ending
+        all.keys.insert(all.keys.end(), page->keys.begin(), page->keys.end());
+        if (!page->more || query.limit != 0 || page->leases.empty()) {
+            return done(all, result.revision);
+        }
+        if (page->keys.empty()) {
+            query.after = page->leases.back().id;
+        } else {
+            query.after_key = page->keys.back();
+        }
+        std::move(*this).read();
+    }
+};
+
+class KeepAlives final : public Handler, public std::enable_shared_from_this<KeepAlives> {
+ public:
+    KeepAlives(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
+
+    void take(const Message& message) override {
+        if (call_->backlog() > limits::client_outbound_bytes_max) {
+            return backend_.fail(*call_, errors::too_many_requests.value());
+        }
+        const auto& request = static_cast<const etcd::LeaseRequest&>(message);
+        ++open_;
+        auto done = [self = shared_from_this(), id = request.id()](const client::WriteResult& written) {
+            self->answer(id, written);
+        };
+        backend_.client().write(kvstore::LeaseKeepAlive{lease_of(request)}, backend_.back<client::WriteResult>(done),
+                                Backend::options_of(*call_));
+    }
+    void requests_ended() override { close_one(); }
+
+ private:
+    void answer(std::int64_t id, const client::WriteResult& written) {
+        const auto left_ms = count_in(written);
+        if (written.outcome.status == kvstore::Status::no_lease || backend_.goes_on(*call_, left_ms)) {
+            auto response = backend_.response_at<etcd::LeaseResponse>(written.outcome.revision);
+            response.set_id(id);
+            response.set_ttl(seconds_of(left_ms.value_or(0)));
+            call_->send(response);
+            close_one();
+        }
+    }
+    void close_one() {
+        if (--open_ == 0) {
+            call_->end({});
+        }
+    }
+
+    Backend& backend_;
+    CallPtr call_;
+    std::size_t open_ = 1;  // requests without an answer, and the stream of them
+};
+
+}  // namespace
+
+Reply<void> serve_grant(Backend& backend, const CallPtr& call, const etcd::LeaseGrantRequest& request) {
+    if (request.ttl() > etcd_ttl_seconds_max) {
+        return errors::ttl_too_large;
+    }
+    if (request.id() != 0) {
+        return refuse(Code::unimplemented, "LoyalKV chooses the ids of leases; ask for the ID 0");
+    }
+    const std::int64_t ttl =
+        std::clamp(request.ttl(), seconds_of(limits::lease_ttl_ms_min), seconds_of(limits::lease_ttl_ms_max));
+    auto done = [&backend, call, ttl](const client::WriteResult& written) {
+        if (const auto id = count_in(written); backend.goes_on(*call, id)) {
+            auto response = backend.response_at<etcd::LeaseResponse>(written.outcome.revision);
+            response.set_id(static_cast<std::int64_t>(*id));
+            response.set_ttl(ttl);
+            backend.finish(*call, response);
+        }
+    };
+    backend.client().write(kvstore::LeaseGrant{static_cast<std::uint64_t>(ttl) * 1'000},
+                           backend.back<client::WriteResult>(done), Backend::options_of(*call));
+    return {};
+}
+
+Reply<void> serve_revoke(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request) {
+    backend.write(call, kvstore::LeaseRevoke{lease_of(request)});
+    return {};
+}
+
+Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request) {
+    const auto done = [&backend, call, request](const kvstore::LeaseReport& report, kvstore::Revision revision) {
+        auto response = backend.response_at<etcd::LeaseResponse>(revision);
+        response.set_id(request.id());
+        response.set_ttl(report.leases.empty() ? -1 : seconds_of(report.leases.back().left_ms));
+        response.set_grantedttl(report.leases.empty() ? 0 : seconds_of(report.leases.back().ttl_ms));
+        for (std::size_t i = 0; request.keys() && i < report.keys.size(); ++i) {
+            response.add_keys(string_of(report.keys[i]));
+        }
+        backend.finish(*call, response);
+    };
+    LeasePages{backend, call, {lease_of(request), {}, request.keys() ? 0U : 1U}, done}.read();
+    return {};
+}
+
+Reply<void> serve_leases(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
+    const auto done = [&backend, call](const kvstore::LeaseReport& report, kvstore::Revision revision) {
+        auto response = backend.response_at<etcd::LeaseLeasesResponse>(revision);
+        for (const kvstore::LeaseState& lease : report.leases) {
+            response.add_leases()->set_id(static_cast<std::int64_t>(lease.id.value));
+        }
+        backend.finish(*call, response);
+    };
+    LeasePages{backend, call, {}, done}.read();
+    return {};
+}
+
+std::shared_ptr<Handler> serve_keep_alive(Backend& backend, CallPtr call) {
+    return std::make_shared<KeepAlives>(backend, std::move(call));
+}
+
+}  // namespace loyal::gateway

@@ -1,0 +1,10 @@
+// /metrics (docs/GATEWAY.md).
+#pragma once
+
+#include "gateway/etcd/backend.h"
+
+namespace loyal::gateway {
+
+[[nodiscard]] std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls);
+
+}  // namespace loyal::gateway

@@ -1,0 +1,109 @@
+#include "gateway/transport/json_messages.h"
+
+#include <google/protobuf/message.h>
+#include <google/protobuf/util/json_util.h>
+
+#include <sstream>
+
+#include <nlohmann/json.hpp>
+
+namespace loyal::gateway {
+
+namespace {
+
+using nlohmann::json;
+
+constexpr int json_depth_max = 32;
+constexpr std::size_t requests_max = 16'384, quoted_bytes_max = 300;
+
+// Drops what `type` does not know. False: the rest is nested too deeply to be a request.
+bool keep_known(json& value, const google::protobuf::Descriptor* type, int depth) {
+    if (!value.is_structured() || depth == json_depth_max) {
+        return depth < json_depth_max;
+    }
+    for (auto each = value.begin(); each != value.end();) {
+        const google::protobuf::Descriptor* inner = type;
+        if (value.is_object() && type != nullptr) {
+            const auto* field = type->FindFieldByName(each.key());
+            field = field != nullptr ? field : type->FindFieldByCamelcaseName(each.key());
+            if (field == nullptr) {
+                each = value.erase(each);
+                continue;
+            }
+            inner = field->message_type();
+        }
+        if (!keep_known(*each++, inner, depth + 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+tl::unexpected<Ending> bad_json(const std::string& why) {
+    return refuse(Code::invalid_argument, why.substr(0, quoted_bytes_max));
+}
+
+}  // namespace
+
+Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body, const Method& method) {
+    std::vector<std::unique_ptr<Message>> requests;
+    for (std::istringstream in(body); !(in >> std::ws).eof();) {
+        if (requests.size() == (method.streams ? requests_max : 1)) {
+            return bad_json("there is more behind the request");
+        }
+        json value;
+        try {
+            in >> value;
+        } catch (const json::exception& error) {
+            return bad_json(std::string("the body is no JSON: ") + error.what());
+        }
+        if (!value.is_object() || !keep_known(value, method.request->GetDescriptor(), 0)) {
+            return bad_json("the body is no " + method.request->GetTypeName());
+        }
+        const auto status = google::protobuf::util::JsonStringToMessage(
+            value.dump(), requests.emplace_back(method.request->New()).get());
+        if (!status.ok()) {
+            return bad_json("a field has another type (keys and values are base64): " + std::string(status.message()));
+        }
+    }
+    if (requests.empty() && !method.streams) {
+        requests.emplace_back(method.request->New());
+    }
+    return requests;
+}
+
+std::string json_of(const Message& message) {
+    google::protobuf::util::JsonPrintOptions options;
+    options.preserve_proto_field_names = true;
+    std::string text;
+    (void)google::protobuf::util::MessageToJsonString(message, &text,
+                                                      options);  // fails only for types that are not used
+    return text;
+}
+
+std::string json_of(const Ending& ending, bool on_stream) {
+    const int code = static_cast<int>(ending.code);
+    const json document =
+        on_stream
+            ? json{{"error",
+                    {{"grpc_code", code}, {"http_code", http_status_of(ending.code)}, {"message", ending.message}}}}
+            : json{{"error", ending.message}, {"message", ending.message}, {"code", code}};
+    return document.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+unsigned http_status_of(Code code) {
+    switch (code) {
+        case Code::ok: return 200;
+        case Code::invalid_argument:
+        case Code::out_of_range: return 400;
+        case Code::permission_denied: return 403;
+        case Code::not_found: return 404;
+        case Code::failed_precondition: return 412;
+        case Code::resource_exhausted: return 429;
+        case Code::unimplemented: return 501;
+        case Code::unavailable: break;
+    }
+    return 503;
+}
+
+}  // namespace loyal::gateway

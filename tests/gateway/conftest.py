@@ -1,0 +1,61 @@
+import contextlib
+import shutil
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from rig import ROOT, Cluster, Endpoint, soon
+
+
+@pytest.fixture
+def at_end():
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def cluster(tmp_path, at_end):
+    at_end.callback(shutil.rmtree, tmp_path)
+    return Cluster(tmp_path, at_end)
+
+
+@pytest.fixture
+def gateway(cluster):
+    return cluster.gateway("--progress-interval=1s")
+
+
+@pytest.fixture(params=["calm", "liar", "kills"])
+def troubled(request, cluster, gateway):
+    """The gateway: as it is, while a replica lies to it, and while one primary after the other is killed."""
+    over = threading.Event()
+
+    def kill():
+        while request.param == "kills" and not over.wait(2 if cluster.kills else 0):
+            cluster.kill_primary()
+
+    if request.param == "liar":
+        cluster.loyal("fault set 1 byzantine lie-to-clients")
+    with ThreadPoolExecutor() as pool:
+        killer = pool.submit(kill)
+        soon(lambda: cluster.kills or killer.done())
+        yield gateway
+        over.set()
+        killer.result()
+
+
+@pytest.fixture
+def etcd(tmp_path, at_end):
+    if not shutil.which("etcd"):
+        pytest.skip("etcd is not installed (Debian's package: etcd-server)")
+    sys.path.append(str(ROOT / "tests/bench"))
+    from versus.etcd_cluster import etcd_cluster
+    from versus.systems import Place
+    return Endpoint(f"http://127.0.0.1:{at_end.enter_context(etcd_cluster(Place(ROOT, tmp_path))).leader_port()}")
+
+
+def pytest_unconfigure(config):
+    """The last line, as script/test reads it."""
+    stats = config.pluginmanager.get_plugin("terminalreporter").stats
+    passed, failed, errors = (len(stats.get(kind, [])) for kind in ("passed", "failed", "error"))
+    print(f"{passed} passed, {failed + errors} failed")

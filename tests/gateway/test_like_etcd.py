@@ -1,0 +1,130 @@
+"""The same requests to the gateway and to a real etcd: the same JSON comes back, errors and revisions included."""
+import json
+import os
+import random
+
+from rig import b64, prefix
+
+KEYS = ["\0", "a", "a\0", "ab", "b", "c", "c" * 480, "\xff"]
+
+
+def plain(answer):
+    """Without what names the server."""
+    if isinstance(answer, dict):
+        return {name: plain(value) for name, value in answer.items()
+                if name not in ("cluster_id", "member_id", "raft_term")}
+    return list(map(plain, answer)) if isinstance(answer, list) else answer
+
+
+def same(gateway, etcd, path, **request):
+    answer = plain(gateway.post(path, **request))
+    assert answer == plain(etcd.post(path, **request)), json.dumps(request)[:3000]
+    return answer
+
+
+class Requests(random.Random):
+    """None that tests/compare/differences.h lists."""
+
+    now = 1
+
+    def some(self, **fields):
+        return {name: value for name, value in fields.items() if self.random() < 0.25}
+
+    def revision(self):
+        return self.choice([-1, 0, 1, 2, *range(max(self.now - 8, 2), self.now + 2)])
+
+    def keys(self, ends=KEYS):
+        too_long = ["c" * 480 + "\0", "\xff" * 481]
+        return {"key": b64(self.choice(KEYS + too_long)), "range_end": b64(self.choice([""] * 5 + ends + too_long))}
+
+    def range(self):
+        bounds = {f"{end}_{of}_revision": self.revision() for end in ("min", "max") for of in ("mod", "create")}
+        order = {"sort_order": self.randint(1, 2), "sort_target": self.randrange(5)}
+        return {**self.keys(), **self.choice([{}, order]), **self.some(**self.some(**bounds)),
+                **self.some(limit=self.randint(-1, 3), keys_only=True, count_only=True, serializable=True)}
+
+    def put(self):
+        return {"key": b64(self.choice(KEYS)), "value": b64(self.choice(["", "1", "2"])),
+                **self.some(prev_kv=True, lease=1)}
+
+    def delete(self):
+        return {**self.keys(KEYS[1:]), **self.some(prev_kv=True)}
+
+    def compare(self):
+        target, field, value = self.choice([
+            ("VERSION", "version", self.randint(-1, 3)), ("CREATE", "create_revision", self.revision()),
+            ("MOD", "mod_revision", self.revision()), ("VALUE", "value", b64("1")), ("LEASE", "lease", 1)])
+        return {**self.keys(), "target": target, field: value, "result": self.randrange(4)}
+
+    def txn(self, is_inner=False):
+        kinds = [("request_range", self.range), ("request_put", self.put), ("request_delete_range", self.delete)]
+
+        def branch():
+            steps = self.choices(kinds, k=self.randrange(3)) + [("request_txn", lambda: self.txn(True))] * (
+                not is_inner and self.random() < 0.3)
+            return [{name: make()} for name, make in self.sample(steps, len(steps))]
+
+        return {"compare": [self.compare() for _ in range(self.randrange(3))], "success": branch(), "failure": branch()}
+
+    def any(self):
+        odd = self.some(ignore_value=True, ignore_lease=True, key="", lease=7)
+        return self.choices([
+            ("kv/range", {**self.range(), **self.some(revision=self.revision())}), ("kv/put", self.put()),
+            ("kv/put", {**self.put(), **odd}), ("kv/deleterange", self.delete()), ("kv/txn", self.txn())
+        ], [4, 3, 1, 1, 5])[0]
+
+
+def test_random_requests(gateway, etcd):
+    assert plain(gateway.post("lease/grant", TTL=9000)) == plain(etcd.post("lease/grant", TTL=9000, ID=1))
+    watch = json.dumps({"create_request": {"key": b64("\0"), "range_end": b64("\0"), "prev_kv": True}})
+    streams = [server.http("/v3/watch", watch) for server in (gateway, etcd)]
+    requests = Requests(15)
+    for _ in range(30_000 if "LOYAL_LONG" in os.environ else 1_500):
+        path, request = requests.any()
+        if request.get("lease") == 7:
+            request.pop("ignore_value", None)  # two reasons
+        requests.now = int(same(gateway, etcd, path, **request).get("header", {}).get("revision", requests.now))
+    same(gateway, etcd, "kv/put", key=b64("end"))
+
+    def events(stream):
+        told = []
+        while not told or told[-1]["kv"]["key"] != b64("end"):
+            told += json.loads(stream.readline())["result"].get("events", [])
+        return told
+
+    assert events(streams[0]) == events(streams[1])
+    for revision in (requests.now + 2, requests.now, requests.now, 2, 1):
+        same(gateway, etcd, "kv/compaction", revision=revision)
+        same(gateway, etcd, "kv/range", key=b64("a"), revision=revision)
+
+
+def test_what_is_not_there(gateway, etcd):
+    for path in ("lease/revoke", "kv/lease/timetolive", "lease/keepalive", "lease/leases", "auth/authenticate"):
+        for lease in (0, "77", -1):
+            same(gateway, etcd, path, ID=lease)
+    same(gateway, etcd, "lease/grant", TTL=10**10)
+    same(gateway, etcd, "kv/txn", success=[{"request_range": {"key": b64("a")}}] * 129)
+    same(gateway, etcd, "kv/txn", compare=[{"unknown": [1]}])
+    same(gateway, etcd, "kv/range", key=b64("a"), rangeEnd=b64("b"), limit=None, unknown={})
+    for page in ("/version", "/health"):
+        assert json.load(gateway.http(page)).keys() == json.load(etcd.http(page)).keys()
+
+
+def test_answers_of_many_pages(gateway, etcd):
+    for server in (gateway, etcd):
+        server.fill([f"k{i:0479}" for i in range(2500)])
+        server.fill([f"many{i}" for i in range(50_100)])
+        for i in range(5):
+            server.put(f"k{i}", str(9 - i) * 900_000)
+            server.put(f"many{i}", str(i))
+    newest = {"sort_target": "MOD", "sort_order": "DESCEND", "limit": 4}
+    for more in ({"limit": 1}, {"limit": 1500, "sort_order": "DESCEND"}, {"count_only": True}, newest,
+                 {**newest, "sort_target": "VALUE", "keys_only": True}, {"min_mod_revision": 410}):
+        for keys in ("k", "many"):
+            same(gateway, etcd, "kv/range", **prefix(keys), **more)
+    everything = {"request_range": prefix("k")}
+    same(gateway, etcd, "kv/txn", success=[
+        everything, {"request_put": {"key": b64("k3"), "prev_kv": True}}, {"request_range": {**prefix("k"), **newest}},
+        {"request_delete_range": {**prefix("k00"), "prev_kv": True}}, everything])
+    assert gateway.post("kv/deleterange", **prefix("many"))["deleted"] == "50100"
+    assert "count" not in gateway.post("kv/range", **prefix("many"))

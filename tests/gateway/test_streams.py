@@ -1,0 +1,109 @@
+"""Watches and leases, message by message."""
+import json
+import queue
+
+import grpc
+import pytest
+from etcd3 import etcdrpc
+from rig import PATIENCE_S, b64, prefix, soon
+
+
+class Watches:
+    def __init__(self, gateway, at_end, metadata=()):
+        options = [("grpc.default_authority", "#initially=[a;b]"), ("grpc.enable_http_proxy", 0)]
+        channel = at_end.enter_context(grpc.insecure_channel(f"127.0.0.1:{gateway.port}", options))
+        self.requests = queue.Queue()
+        at_end.callback(self.requests.put, None)
+        self.told = etcdrpc.WatchStub(channel).Watch(iter(self.requests.get, None), PATIENCE_S, metadata)
+
+    def ask(self, **request):
+        self.requests.put(etcdrpc.WatchRequest(**request))
+        return next(self.told)
+
+
+def stream(gateway, *requests):
+    return (json.loads(line)["result"] for line in gateway.http("/v3/watch", "".join(map(json.dumps, requests))))
+
+
+def test_watches_are_numbered_filtered_and_cancelled(gateway, at_end):
+    watches = Watches(gateway, at_end)
+    assert watches.ask(create_request={"key": b"a", "filters": ["NOPUT"]}).watch_id == 0
+    future = watches.ask(create_request={"key": b"b", "start_revision": 5})
+    assert (future.watch_id, future.created, future.header.revision) == (1, True, 1)
+    empty = watches.ask(create_request={"key": b"b", "range_end": b"a"})
+    assert (empty.watch_id, empty.created, empty.canceled) == (-1, True, True)
+    gateway.put("a")
+    gateway.put("b")
+    gateway.etcdctl("del a")
+    assert [(event.type, event.kv.mod_revision) for event in next(watches.told).events] == [(1, 4)]
+    assert watches.ask(cancel_request={"watch_id": 0}).canceled
+    assert gateway.put("b") == next(watches.told).events[0].kv.mod_revision == 5
+    watches.told.cancel()
+    soon(lambda: gateway.metric("loyal_gateway_watches") == 0)
+
+
+def test_a_compacted_start_names_one_that_works(gateway):
+    gateway.post("kv/compaction", revision=[gateway.put("k") for _ in range(4)][2])
+    told = stream(gateway, {"create_request": {"key": b64("k"), "start_revision": 2}})
+    assert next(told)["created"]
+    ended = next(told)
+    told = stream(gateway, {"create_request": {"key": b64("k"), "start_revision": ended["compact_revision"]}})
+    assert ended["canceled"] and next(told)["created"] and next(told)["events"]
+
+
+def test_progress_comes_behind_the_events_and_is_never_0(gateway):
+    quiet = stream(gateway, {"create_request": {"key": b64("quiet"), "progress_notify": True, "watch_id": 7}})
+    assert next(quiet)["watch_id"] == "7" and next(quiet)["header"]["revision"] == "1"
+    gateway.fill([f"k{i}" for i in range(3000)])
+    now = str(gateway.put("other"))
+    told = stream(gateway, {"create_request": {**prefix("k"), "start_revision": 1}}, {"progress_request": {}})
+    events = 0
+    while (response := next(told)).get("watch_id") != "-1":
+        events += len(response.get("events", []))
+    assert (events, response["header"]["revision"]) == (3000, now)
+    soon(lambda: next(quiet)["header"]["revision"] == now)
+
+
+def test_a_revision_is_told_at_once_or_in_fragments(gateway):
+    lease = gateway.post("lease/grant", TTL=600)["ID"]
+    gateway.fill([f"k{i}" for i in range(2500)], lease=lease, value=b64("v" * 1000))
+    assert len(set(gateway.post("lease/timetolive", ID=lease, keys=True)["keys"])) == 2500
+    whole, parts = (stream(gateway, {"create_request": {**prefix("k"), "prev_kv": True, "fragment": fragment}})
+                    for fragment in (False, True))
+    assert next(whole)["created"] and next(parts)["created"]
+    gateway.post("lease/revoke", ID=lease)
+    events, fragments = next(whole)["events"], [next(parts) for _ in range(3)]
+    assert len(events) == 2500 and all("prev_kv" in event for event in events)
+    assert [each.get("fragment") for each in fragments] == [True, True, None]
+    assert [event for each in fragments for event in each["events"]] == events
+
+
+def test_who_reads_late_misses_nothing(gateway, at_end):
+    watches = Watches(gateway, at_end)
+    watches.ask(create_request={"key": b"k"})
+    told = stream(gateway, {"create_request": {"key": b64("k")}})
+    revisions = [gateway.put("k", "v" * 500_000) for _ in range(60)]
+    by_grpc = (event.kv.mod_revision for response in watches.told for event in response.events)
+    by_json = (int(event["kv"]["mod_revision"]) for response in told for event in response.get("events", []))
+    assert [next(by_grpc) for _ in revisions] == [next(by_json) for _ in revisions] == revisions
+
+
+def test_a_lease_that_ran_out_has_no_ttl(gateway):
+    lease = gateway.post("lease/grant", TTL=-5)["ID"]
+    soon(lambda: gateway.post("lease/timetolive", ID=lease).get("TTL") == "-1")
+    assert "TTL" not in gateway.post("lease/keepalive", ID=lease)["result"]
+
+
+def test_without_a_quorum(cluster, gateway, at_end):
+    needy, patient = Watches(gateway, at_end, [("hasleader", "true")]), Watches(gateway, at_end)
+    assert needy.ask(create_request={"key": b"k"}).created and patient.ask(create_request={"key": b"k"}).created
+    hasty = cluster.gateway("--timeout=1s")
+    cluster.loyal("cluster down --only 2,3")
+    assert hasty.post("kv/put", key=b64("maybe"))["error"] == "etcdserver: request timed out"
+    assert hasty.post("kv/range", key=b64("k"), serializable=True)["error"] == "etcdserver: no leader"
+    with pytest.raises(grpc.RpcError, match="etcdserver: no leader"):
+        next(needy.told)
+    assert gateway.http("/health").status == 503 and gateway.metric("etcd_server_has_leader") == 0
+    cluster.loyal("cluster up")
+    assert gateway.put("k") == next(patient.told).header.revision
+    soon(lambda: gateway.metric("etcd_server_has_leader") == 1)

@@ -1,0 +1,119 @@
+// The client library's recipes, with real replicas of which one lies.
+#include <gtest/gtest.h>
+
+#include <fmt/format.h>
+
+#include "client/library/loyalkv.h"
+#include "tests/system/cluster.h"
+#include "tests/unit/kvstore/state/operation_generator.h"
+
+namespace loyal::client {
+namespace {
+
+using kvstore::Status;
+
+class Library : public testing::Test {
+ protected:
+    Library() {
+        cluster.up();
+        EXPECT_EQ(cluster.loyal({"fault", "set", "1", "byzantine", "lie-to-clients"}).exit, 0);
+        store = Client::open(cluster.folder(), "default").value();
+    }
+    template <class Begin>
+    static Answer<WholeTxn> await(const Begin& begin) {
+        const auto promise = std::make_shared<std::promise<Answer<WholeTxn>>>();
+        begin([promise](Answer<WholeTxn> answer) { promise->set_value(std::move(answer)); });
+        return promise->get_future().get();
+    }
+
+    system_test::ClusterOfProcesses cluster{{"--experiments"}};
+    std::unique_ptr<Client> store;
+};
+
+TEST_F(Library, the_history_gives_the_answer_that_a_transaction_had) {
+    kvstore::Revision now;
+    const kvstore::test::OperationGenerator generate([&now] { return now; });
+    std::size_t compared = 0;
+    EXPECT_TRUE(rc::check([&] {
+        for (int i = 0; i < 100; ++i) {
+            const kvstore::Operation operation = generate.operation();
+            const auto* txn = std::get_if<kvstore::Txn>(&operation);
+            const auto first =
+                txn != nullptr ? await([&](auto done) { write_whole(*store, *txn, done); }) : tl::unexpected(Failure{});
+            if (!first) {
+                continue;
+            }
+            now = first->revision;
+            WholeTxn lost = *first;
+            lost.result.parts.reset();
+            const auto again = await([&](auto done) { make_whole(*store, *txn, lost, done); });
+            const bool is_right =
+                again ? again->result == first->result : again.error().why.ends_with("a history is not read again");
+            RC_ASSERT(is_right);
+            compared += again ? again->result.parts->size() : 0;
+        }
+    }));
+    EXPECT_GT(compared, 100U);
+}
+
+TEST_F(Library, pages_show_one_revision_and_go_on_behind_the_longest_keys) {
+    std::string records;
+    for (int i = 0; i < 2'100; ++i) {
+        records += fmt::format("k{:0479}\tv\n", i);
+    }
+    ASSERT_EQ(cluster.loyal({"import", "-"}, records).exit, 0);
+    EXPECT_TRUE(cluster.loyal({"export"}).out == records);
+    std::size_t keys = 0;
+    for (const auto& page : RangePages(*store, with_prefix("k"))) {
+        keys += page.value().range.items.size();
+        EXPECT_TRUE(put_key(*store, "kz" + std::to_string(keys), ""));
+    }
+    EXPECT_EQ(keys, 2'100U);
+}
+
+TEST_F(Library, a_lock_passes_on_and_fences_its_last_holder) {
+    Lock first = Lock::acquire(*store, "it").value();
+    Lock second = Lock::enter(*store, "it", {.value = "me"}).value();
+    EXPECT_EQ(second.wait_for_turn({50}).error().status, Status::no_lock);
+    {
+        const std::jthread waiting(
+            [&](std::stop_token stop) { EXPECT_FALSE(Lock::acquire(*store, "it", {}, {.stop = std::move(stop)})); });
+        while (read_lock(*store, "it").value().queue.size() < 3) {
+        }
+    }
+    EXPECT_EQ(read_lock(*store, "it").value().queue.size(), 2U);
+    EXPECT_TRUE(first.leave());
+    EXPECT_TRUE(second.wait_for_turn());
+    EXPECT_EQ(text_of(next_leader(*store, "it", first.token()).value().queue.at(0).value), "me");
+    EXPECT_EQ(store->write_sync(kvstore::Put{{1}, {}, {}, 0, first.fence()}).verdict(), Verdict::refused);
+    EXPECT_EQ(store->write_sync(kvstore::Put{{1}, {}, {}, 0, second.fence()}).verdict(), Verdict::success);
+}
+
+TEST_F(Library, a_watcher_that_is_asked_late_misses_nothing) {
+    WatchOptions watched;
+    watched.begin = bytes_of("k");
+    watched.want_authors = true;
+    Watcher watcher = Watcher::open(*store, watched).value();
+    EXPECT_TRUE(watcher.next({10}).value().empty());
+    constexpr std::uint64_t versions = 30;
+    for (std::uint64_t i = 0; i < versions; ++i) {
+        ASSERT_TRUE(put_key(*store, "k", std::string(500'000, 'v')));
+    }
+    for (std::uint64_t version = 0; version < versions;) {
+        const auto changes = watcher.next().value();
+        EXPECT_LT(changes.size(), versions);
+        for (const kvstore::Change& change : changes) {
+            EXPECT_EQ(change.now.version, ++version);
+            EXPECT_EQ(change.author, "default");
+        }
+    }
+    EXPECT_TRUE(delete_key(*store, "k").value());
+    EXPECT_FALSE(delete_key(*store, "k").value());
+    EXPECT_EQ(cluster.loyal({"watch", "k", "--rev", "31", "--limit", "1", "--authors"}).out, "default\tDELETE\tk\n");
+    ASSERT_TRUE(answer_to(store->write_sync(kvstore::Compact{watcher.revision()})));
+    watched.from = kvstore::Revision(1);
+    EXPECT_EQ(Watcher::open(*store, watched).value().next().error().status, Status::compacted);
+}
+
+}  // namespace
+}  // namespace loyal::client
