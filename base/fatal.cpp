@@ -56,6 +56,7 @@ std::string_view name_of(FatalCode code) noexcept {
         case FatalCode::io: return "io";
         case FatalCode::crash_stop: return "crash_stop";
         case FatalCode::system: return "system";
+        case FatalCode::retired: return "retired";
     }
     return "unknown";
 }

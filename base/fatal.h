@@ -23,6 +23,7 @@ enum class FatalCode : int {
     io = 69,          // the disk refused a read or a write
     crash_stop = 70,  // crash model "stop": this replica crashed before and may not return
     system = 71,      // the system lacks something we need: threads, file descriptors, memory, permission
+    retired = 72,     // this key is no member any more
 };
 
 // "port_in_use".

@@ -63,6 +63,14 @@ class TemporaryFile {
         return {};
     }
 
+    [[nodiscard]] Result<void> replace(const std::filesystem::path& target) {
+        if (::rename(path_.c_str(), target.c_str()) != 0) {
+            return fail_errno("cannot replace", target, errno);
+        }
+        created_ = false;
+        return {};
+    }
+
  private:
     std::filesystem::path path_;
     bool created_ = false;
@@ -183,6 +191,13 @@ Result<void> write_new_file(const std::filesystem::path& path, ByteView content,
         ::unlink(path.c_str());
     }
     return synced;
+}
+
+Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
+    TemporaryFile temporary(temporary_path(path));
+    TRY(temporary.create(content, mode));
+    TRY(temporary.replace(path));
+    return sync_folder_of(path);
 }
 
 Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::uint8_t> buffer, Secrecy secrecy) {

@@ -58,6 +58,9 @@ class FileHandle {
 // when it fails.
 [[nodiscard]] Result<void> write_new_file(const std::filesystem::path& path, ByteView content, mode_t mode);
 
+// The same, but it takes the place of what is there.
+[[nodiscard]] Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode);
+
 enum class Secrecy { open_to_all, owner_only };
 
 // Reads a whole regular file into `buffer` and returns its size. Errc::invalid_argument when it is larger than the

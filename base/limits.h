@@ -15,6 +15,17 @@ inline constexpr std::size_t client_name_bytes_max = 64;
 inline constexpr std::size_t known_clients_max = 10'000;  // with those that were added since
 inline constexpr std::size_t grants_per_client_max = 64;
 
+// ---- Changes of members (docs/protocol/membership.md)
+inline constexpr std::uint64_t views_per_epoch = 1'000'000'000;
+inline constexpr std::size_t approvers_max = 32;
+inline constexpr std::size_t host_bytes_max = 255;
+inline constexpr std::size_t roster_bytes_max = 16U << 10;
+inline constexpr std::uint64_t proposal_ms_max = std::uint64_t{30} * 24 * 3600 * 1000;
+inline constexpr std::uint64_t ready_ms = 60'000;                                        // so long a READY counts
+inline constexpr std::uint64_t epoch_trusted_ms = std::uint64_t{30} * 24 * 3600 * 1000;  // by a client that was away
+inline constexpr std::size_t handovers_page_max = 16;
+inline constexpr std::size_t handover_bytes_max = 48U << 10;
+
 // ---- Data
 inline constexpr std::size_t key_bytes_max = 480;  // below LMDB's 511, with room for a table prefix
 inline constexpr std::size_t value_bytes_max = 1U << 20;

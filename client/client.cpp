@@ -104,7 +104,7 @@ void Client::read_stale(kvstore::Query query, OnRead done, std::optional<Replica
     auto shared = std::make_shared<OnRead>(std::move(done));
     if (!state_->submit([state = state_.get(), query = std::move(query), call, shared, from]() mutable {
             if (from) {
-                state->read(std::move(query), std::move(*shared), call, from);
+                state->read_from(*from, std::move(query), std::move(*shared), call);
             } else {
                 state->read_from_somebody(
                     query, *shared, call, state->links.size(),
@@ -121,20 +121,16 @@ void Client::status(OnStatus done, std::uint64_t timeout_ms) {
     auto shared = std::make_shared<OnStatus>(std::move(done));
     if (!state_->submit(
             [state = state_.get(), shared, timeout_ms] { state->status(std::move(*shared), timeout_ms); })) {
-        std::vector<ReplicaStatus> unreachable(state_->links.size());
-        for (std::uint16_t id = 0; id < unreachable.size(); ++id) {
-            unreachable[id].replica = ReplicaId(id);
-            unreachable[id].why = closed_text;
+        std::vector<ReplicaStatus> unreachable;
+        const config::Cluster now = cluster();
+        for (const config::ReplicaEntry& replica : now.replicas) {
+            unreachable.push_back({ReplicaId(replica.id), false, "", closed_text});
         }
         (*shared)(unreachable);
     }
 }
 
 void Client::control(ReplicaId replica, std::string command, OnControl done) {
-    if (replica.value >= state_->options.cluster.replicas.size()) {
-        done(fail(Errc::invalid_argument, "there is no replica " + std::to_string(replica.value)));
-        return;
-    }
     auto shared = std::make_shared<OnControl>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, command = std::move(command)]() mutable {
             state->ask_for<wire::ControlReply>(
@@ -148,10 +144,6 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
 }
 
 void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height snapshot) {
-    if (replica.value >= state_->options.cluster.replicas.size()) {
-        done(fail(Errc::invalid_argument, "there is no replica " + std::to_string(replica.value)));
-        return;
-    }
     auto shared = std::make_shared<OnCheckpoint>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
             state->ask_for<wire::CheckpointAnswer>(replica, wire::CheckpointAsk{0, snapshot}, state->options.timeout_ms,
@@ -162,10 +154,6 @@ void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height 
 }
 
 void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnStatePart done) {
-    if (replica.value >= state_->options.cluster.replicas.size()) {
-        done(fail(Errc::invalid_argument, "there is no replica " + std::to_string(replica.value)));
-        return;
-    }
     auto shared = std::make_shared<OnStatePart>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
             state->ask_for<wire::StateAnswer>(
@@ -179,10 +167,6 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
 }
 
 void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
-    if (replica.value >= state_->options.cluster.replicas.size()) {
-        done(fail(Errc::invalid_argument, "there is no replica " + std::to_string(replica.value)));
-        return;
-    }
     auto shared = std::make_shared<OnReceipt>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, ask] {
             state->ask_for<wire::ReceiptAnswer>(replica, ask, state->options.timeout_ms, *shared);
@@ -192,10 +176,6 @@ void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
 }
 
 void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
-    if (replica.value >= state_->options.cluster.replicas.size()) {
-        done(fail(Errc::invalid_argument, "there is no replica " + std::to_string(replica.value)));
-        return;
-    }
     auto shared = std::make_shared<OnStateProof>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, key = std::move(key)]() mutable {
             state->ask_for<wire::StateProofAnswer>(replica, wire::StateProofAsk{0, std::move(key)},
@@ -283,9 +263,14 @@ Result<std::string> Client::control_sync(ReplicaId replica, std::string command)
     return wait_for(promise->get_future(), state_->thread);
 }
 
+config::Cluster Client::cluster() const {
+    const std::lock_guard lock(state_->mutex);
+    return state_->cluster;
+}
+
 SessionStatus Client::session_status() {
     auto promise = std::make_shared<std::promise<SessionStatus>>();
-    if (!state_->submit([state = state_.get(), promise] { promise->set_value(state->session.status()); })) {
+    if (!state_->submit([state = state_.get(), promise] { promise->set_value(state->session_status()); })) {
         return {};
     }
     return wait_for(promise->get_future(), state_->thread);

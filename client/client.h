@@ -10,6 +10,8 @@
 // run on the client's thread, once each, also when the client closes; they should be quick and must not throw. Any
 // number of calls may be under way at once; beyond `operations_max` new ones are answered at once with "not applied".
 //
+// It follows changes of members by itself. Replicas are named by their numbers, in arguments and results alike.
+//
 // Errors are in the results: ask their verdict(). client/recipes/ has what is built on this; docs/LIBRARY.md is the
 // guide.
 #pragma once
@@ -125,6 +127,8 @@ class Client {
     [[nodiscard]] std::vector<ReplicaStatus> status_sync(std::uint64_t timeout_ms = 2'000);
     [[nodiscard]] Result<std::string> control_sync(consensus::ReplicaId replica, std::string command);
 
+    // In the newest epoch that it has heard of. After an answer to an operation or to status() that is the present one.
+    [[nodiscard]] config::Cluster cluster() const;
     // What is known of the session now.
     [[nodiscard]] SessionStatus session_status();
     // Ends everything that is under way (its certainty is told) and the thread. Idempotent; calls after it are answered

@@ -4,6 +4,7 @@
 #include <boost/asio/post.hpp>
 
 #include "base/assert.h"
+#include "config/epochs.h"
 #include "crypto/random.h"
 #include "wire/codec.h"
 
@@ -70,19 +71,11 @@ SessionOptions session_options(const ClientOptions& options) {
 Client::State::State(ClientOptions chosen)
     : options(std::move(chosen)),
       membership(options.cluster.membership()),
+      cluster(options.cluster),
       session(membership, membership.fault_model == consensus::FaultModel::crash ? nullptr : options.identity.get(),
               session_options(options)),
-      last_failure_ms(options.cluster.replicas.size(), 0) {
-    for (const config::ReplicaEntry& replica : options.cluster.replicas) {
-        ReplicaLinkOptions link;
-        link.replica = replica;
-        link.link = {options.cluster.cluster_id, options.cluster.epoch, crypto::LinkRole::client,
-                     options.identity.get(), &verifier};
-        link.connect_timeout_ms = options.connect_timeout_ms;
-        link.backoff_max_ms = options.backoff_max_ms;
-        link.jitter_seed = crypto::random_u64();
-        links.push_back(std::make_unique<ReplicaLink>(io, std::move(link), *this));
-    }
+      in_doubt(config::ms_since_epochs_cached(cluster) > limits::epoch_trusted_ms) {
+    make_links();
 }
 
 // ---- Threads
@@ -151,13 +144,18 @@ void Client::State::shut_down() {
     while (!asks.empty()) {
         answer(asks.begin()->first, fail(Errc::unavailable, "the client was closed"));
     }
+    for (const auto& waiting : std::exchange(after_next_scout, {})) {
+        waiting();
+    }
     io.stop();
 }
 
 // ---- Links
 
 void Client::State::link_up(std::uint16_t replica) {
-    session.connected(ReplicaId(replica), now_ms());
+    if (counts(replica)) {
+        session.connected(ReplicaId(replica), now_ms());
+    }
     for (auto& [nonce, each] : asks) {
         if (each.replica.value == replica && !each.sent) {
             send_ask(each);
@@ -166,12 +164,27 @@ void Client::State::link_up(std::uint16_t replica) {
 }
 
 void Client::State::link_down(std::uint16_t replica, const std::string& why) {
+    far_ends[replica].welcome.reset();
     fail_asks(ReplicaId(replica), true, Errc::unavailable, why);
     session.disconnected(ReplicaId(replica), now_ms());
 }
 
+// Where keys do not fit, members may have changed.
 void Client::State::link_failed(std::uint16_t replica, const std::string& why, bool denied) {
-    last_failure_ms[replica] = now_ms();
+    if (!denied) {
+        not_reached(replica, why, false);
+    } else if (!far_ends[replica].scout.is_out()) {
+        scout(replica, [this, replica, why](const Result<config::EpochAnswer>& answer) {
+            if (!links[replica]->is_up()) {
+                not_reached(replica, why, !answer || answer->key == membership.replicas[replica]);
+            }
+        });
+    }
+}
+
+void Client::State::not_reached(std::uint16_t replica, const std::string& why, bool denied) {
+    far_ends[replica].last_failure_ms = now_ms();
+    far_ends[replica].denied = denied;
     fail_asks(ReplicaId(replica), false, denied ? Errc::permission : Errc::unavailable, why);
     if (options.fail_fast) {
         session.not_reached(ReplicaId(replica), why, denied, now_ms());
@@ -186,14 +199,16 @@ void Client::State::fail_what_nobody_took() {
         return;
     }
     std::uint64_t tried_by_ms = now_ms();
-    std::size_t denials = 0;
+    std::size_t denials = 0, up = 0;
     for (std::size_t i = 0; i < links.size(); ++i) {
         if (!links[i]->is_up()) {
-            tried_by_ms = std::min(tried_by_ms, last_failure_ms[i]);
-            denials += links[i]->was_denied() ? 1U : 0U;
+            tried_by_ms = std::min(tried_by_ms, far_ends[i].last_failure_ms);
+            denials += far_ends[i].denied ? 1U : 0U;
+        } else {
+            ++up;
         }
     }
-    if (tried_by_ms == 0) {
+    if (tried_by_ms == 0 || hears_of_later_epoch() || (in_doubt && up >= membership.quorum().q)) {
         return;
     }
     // Fewer may have yet to execute the block that made this client known.
@@ -207,8 +222,14 @@ std::string Client::State::links_text() const {
     for (std::size_t i = 0; i < links.size(); ++i) {
         up += links[i]->is_up() ? 1U : 0U;
         if (!links[i]->is_up()) {
-            errors += (errors.empty() ? "" : "; ") + ("replica " + std::to_string(i) + ": ") + links[i]->last_error();
+            errors += (errors.empty() ? "" : "; ") + ("replica " + std::to_string(cluster.replicas[i].id) + ": ") +
+                      links[i]->last_error();
         }
+    }
+    if (in_doubt) {
+        return "the members were last confirmed here more than 30 days ago, and fewer than " +
+               std::to_string(membership.quorum().q) + " of them confirm it now; if they have changed, ask an " +
+               "operator for a new cluster file, which `loyal members export` writes (" + errors + ")";
     }
     return std::to_string(up) + " of " + std::to_string(links.size()) + " replicas can be reached, at least " +
            std::to_string(membership.quorum().w) + " must be; are they running? (" + errors + ")";
@@ -217,7 +238,13 @@ std::string Client::State::links_text() const {
 void Client::State::frame_received(std::uint16_t replica, const Bytes& frame) {
     const auto message = wire::decode_replica(frame);
     // What cannot be read is this replica's fault; the others' answers do not depend on it.
-    if (message && !take_control_message(ReplicaId(replica), *message)) {
+    if (!message || take_control_message(ReplicaId(replica), *message)) {
+        return;
+    }
+    if (const auto* welcome = std::get_if<wire::Welcome>(&*message)) {
+        welcomed(replica, *welcome);
+    }
+    if (counts(replica)) {
         session.receive(ReplicaId(replica), *message, now_ms());
     }
 }
@@ -328,7 +355,7 @@ void Client::State::write(kvstore::Operation operation, OnWrite done, const Call
     OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
         --under_way;
         group.answered(std::chrono::steady_clock::now());
-        done(result);
+        membership.handovers.empty() ? done(result) : done(with_numbers(result));
     };
     group.arrived();
     held.push_back({std::move(operation), std::move(counted), call});
@@ -345,13 +372,24 @@ void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& c
     }
     auto finish = [this, done = std::move(done)](const ReadResult& result) {
         --under_way;
-        done(result);
+        membership.handovers.empty() ? done(result) : done(with_numbers(result));
     };
     if (in_order) {
         release_writes();
         session.read_in_order(std::move(query), now_ms(), std::move(finish), call);
     } else {
         session.read(std::move(query), now_ms(), std::move(finish), stale_from, call);
+    }
+}
+
+void Client::State::read_from(ReplicaId number, kvstore::Query query, OnRead done, const CallOptions& call) {
+    if (const auto place = place_of(number)) {
+        read(std::move(query), std::move(done), call, *place);
+    } else {
+        ReadResult refused;
+        refused.status = kvstore::Status::invalid;
+        refused.why = "invalid: " + place.error().message;
+        done(refused);
     }
 }
 
@@ -386,8 +424,13 @@ ReplicaId Client::State::some_replica() {
 
 // ---- Status and faults
 
-void Client::State::ask(ReplicaId replica, wire::ClientMessage message, std::uint64_t timeout_ms,
+void Client::State::ask(ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
                         std::function<void(Result<wire::ReplicaMessage>)> done) {
+    const auto place = place_of(number);
+    if (!place) {
+        return done(tl::unexpected(place.error()));
+    }
+    const ReplicaId replica = *place;
     const std::uint64_t nonce = next_nonce++;
     std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
     Ask& each = asks[nonce];
@@ -449,16 +492,20 @@ void Client::State::status(OnStatus done, std::uint64_t timeout_ms) {
     struct Gathering {
         std::vector<ReplicaStatus> replicas;
         std::size_t missing = 0;
-        OnStatus done;
+        std::function<void()> done;
     };
     auto gathering = std::make_shared<Gathering>();
     gathering->replicas.resize(links.size());
     gathering->missing = links.size();
-    gathering->done = std::move(done);
-    for (std::uint16_t id = 0; id < links.size(); ++id) {
-        const auto take = [gathering, id](Result<wire::StatusReply> answered) {
-            ReplicaStatus& status = gathering->replicas[id];
-            status.replica = ReplicaId(id);
+    // Of the members as they are, not as the cluster file has them.
+    gathering->done = [this, &all = gathering->replicas, epoch = membership.epoch(), timeout_ms,
+                       done = std::move(done)] {
+        membership.epoch() == epoch || closing ? done(all) : status(done, timeout_ms);
+    };
+    for (std::size_t place = 0; place < links.size(); ++place) {
+        gathering->replicas[place].replica = ReplicaId(cluster.replicas[place].id);
+        const auto take = [this, gathering, place](Result<wire::StatusReply> answered) {
+            ReplicaStatus& status = gathering->replicas[place];
             status.reachable = answered.has_value();
             if (answered) {
                 status.json = std::move(answered->json);
@@ -466,11 +513,16 @@ void Client::State::status(OnStatus done, std::uint64_t timeout_ms) {
                 status.why = answered.error().message;
                 status.denied = answered.error().code == Errc::permission;
             }
-            if (--gathering->missing == 0) {
-                gathering->done(gathering->replicas);
+            if (--gathering->missing > 0) {
+                return;
+            }
+            if (!closing && hears_of_later_epoch()) {
+                after_next_scout.emplace_back([gathering] { gathering->done(); });
+            } else {
+                gathering->done();
             }
         };
-        ask_for<wire::StatusReply>(ReplicaId(id), wire::StatusRequest{}, timeout_ms, take);
+        ask_for<wire::StatusReply>(gathering->replicas[place].replica, wire::StatusRequest{}, timeout_ms, take);
     }
 }
 

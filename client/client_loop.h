@@ -1,5 +1,5 @@
-// The inside of Client: everything that happens on its thread. Asio inside; only client.cpp and client_loop.cpp
-// include it.
+// The inside of Client: everything that happens on its thread. Asio inside; only client.cpp, client_loop.cpp and
+// client_epochs.cpp include it. Links and the session go by places, callers by numbers.
 #pragma once
 
 #include <atomic>
@@ -17,6 +17,7 @@
 #include "client/client.h"
 #include "client/replica_link.h"
 #include "client/write_group.h"
+#include "config/epoch_scout.h"
 #include "crypto/identity.h"
 
 namespace loyal::client {
@@ -26,11 +27,19 @@ inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
 
 // A request to one replica that is no operation: status, orders, checkpoints.
 struct Ask {
-    consensus::ReplicaId replica;
+    consensus::ReplicaId replica;  // its place
     wire::ClientMessage message;
     std::uint64_t deadline_ms = 0;
     bool sent = false;
     std::function<void(Result<wire::ReplicaMessage>)> done;
+};
+
+// What is known of the replica at the far end of a link.
+struct FarEnd {
+    std::uint64_t last_failure_ms = 0;  // 0: none
+    bool denied = false;                // at that failure
+    std::optional<wire::Welcome> welcome;
+    config::EpochScout scout;
 };
 
 struct Client::State final : LinkObserver {
@@ -49,6 +58,7 @@ struct Client::State final : LinkObserver {
     void link_failed(std::uint16_t replica, const std::string& why, bool denied) override;
     void frame_received(std::uint16_t replica, const Bytes& frame) override;
     void link_idle() override { settle(); }
+    void not_reached(std::uint16_t replica, const std::string& why, bool denied);
     void settle();
     void release_writes_when_due();
     void release_writes();
@@ -58,21 +68,42 @@ struct Client::State final : LinkObserver {
     void fail_what_nobody_took();
     [[nodiscard]] std::string links_text() const;
 
+    // ---- client_epochs.cpp: G11 to G13
+    void make_links();
+    void welcomed(std::uint16_t replica, const wire::Welcome& welcome);
+    // The session may hear it.
+    [[nodiscard]] bool counts(std::uint16_t replica) const;
+    // `stays`: told the answer, unless it led to a later epoch.
+    void scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays);
+    // A replica named one, and is being asked for the proof.
+    [[nodiscard]] bool hears_of_later_epoch() const;
+    void enter(config::Cluster later);
+    [[nodiscard]] Result<consensus::ReplicaId> place_of(consensus::ReplicaId number) const;
+    template <class Answer>
+    [[nodiscard]] Answer with_numbers(Answer answer) const {
+        for (consensus::ReplicaId& replica : answer.replicas) {
+            replica.value = membership.number_of(replica);
+        }
+        return answer;
+    }
+    [[nodiscard]] SessionStatus session_status() const;
+
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     void read(kvstore::Query query, OnRead done, const CallOptions& call,
               std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
+    void read_from(consensus::ReplicaId number, kvstore::Query query, OnRead done, const CallOptions& call);
     void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
                             std::size_t attempts, std::uint64_t deadline_ms);
     [[nodiscard]] consensus::ReplicaId some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
-    void ask(consensus::ReplicaId replica, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask(consensus::ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
              std::function<void(Result<wire::ReplicaMessage>)> done);
     // An answer of another kind than `Reply` is none.
     template <class Reply>
-    void ask_for(consensus::ReplicaId replica, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask_for(consensus::ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
                  std::function<void(Result<Reply>)> done) {
-        ask(replica, std::move(message), timeout_ms,
+        ask(number, std::move(message), timeout_ms,
             [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {
                 if (!answered) {
                     done(tl::unexpected(answered.error()));
@@ -100,11 +131,12 @@ struct Client::State final : LinkObserver {
     }
 
     const ClientOptions options;
-    const consensus::Membership membership;
+    consensus::Membership membership;
     const crypto::Ed25519Verifier verifier;
     const std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 
-    std::mutex mutex;  // of the next two
+    std::mutex mutex;         // of the next three
+    config::Cluster cluster;  // changed by the client's thread alone, which reads it without the mutex
     std::vector<std::function<void()>> inbox;
     bool open = true;
 
@@ -123,9 +155,12 @@ struct Client::State final : LinkObserver {
     boost::asio::steady_timer group_timer{io};
     bool holding = false;  // that timer runs
     Session session;
-    std::vector<std::unique_ptr<ReplicaLink>> links;
-    std::vector<std::uint64_t> last_failure_ms;  // by replica; 0: none
-    std::map<std::uint64_t, Ask> asks;           // by nonce
+    std::vector<std::unique_ptr<ReplicaLink>> links, stopped_links;
+    std::vector<FarEnd> far_ends;
+    std::vector<std::function<void()>> after_next_scout;
+    bool in_doubt;                      // G13: nobody is believed before a quorum has named this epoch
+    bool epoch_is_news = false;         // to the cache
+    std::map<std::uint64_t, Ask> asks;  // by nonce
     std::uint64_t next_nonce = first_control_nonce;
     std::size_t under_way = 0;
     std::size_t next_stale = 0;

@@ -10,6 +10,17 @@ using consensus::ReplicaId;
 ClusterView::ClusterView(const consensus::Membership& cluster)
     : membership(cluster), quorum(cluster.quorum()), clock(quorum.n, quorum.w), views_(quorum.n) {}
 
+void ClusterView::enter_epoch() {
+    const auto believed = clock.believed_ms(now_ms_);
+    quorum = membership.quorum();
+    clock = ClusterClock(quorum.n, quorum.w);
+    if (believed) {
+        clock.at_least(consensus::Hlc(*believed, 0), now_ms_);
+    }
+    views_.assign(quorum.n, std::nullopt);
+    primary_.reset();
+}
+
 void ClusterView::remove(ReplicaId replica) {
     connected_ &= ~bit_of(replica);
     set_takes(replica, Takes::writes);

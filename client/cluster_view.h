@@ -19,8 +19,10 @@ class ClusterView {
     explicit ClusterView(const consensus::Membership& cluster);
 
     const consensus::Membership& membership;
-    const consensus::Quorum quorum;
+    consensus::Quorum quorum;
     ClusterClock clock;
+
+    void enter_epoch();  // nobody is connected
 
     // The owner's monotonic time; told with everything that happens.
     void now_is(std::uint64_t now_ms) { now_ms_ = now_ms; }

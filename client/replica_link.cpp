@@ -64,6 +64,23 @@ void ReplicaLink::start() {
     begin_attempt();
 }
 
+void ReplicaLink::drop(const std::string& why) {
+    if (up_) {
+        up_since_ = std::chrono::steady_clock::now();  // so it counts as a failure in a row
+        lose(AttemptPtr(attempt_), address() + ": " + why, false);
+    }
+}
+
+void ReplicaLink::stop() {
+    if (const AttemptPtr attempt = std::exchange(attempt_, nullptr)) {
+        error_code ignored;
+        attempt->socket.close(ignored);
+        attempt->resolver.cancel();
+    }
+    up_ = pausing_ = false;
+    timer_.cancel();
+}
+
 void ReplicaLink::hurry() {
     if (pausing_) {
         timer_.cancel();
@@ -165,16 +182,15 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
     if (got->established) {
         timer_.cancel();
         up_ = true;
-        denied_ = false;
         up_since_ = std::chrono::steady_clock::now();
         last_error_.clear();
-        observer_.link_up(options_.replica.id);
+        observer_.link_up(options_.place);
     }
     for (const Bytes& frame : got->frames) {
         if (!is_current(attempt)) {
             return;
         }
-        observer_.frame_received(options_.replica.id, frame);
+        observer_.frame_received(options_.place, frame);
     }
 }
 
@@ -229,16 +245,15 @@ void ReplicaLink::lose(const AttemptPtr& attempt, const std::string& why, bool d
     attempt->resolver.cancel();
     attempt_.reset();
     last_error_ = why;
-    denied_ = denied;
     const bool was_up = std::exchange(up_, false);
     if (was_up && std::chrono::steady_clock::now() - up_since_ >= stable_after) {
         failures_ = 0;
     }
     pause();
     if (was_up) {
-        observer_.link_down(options_.replica.id, why);
+        observer_.link_down(options_.place, why);
     } else {
-        observer_.link_failed(options_.replica.id, why, denied);
+        observer_.link_failed(options_.place, why, denied);
     }
 }
 

@@ -33,6 +33,7 @@ class LinkObserver {
 
 struct ReplicaLinkOptions {
     config::ReplicaEntry replica;
+    std::uint16_t place = 0;  // by which the observer is told
     crypto::LinkOptions link;
     std::uint64_t connect_timeout_ms = 2'000;
     std::uint64_t backoff_max_ms = 1'000;
@@ -47,12 +48,15 @@ class ReplicaLink {
     ReplicaLink& operator=(const ReplicaLink&) = delete;
 
     void start();
+    // As if the connection had broken: another one follows after a pause.
+    void drop(const std::string& why);
+    // For good; the observer is told nothing more. The loop may still hold handlers that refer to this object.
+    void stop();
     // Ends the pause between two attempts.
     void hurry();
     [[nodiscard]] bool is_up() const { return up_; }
     // Of the last attempt or connection.
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
-    [[nodiscard]] bool was_denied() const { return denied_; }
     // Queues a message; nothing when the link is down. flush() writes what was queued.
     void send(ByteView message);
     void flush();
@@ -80,7 +84,6 @@ class ReplicaLink {
     AttemptPtr attempt_;
     bool up_ = false;
     bool pausing_ = false;
-    bool denied_ = false;
     unsigned failures_ = 0;  // in a row
     std::chrono::steady_clock::time_point up_since_;
     std::string last_error_ = "not tried yet";

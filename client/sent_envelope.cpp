@@ -54,7 +54,8 @@ void Ballot::clear() {
 }
 
 bool SentEnvelope::refused_by_all() const {
-    return sent != 0 && std::all_of(unanswered.begin(), unanswered.end(), [](unsigned copies) { return copies == 0; });
+    return sent != 0 && !of_earlier_epoch &&
+           std::all_of(unanswered.begin(), unanswered.end(), [](unsigned copies) { return copies == 0; });
 }
 
 }  // namespace loyal::client

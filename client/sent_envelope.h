@@ -81,6 +81,7 @@ struct SentEnvelope {
     unsigned resends = 0;
     bool to_all = false;               // also to replicas that connect later
     bool sign_again = false;           // before the next resend
+    bool of_earlier_epoch = false;     // whose members may have kept a copy
     ReplicaSet sent = 0;               // replicas that were handed any version
     std::vector<unsigned> unanswered;  // by replica: copies handed over and not refused
     ReplicaSet refused_expired = 0;    // of the newest version

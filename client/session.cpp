@@ -49,6 +49,19 @@ void Session::unwatch(WatchId id, std::uint64_t now_ms) {
 
 // ---- What happens
 
+void Session::enter_epoch(std::uint64_t now_ms) {
+    cluster_.now_is(now_ms);
+    for (const ReplicaId replica : members_of(cluster_.connected())) {
+        cluster_.remove(replica);
+    }
+    (void)take_outgoing();
+    cluster_.enter_epoch();
+    watches_.book().enter_epoch(cluster_.quorum);
+    writes_.enter_epoch();
+    reads_.enter_epoch();
+    tell_answers();
+}
+
 void Session::connected(ReplicaId replica, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (replica.value >= cluster_.quorum.n) {

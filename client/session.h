@@ -46,6 +46,9 @@ class Session {
     void watch(WatchId id, WatchOptions watched, std::uint64_t now_ms, OnWatch told);
     void unwatch(WatchId id, std::uint64_t now_ms);
 
+    // G12: the owner has made `membership` that of a later epoch, and dropped every link. Whatever is under way goes on
+    // with the new members; nothing that the old ones said of it counts any more.
+    void enter_epoch(std::uint64_t now_ms);
     void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void disconnected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "consensus/governance.h"
 #include "crypto/canonical.h"
 
 namespace loyal::client {
@@ -59,6 +60,7 @@ struct Decodes {
     bool operator()(const kvstore::LeaseQuery&) const { return kvstore::decode_lease_report(result).has_value(); }
     bool operator()(const kvstore::LockQuery&) const { return kvstore::decode_lock_report(result).has_value(); }
     bool operator()(const kvstore::ClientQuery&) const { return kvstore::decode_client_report(result).has_value(); }
+    bool operator()(const kvstore::MembersQuery&) const { return consensus::decode_governance(result).has_value(); }
 };
 
 // Replicas of earlier releases deny a read by a refusal, without heights. As an answer it counts when q say the same
@@ -176,6 +178,7 @@ void SessionReads::ask(std::uint64_t nonce, PendingRead& read, ReplicaId replica
     request.query = read.query;
     request.min_executed = read.executed_min;
     request.stale = read.stale_from.has_value();
+    request.epochs = cluster_.membership.epoch().next().value;
     request.want_result =
         request.stale || read.round != 1 || read.rest_asked || count_of(read.asked_in_full) <= cluster_.quorum.f;
     read.asked |= bit_of(replica);
@@ -218,6 +221,18 @@ bool SessionReads::ask_rest(std::uint64_t nonce, PendingRead& read) {
         }
     }
     return true;
+}
+
+void SessionReads::enter_epoch() {
+    fail_all("the members have changed; ask again", false,
+             [](const PendingRead& read) { return read.stale_from.has_value(); });
+    for (auto& [nonce, read] : reads_) {
+        read.replies.assign(cluster_.quorum.n, std::nullopt);
+        read.replies_most = 0;
+        if (read.round == 1 || read.round == 2) {
+            begin_round(nonce, read);
+        }
+    }
 }
 
 void SessionReads::connected(ReplicaId replica) {

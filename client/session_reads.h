@@ -34,6 +34,7 @@ class SessionReads {
     // Asks what waits, as far as not too many are under way.
     void start();
 
+    void enter_epoch();
     void connected(consensus::ReplicaId replica);
     void disconnected(consensus::ReplicaId replica);
     void on_reply(consensus::ReplicaId from, const wire::ReadReply& reply);

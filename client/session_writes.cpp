@@ -273,6 +273,20 @@ void SessionWrites::resend(SentEnvelope& envelope) {
 
 // ---- What happens
 
+void SessionWrites::enter_epoch() {
+    for (Stream& stream : streams_) {
+        for (SentEnvelope& envelope : stream.sent) {
+            envelope.of_earlier_epoch = envelope.to_all = true;
+            envelope.unanswered.assign(cluster_.quorum.n, 0);
+            envelope.refused_expired = envelope.refused_denied = envelope.refused_invalid = envelope.resends = 0;
+            for (SentOperation& operation : envelope.operations) {
+                operation.ballot = Ballot(cluster_.quorum.n);
+            }
+            schedule(envelope, true);
+        }
+    }
+}
+
 void SessionWrites::connected(ReplicaId replica) {
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {

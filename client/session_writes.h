@@ -46,6 +46,7 @@ class SessionWrites {
     // Signs and sends what waits, as far as it may go now.
     void launch();
 
+    void enter_epoch();
     void connected(consensus::ReplicaId replica);
     void disconnected(consensus::ReplicaId replica);
     void on_reply(consensus::ReplicaId from, const wire::Reply& reply);

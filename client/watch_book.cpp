@@ -199,6 +199,18 @@ void WatchBook::ask_all_again(std::size_t replica, std::uint64_t delay_ms) {
     }
 }
 
+void WatchBook::enter_epoch(const consensus::Quorum& quorum) {
+    for (auto& [id, watch] : watches_) {
+        if (watch.begun && !watch.over) {
+            settle_position(watch);
+        }
+        watch.streams.assign(quorum.n, {});
+        watch.compacted_since_ms = 0;
+    }
+    quorum_ = quorum;
+    links_.assign(quorum.n, {});
+}
+
 void WatchBook::connected(ReplicaId replica, std::uint64_t now_ms) {
     now_ms_ = now_ms;
     Link& link = links_[replica.value];

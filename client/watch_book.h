@@ -51,6 +51,7 @@ class WatchBook {
     [[nodiscard]] std::vector<WatchId> all() const;
     [[nodiscard]] std::size_t size() const { return watches_.size(); }
 
+    void enter_epoch(const consensus::Quorum& quorum);  // all links are gone
     void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void disconnected(consensus::ReplicaId replica);
     void receive(consensus::ReplicaId from, const wire::WatchEvents& events, std::uint64_t now_ms);

@@ -1,8 +1,11 @@
 # loyal_config: the cluster file. Above crypto and consensus, whose types it fills in.
 loyal_library(loyal_config
-    SOURCES birth.cpp cluster.cpp cluster_id.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
+    SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
     PUBLIC loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
+
+# loyal_scout: asks a replica for handovers; for replicas and clients alike.
+loyal_library(loyal_scout SOURCES epoch_scout.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
 
 # loyal_processes: replicas as processes of this machine.
 loyal_library(loyal_processes SOURCES processes.cpp PUBLIC loyal_config PRIVATE fmt::fmt)

@@ -4,10 +4,15 @@
 //   cluster: <cluster id, hex>
 //   replica: 0
 //   checksum: <hex of H("birthfile", all lines above)>
+//
+// A newcomer's is version 2, and has `key: <its public key, base64>` in the place of `replica:`.
+#include <algorithm>
 #include <array>
+#include <charconv>
 
 #include "base/files.h"
 #include "config/cluster.h"
+#include "crypto/identity.h"
 
 namespace loyal::config {
 namespace {
@@ -16,20 +21,41 @@ constexpr std::string_view birth_name = "birth";
 constexpr std::string_view checksum_tag = "birthfile";
 constexpr std::size_t birth_bytes_max = 512;
 
-// The record has one text, so reading it is comparing it.
 std::string render_birth(const Birth& birth) {
-    std::string text =
-        "loyal-birth 1\ncluster: " + birth.cluster_id.hex() + "\nreplica: " + std::to_string(birth.replica) + "\n";
+    const bool joined = birth.joined_with != crypto::PublicKey();
+    std::string text = std::string("loyal-birth ") + (joined ? "2" : "1") + "\ncluster: " + birth.cluster_id.hex() +
+                       (joined ? "\nkey: " + crypto::to_base64(birth.joined_with.bytes)
+                               : "\nreplica: " + std::to_string(birth.replica)) +
+                       "\n";
     const auto checksum = crypto::digest_of(checksum_tag, view_of(text)).hex();
     return text.append("checksum: ").append(checksum).append("\n");
 }
 
-bool has_valid_checksum(std::string_view text) {
-    constexpr std::string_view label = "checksum: ";
-    const auto start = text.find(label);
-    return text.starts_with("loyal-birth 1\n") && start != std::string_view::npos &&
-           text.substr(start + label.size()) ==
-               crypto::digest_of(checksum_tag, view_of(text.substr(0, start))).hex() + "\n";
+std::string_view field_of(std::string_view text, const std::string& name) {
+    const auto label = text.find("\n" + name + ": ");
+    const std::string_view rest = label == std::string_view::npos ? "" : text.substr(label + name.size() + 3);
+    return rest.substr(0, rest.find('\n'));
+}
+
+// A record has one text: whatever was misread here shows when it is written again.
+std::optional<Birth> parse_birth(std::string_view text) {
+    Birth birth;
+    const std::string_view cluster = field_of(text, "cluster"), replica = field_of(text, "replica");
+    for (std::size_t i = 0; i < birth.cluster_id.bytes.size() && 2 * i + 1 < cluster.size(); ++i) {
+        (void)std::from_chars(cluster.data() + 2 * i, cluster.data() + 2 * i + 2, birth.cluster_id.bytes[i], 16);
+    }
+    (void)std::from_chars(replica.data(), replica.data() + replica.size(), birth.replica);
+    if (const auto key = crypto::from_base64(field_of(text, "key"));
+        key && key->size() == birth.joined_with.bytes.size()) {
+        std::copy(key->begin(), key->end(), birth.joined_with.bytes.begin());
+    }
+    return render_birth(birth) == text ? std::optional(birth) : std::nullopt;
+}
+
+std::string name_of(const Birth& birth) {
+    return birth.joined_with == crypto::PublicKey()
+               ? "replica " + std::to_string(birth.replica)
+               : "the replica with key " + to_hex(ByteView(birth.joined_with.bytes).first(8));
 }
 
 }  // namespace
@@ -46,26 +72,25 @@ Result<void> write_birth(const std::filesystem::path& data, const Birth& birth) 
     return write_new_file(data / birth_name, view_of(render_birth(birth)), 0600);
 }
 
-Result<void> check_birth(const std::filesystem::path& data, const Birth& expected) {
+Result<Birth> read_birth(const std::filesystem::path& data) {
     std::array<std::uint8_t, birth_bytes_max> buffer{};
     const auto path = data / birth_name;
-    const auto size = read_file(path, buffer, Secrecy::open_to_all);
-    if (!size && size.error().code == Errc::not_found) {
-        return fail(Errc::not_found, data.string() + " has no birth record: the data folder of replica " +
-                                         std::to_string(expected.replica) +
+    const std::size_t size = TRY(read_file(path, buffer, Secrecy::open_to_all));
+    const auto birth = parse_birth(text_of(ByteView(buffer).first(size)));
+    return birth ? Result<Birth>(*birth)
+                 : fail(Errc::corrupted, path.string() + " is damaged: its checksum does not match");
+}
+
+Result<void> check_birth(const std::filesystem::path& data, const Birth& expected) {
+    const auto birth = read_birth(data);
+    if (!birth && birth.error().code == Errc::not_found) {
+        return fail(Errc::not_found, data.string() + " has no birth record: the data folder of " + name_of(expected) +
                                          " was never initialised here, or its disk is lost");
     }
-    if (!size) {
-        return tl::unexpected(size.error());
-    }
-    const auto text = text_of(ByteView(buffer).first(*size));
-    if (!has_valid_checksum(text)) {
-        return fail(Errc::corrupted, path.string() + " is damaged: its checksum does not match");
-    }
-    if (text != render_birth(expected)) {
-        return fail(Errc::conflict, data.string() + " belongs to another cluster or replica, not to replica " +
-                                        std::to_string(expected.replica) + " of cluster " +
-                                        expected.cluster_id.short_hex() + "; name the right data folder");
+    if (render_birth(TRY(birth)) != render_birth(expected)) {
+        return fail(Errc::conflict, data.string() + " belongs to another cluster or replica, not to " +
+                                        name_of(expected) + " of cluster " + expected.cluster_id.short_hex() +
+                                        "; name the right data folder");
     }
     return {};
 }

@@ -42,6 +42,33 @@ std::uint8_t rights_of_letters(std::string_view letters) noexcept {
     return rights;
 }
 
+// Founders have no address here: theirs is the file's, which may be edited.
+consensus::Roster founders_of(const Cluster& cluster) {
+    consensus::Roster roster;
+    roster.previous = cluster.cluster_id;
+    roster.window = cluster.window;
+    roster.checkpoint_interval = cluster.checkpoint_interval;
+    roster.history_revisions = cluster.history_revisions;
+    roster.unused_number = static_cast<std::uint16_t>(cluster.replicas.size());
+    roster.approvals = cluster.approvals;
+    for (const ReplicaEntry& replica : cluster.replicas) {
+        roster.members.push_back({replica.id, replica.name, replica.public_key, {}});
+    }
+    for (const ClientEntry& client : cluster.clients) {
+        if ((client.rights & right_admin) != 0) {
+            roster.approvers.push_back({client.name, client.public_key});
+        }
+    }
+    std::sort(roster.approvers.begin(), roster.approvers.end(),
+              [](const auto& a, const auto& b) { return a.key < b.key; });
+    return roster;
+}
+
+std::string stem_of(const Cluster& cluster, std::uint16_t id) {
+    const ReplicaEntry* member = cluster.replica(id);
+    return member != nullptr ? member->stem() : "replica-" + std::to_string(id);
+}
+
 }  // namespace
 
 Result<std::uint8_t> parse_rights(std::string_view text) {
@@ -80,7 +107,11 @@ std::string_view name_of(consensus::FaultModel model) noexcept {
 }
 
 consensus::Membership Cluster::membership() const {
+    if (as_changed) {
+        return *as_changed;
+    }
     consensus::Membership membership;
+    membership.founders = std::make_shared<const consensus::Roster>(founders_of(*this));
     membership.context = {cluster_id, consensus::Epoch(epoch)};
     membership.fault_model = fault_model;
     membership.window = window;
@@ -94,20 +125,25 @@ consensus::Membership Cluster::membership() const {
     return membership;
 }
 
+const ReplicaEntry* Cluster::replica(std::uint16_t id) const {
+    const auto found = std::find_if(replicas.begin(), replicas.end(), [id](const auto& each) { return each.id == id; });
+    return found == replicas.end() ? nullptr : &*found;
+}
+
 std::filesystem::path Cluster::replica_key_path(std::uint16_t id) const {
-    return directory / "keys" / ("replica-" + std::to_string(id) + ".key");
+    return directory / "keys" / (stem_of(*this, id) + ".key");
 }
 std::filesystem::path Cluster::client_key_path(const std::string& name) const {
     return directory / "keys" / ("client-" + name + ".key");
 }
 std::filesystem::path Cluster::data_path(std::uint16_t id) const {
-    return directory / "data" / ("replica-" + std::to_string(id));
+    return directory / "data" / stem_of(*this, id);
 }
 std::filesystem::path Cluster::pid_path(std::uint16_t id) const {
-    return directory / "run" / ("replica-" + std::to_string(id) + ".pid");
+    return directory / "run" / (stem_of(*this, id) + ".pid");
 }
 std::filesystem::path Cluster::log_path(std::uint16_t id) const {
-    return directory / "run" / ("replica-" + std::to_string(id) + ".log");
+    return directory / "run" / (stem_of(*this, id) + ".log");
 }
 
 }  // namespace loyal::config

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,14 +41,18 @@ enum class CrashMode : std::uint8_t { recovery, stop };
 [[nodiscard]] std::string_view name_of(consensus::FaultModel model) noexcept;
 
 struct ReplicaEntry {
-    std::uint16_t id = 0;
+    std::uint16_t id = 0;  // its number, for life
     crypto::PublicKey public_key;
     std::string advertise;  // host name, IPv4 or IPv6: what others dial
     std::string listen;     // what it binds
     std::uint16_t peer_port = 0;
     std::uint16_t client_port = 0;
     std::uint16_t http_port = 0;
-    std::string fault;  // experiments only: a fault line that is in force from the start; empty: none
+    std::string fault;      // experiments only: a fault line that is in force from the start; empty: none
+    std::string name = {};  // may be empty
+
+    // What its key, data folder, pid file and log are called in a cluster's folder: its name, else "replica-N".
+    [[nodiscard]] std::string stem() const { return name.empty() ? "replica-" + std::to_string(id) : name; }
 };
 
 struct ClientEntry {
@@ -88,10 +93,20 @@ struct Cluster {
     std::uint64_t checkpoint_interval = limits::checkpoint_interval_default;
     std::uint64_t history_revisions = limits::history_revisions_default;  // older ones are forgotten; as the one above
     Timers timers;
-    std::vector<ReplicaEntry> replicas;  // in order of id, 0..n-1
+    // By place, which is in order of id. Ids are 0..n-1 until a member is removed: find one with replica().
+    std::vector<ReplicaEntry> replicas;
     std::vector<ClientEntry> clients;
+    std::uint8_t approvals = 0;  // that the first change of members needs; part of the id. 0: one operator's
 
+    // Once members have changed, `replicas` and the three settings that all have alike are those of the newest epoch
+    // that is known (config/epochs.h).
+    std::shared_ptr<const Cluster> as_founded = {};                // null in epoch 0
+    std::shared_ptr<const consensus::Membership> as_changed = {};  // likewise
+
+    [[nodiscard]] const Cluster& founded() const { return as_founded ? *as_founded : *this; }
     [[nodiscard]] consensus::Membership membership() const;
+    // Null: no member has that number.
+    [[nodiscard]] const ReplicaEntry* replica(std::uint16_t id) const;
     // For kvstore::salt_of.
     [[nodiscard]] const crypto::Digest& salt_id() const {
         return genesis_cluster.is_zero() ? cluster_id : genesis_cluster;
@@ -105,15 +120,16 @@ struct Cluster {
 
 using consensus::client_id_of;
 // H("cluster", ...) of exactly: instance, protocol version, fault model, n, replica ids and keys, genesis clients
-// (name, key, rights; in order of name), the two rules, and the genesis state when there is one. Not of addresses,
-// ports, timers or limits.
+// (name, key, rights; in order of name), the two rules, and the genesis state and `approvals` when there are any. Not
+// of replicas' names, addresses, ports, timers or limits.
 [[nodiscard]] crypto::Digest compute_cluster_id(const Cluster& cluster, const ProtocolRules& rules = {});
 
 // `path` is the file or its folder. Errc::not_found when there is none, invalid_argument when its content is wrong.
+// In the newest epoch that the file, or a client that used it here, knows of.
 [[nodiscard]] Result<Cluster> load_cluster(const std::filesystem::path& path);
 // The text of a cluster.toml; `path` is where it is from, for messages and as the cluster's folder.
 [[nodiscard]] Result<Cluster> parse_cluster(std::string_view text, const std::filesystem::path& path);
-// The same text for the same cluster, always.
+// The same text for the same cluster, always: as it was founded, and the handovers since.
 [[nodiscard]] std::string render_cluster(const Cluster& cluster);
 
 struct ClientRequest {
@@ -150,11 +166,14 @@ struct InitReport {
 struct Birth {
     crypto::Digest cluster_id;
     std::uint16_t replica = 0;
+    crypto::PublicKey joined_with = {};  // instead of `replica`, of a newcomer: it has no number yet (G9)
 };
 // Creates the folder, 0700, if it is missing. Never replaces: Errc::conflict when the folder holds anything.
 [[nodiscard]] Result<void> write_birth(const std::filesystem::path& data, const Birth& birth);
 // Errc::not_found: the folder or its record is missing. Errc::conflict: it belongs to another cluster or replica.
 // Errc::corrupted: the record is damaged.
 [[nodiscard]] Result<void> check_birth(const std::filesystem::path& data, const Birth& expected);
+// Whosever it is.
+[[nodiscard]] Result<Birth> read_birth(const std::filesystem::path& data);
 
 }  // namespace loyal::config

@@ -26,6 +26,9 @@ crypto::Digest compute_cluster_id(const Cluster& cluster, const ProtocolRules& r
     if (!cluster.genesis_state.is_zero()) {
         out.sized(view_of("genesis")).digest(cluster.genesis_state).digest(cluster.genesis_cluster);
     }
+    if (cluster.approvals != 0) {
+        out.sized(view_of("approvals")).number(cluster.approvals);
+    }
     return crypto::digest_of("cluster", out.view());
 }
 

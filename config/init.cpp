@@ -108,15 +108,6 @@ Result<void> check_options(const InitOptions& options) {
     return check_clients(options);
 }
 
-// A replica binds the address others dial; of a host name only the resolver of that machine knows the address, which on
-// many is a loopback one, so it binds all, of IPv4 and IPv6.
-std::string listen_of(const std::string& host) {
-    if (host == "localhost") {
-        return "127.0.0.1";
-    }
-    return is_address(host) ? host : "::";
-}
-
 Result<void> assign_addresses(const InitOptions& options, Cluster& cluster) {
     std::vector<std::string> wanted;
     for (std::size_t i = 0; i < options.replicas; ++i) {

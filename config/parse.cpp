@@ -12,6 +12,7 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "config/cluster.h"
+#include "config/epochs.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
 
@@ -183,11 +184,14 @@ class Fields {
 
 class ClusterParser {
  public:
-    [[nodiscard]] Result<Cluster> parse(const toml::table& root) {
+    [[nodiscard]] Result<Cluster> parse(const toml::table& root, const std::filesystem::path& directory) {
+        cluster_.directory = directory;
         check_sections(root);
         read_cluster(section(root, "cluster"));
         read_limits(section(root, "limits"));
         read_timers(section(root, "timers"));
+        const std::string handovers =
+            Fields(section(root, "members"), "[members]", error_, {"handovers"}).text("handovers", "");
         for_each(root, "replica", limits::replicas_max, [this](const toml::table& table) { read_replica(table); });
         for_each(root, "client", limits::clients_max, [this](const toml::table& table) { read_client(table); });
         if (!error_ && declared_replicas_ != cluster_.replicas.size()) {
@@ -203,12 +207,21 @@ class ClusterParser {
                          [](const auto& a, const auto& b) { return a.id < b.id; });
         TRY(check_cluster(cluster_));
         TRY(check_id());
-        return std::move(cluster_);
+        return handovers.empty() ? std::move(cluster_) : follow(handovers);
     }
 
  private:
+    [[nodiscard]] Result<Cluster> follow(std::string handovers) const {
+        std::erase_if(handovers, [](char c) { return c == '\n' || c == '\r'; });
+        auto changed = crypto::from_base64(handovers).and_then(
+            [this](const Bytes& encoded) { return with_handovers(cluster_, encoded, {.all = true}); });
+        return changed ? changed
+                       : fail(Errc::invalid_argument, "[members] handovers: " + changed.error().message +
+                                                          "; take the file as `loyal members export` wrote it");
+    }
+
     void check_sections(const toml::table& root) {
-        const Fields fields(root, "the file", error_, {"cluster", "limits", "timers", "replica", "client"});
+        const Fields fields(root, "the file", error_, {"cluster", "limits", "timers", "replica", "client", "members"});
         if (!error_ && root.get("cluster") == nullptr) {
             error_ = Error{Errc::invalid_argument, "[cluster]: the table is missing; is this a cluster.toml?"};
         }
@@ -243,7 +256,7 @@ class ClusterParser {
     void read_cluster(const toml::table& table) {
         Fields fields(table, "[cluster]", error_,
                       {"id", "instance", "protocol_version", "hash", "signature", "fault_model", "crash_mode",
-                       "replicas", "epoch", "experiments", "genesis_state", "genesis_cluster"});
+                       "replicas", "epoch", "experiments", "genesis_state", "genesis_cluster", "approvals"});
         declared_id_ = fields.text("id");
         cluster_.instance = fields.text("instance");
         const ProtocolRules rules;
@@ -261,6 +274,7 @@ class ClusterParser {
         declared_replicas_ = fields.number<std::size_t>("replicas", limits::replicas_min, limits::replicas_max);
         cluster_.epoch = fields.number<std::uint32_t>("epoch", 0, UINT32_MAX, 0U);
         cluster_.experiments = fields.flag("experiments", false);
+        cluster_.approvals = fields.number<std::uint8_t>("approvals", 1, limits::approvers_max, std::uint8_t{0});
         fields.digest("genesis_state", cluster_.genesis_state);
         fields.digest("genesis_cluster", cluster_.genesis_cluster);
         if (cluster_.genesis_state.is_zero() != cluster_.genesis_cluster.is_zero()) {
@@ -308,8 +322,9 @@ class ClusterParser {
     }
 
     void read_replica(const toml::table& table) {
-        Fields fields(table, fmt::format("[[replica]] (number {} in the file)", cluster_.replicas.size() + 1), error_,
-                      {"id", "public_key", "advertise", "listen", "peer_port", "client_port", "http_port", "fault"});
+        Fields fields(
+            table, fmt::format("[[replica]] (number {} in the file)", cluster_.replicas.size() + 1), error_,
+            {"id", "public_key", "advertise", "listen", "peer_port", "client_port", "http_port", "fault", "name"});
         ReplicaEntry replica;
         replica.id = fields.number<std::uint16_t>("id", 0, declared_replicas_ > 0 ? declared_replicas_ - 1 : 0);
         fields.base64("public_key", replica.public_key.bytes);
@@ -319,6 +334,10 @@ class ClusterParser {
         replica.client_port = fields.number<std::uint16_t>("client_port", 1, 65535);
         replica.http_port = fields.number<std::uint16_t>("http_port", 1, 65535);
         replica.fault = fields.text("fault", "");
+        replica.name = fields.text("name", "");
+        if (!replica.name.empty() && !crypto::is_valid_key_name(replica.name)) {
+            fields.refuse(table.get("name"), "name", "expected up to 64 letters, digits, dots, dashes and underscores");
+        }
         cluster_.replicas.push_back(std::move(replica));
     }
 
@@ -349,10 +368,10 @@ class ClusterParser {
     std::size_t declared_replicas_ = 0;
 };
 
-Result<Cluster> parse_table(std::string_view text) {
+Result<Cluster> parse_table(std::string_view text, const std::filesystem::path& directory) {
     try {
         const toml::table root = toml::parse(text);
-        return ClusterParser().parse(root);
+        return ClusterParser().parse(root, directory);
     } catch (const toml::parse_error& error) {
         return fail(Errc::invalid_argument, fmt::format("line {}, column {}: not TOML: {}", error.source().begin.line,
                                                         error.source().begin.column, error.description()));
@@ -367,11 +386,10 @@ Result<Cluster> parse_cluster(std::string_view text, const std::filesystem::path
     if (text.size() > file_bytes_max) {
         return fail(Errc::invalid_argument, fmt::format("{}: larger than {} bytes", path.string(), file_bytes_max));
     }
-    auto cluster = parse_table(text);
+    auto cluster = parse_table(text, path.parent_path());
     if (!cluster) {
         return fail(cluster.error().code, path.string() + ": " + cluster.error().message);
     }
-    cluster->directory = path.parent_path();
     return cluster;
 }
 
@@ -394,7 +412,7 @@ Result<Cluster> load_cluster(const std::filesystem::path& path) {
         }
         return tl::unexpected(size.error());
     }
-    return parse_cluster(text_of({buffer.get(), *size}), file);
+    return parse_cluster(text_of({buffer.get(), *size}), file).map(with_cached_epochs);
 }
 
 }  // namespace loyal::config

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "config/log_quota.h"
+#include "config/ports.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
 
@@ -280,6 +281,15 @@ bool is_valid_host(std::string_view host) noexcept {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' || c == '-' ||
                c == '_' || c == ':' || c == '%';
     });
+}
+
+// A replica binds the address others dial; of a host name only the resolver of that machine knows the address, which on
+// many is a loopback one, so it binds all, of IPv4 and IPv6.
+std::string listen_of(const std::string& host) {
+    if (host == "localhost") {
+        return "127.0.0.1";
+    }
+    return is_address(host) ? host : "::";
 }
 
 Result<void> check_cluster(const Cluster& cluster) {

@@ -26,6 +26,8 @@ inline constexpr std::uint64_t tenure_blocks_max = 1'000'000'000;
 [[nodiscard]] bool is_valid_instance(std::string_view instance) noexcept;
 // A host name or an address, without brackets and port.
 [[nodiscard]] bool is_valid_host(std::string_view host) noexcept;
+// What a replica binds that is dialled at that host, unless it is told otherwise.
+[[nodiscard]] std::string listen_of(const std::string& host);
 // Everything that concerns more than one field, but not the cluster id. Expects replicas in order of id.
 [[nodiscard]] Result<void> check_cluster(const Cluster& cluster);
 

@@ -40,6 +40,10 @@ signature = "{}"
     }
     fmt::format_to(out, "replicas = {}  # tolerates {} faulty, needs {} to decide\n", quorum.n, quorum.f, quorum.q);
     fmt::format_to(out, "epoch = {}\n", cluster.epoch);
+    if (cluster.approvals != 0) {
+        fmt::format_to(out, "approvals = {}  # of the clients with the admin right, for a change of members\n",
+                       cluster.approvals);
+    }
     if (!cluster.genesis_state.is_zero()) {
         fmt::format_to(out,
                        "genesis_state = \"{}\"  # root of the state that it was restored with\n"
@@ -92,6 +96,9 @@ http_port = {}
 )",
                    replica.id, crypto::to_base64(replica.public_key.bytes), replica.advertise, replica.listen,
                    replica.peer_port, replica.client_port, replica.http_port);
+    if (!replica.name.empty()) {
+        fmt::format_to(out, "name = \"{}\"\n", replica.name);
+    }
     if (!replica.fault.empty()) {
         fmt::format_to(out, "fault = \"{}\"  # experiments: in force from the start\n", replica.fault);
     }
@@ -108,9 +115,26 @@ rights = ["{}"]
                    client.name, crypto::to_base64(client.public_key.bytes), fmt::join(names, "\", \""));
 }
 
+void write_members(Out out, const Cluster& cluster) {
+    constexpr std::size_t line_length = 100;
+    const consensus::Membership membership = cluster.membership();
+    fmt::format_to(out, "\n# The members have changed since. The handovers below prove those of epoch {}:\n",
+                   membership.epoch().value);
+    for (const ReplicaEntry& replica : cluster.replicas) {
+        fmt::format_to(out, "#   {} {} at {}\n", replica.id, replica.stem(), replica.advertise);
+    }
+    fmt::format_to(out, "\n[members]\nhandovers = '''\n");
+    const std::string encoded = crypto::to_base64(membership.handovers_from({}));
+    for (std::size_t at = 0; at < encoded.size(); at += line_length) {
+        fmt::format_to(out, "{}\n", encoded.substr(at, line_length));
+    }
+    fmt::format_to(out, "'''\n");
+}
+
 }  // namespace
 
-std::string render_cluster(const Cluster& cluster) {
+std::string render_cluster(const Cluster& now) {
+    const Cluster& cluster = now.founded();
     std::string text;
     const Out out = std::back_inserter(text);
     write_cluster_table(out, cluster);
@@ -123,6 +147,9 @@ std::string render_cluster(const Cluster& cluster) {
         out, "\n# The clients that the cluster knows from its birth; later changes live in its replicated state.\n");
     for (const auto& client : cluster.clients) {
         write_client(out, client);
+    }
+    if (now.as_changed) {
+        write_members(out, now);
     }
     return text;
 }

@@ -2,11 +2,11 @@
 loyal_library(loyal_consensus
     SOURCES
         envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
-        working_quorum.cpp
+        working_quorum.cpp governance.cpp membership.cpp roster.cpp roster_codec.cpp
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
         core/checkpoints.cpp core/conductor.cpp core/conductor_blocks.cpp core/conductor_catch_up.cpp
         core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/evidence_book.cpp
         core/journal.cpp core/known_rules.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
-        core/voting_start.cpp
+        core/voting_start.cpp core/conductor_epochs.cpp
     PUBLIC loyal_base loyal_crypto)

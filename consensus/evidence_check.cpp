@@ -154,6 +154,9 @@ Result<void> check_hiding(const MessageVerifier& verifier, const Evidence& evide
 // and go: that one is unknown is not held against the leader.
 Result<void> check_bad_proposal(const MessageVerifier& verifier, const Evidence& evidence) {
     const auto statement = TRY(check_header(verifier, evidence, evidence.first));
+    if (statement.header.execution_rules > execution_rules_newest) {
+        return unproven("the block is of a later release, and cannot be judged by this one");
+    }
     if (body_root_of(evidence.second) != statement.header.body_root) {
         return unproven("the body is not the one that the header binds");
     }

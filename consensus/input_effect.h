@@ -13,6 +13,8 @@
 
 namespace loyal::consensus {
 
+struct Governance;  // governance.h
+
 // ---- Inputs
 struct Received {
     ReplicaId from;
@@ -37,6 +39,7 @@ struct Executed {
     crypto::Digest digest;  // exec_dig of PROTOCOL.md §13 S1
     std::optional<Hlc>
         due{};  // something is due in that state from then on: a block is wanted, if need be an empty one (B5)
+    std::shared_ptr<const Governance> governance = {};  // null: as before
 };
 // The root of the own state at a checkpoint height was computed and is durable here (S3).
 struct CheckpointReady {
@@ -166,8 +169,10 @@ struct Recovered {
     std::optional<CheckpointProof> stable;
     // The state was installed at this block: `blocks` may lack it and all below (S6).
     std::optional<Header> installed;
-    std::string state_lost;  // why the state store cannot be used; empty: it can
-    std::string votes_lost;  // why this replica became AMNESIAC just now (A1); empty: it did not
+    std::string state_lost;                        // why the state store cannot be used; empty: it can
+    std::string votes_lost;                        // why this replica became AMNESIAC just now (A1); empty: it did not
+    std::shared_ptr<const Governance> governance;  // of the executed state; null: there is none
+    bool new_in_epoch = false;  // `voting` is what an epoch above 0 begins with, and not on disk (G7)
 };
 
 }  // namespace loyal::consensus

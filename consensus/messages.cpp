@@ -128,7 +128,7 @@ Header read_header(CanonicalReader& reader) {
     header.checkpoint = read_height(reader);
     header.checkpoint_root = reader.digest();
     header.flags = reader.number<std::uint8_t>();
-    if (header.flags > (flag_end | flag_empty) || header.execution_rules > execution_rules_newest ||
+    if ((header.flags > (flag_end | flag_empty) && header.flags != (flag_last | flag_empty)) ||
         header.body_bytes > limits::body_bytes_max || header.envelopes > limits::block_envelopes_max) {
         reader.reject();
     }
@@ -234,7 +234,7 @@ Bytes signed_bytes(const ClusterContext& context, SignDomain domain, ByteView bo
     return writer.raw(view_of("LKV1"))
         .number(static_cast<std::uint8_t>(domain))
         .digest(context.cluster_id)
-        .number(context.epoch.value)
+        .number(context.epoch.value + (domain == SignDomain::submit ? 0 : context.changes.value))
         .raw(body)
         .take();
 }
@@ -446,7 +446,12 @@ Result<BlockPtr> make_block(const ClusterContext& context, const Header& header,
     if (header.height.value == 0) {
         return fail(Errc::invalid_argument, "a block's height is above the genesis block's");
     }
-    if (body->size() != header.body_bytes || body_root_of(*body) != header.body_root) {
+    if (header.execution_rules > execution_rules_newest) {
+        return fail(Errc::invalid_argument, "a block of execution rules " + std::to_string(header.execution_rules) +
+                                                ", which are of a later release");
+    }
+    const bool is_bound = (header.flags & flag_last) != 0 ? body->empty() : body_root_of(*body) == header.body_root;
+    if (body->size() != header.body_bytes || !is_bound) {
         return fail(Errc::corrupted, "block body does not match its header");
     }
     auto envelopes = TRY(parse_body(body));

@@ -19,7 +19,10 @@ namespace loyal::consensus {
 // What every signature and block id is bound to.
 struct ClusterContext {
     crypto::Digest cluster_id;
-    Epoch epoch;
+    Epoch epoch;  // as cluster.toml has it, 0 unless somebody edited that
+    // Of members, since: the epoch of PROTOCOL.md §15. It binds what replicas sign, neither block ids nor envelopes
+    // (G2).
+    Epoch changes = {};
 };
 
 enum class SignDomain : std::uint8_t {
@@ -32,24 +35,29 @@ enum class SignDomain : std::uint8_t {
     hello = 12,
     birth = 19,
     state_root = 26,  // crash fault model: kvstore/checkpoint/state_proof.h
+    approval = 27,
+    description = 28,  // config/description.h
 };
 // "LKV1" | type | cluster id | epoch | body (PROTOCOL.md §2.2).
 [[nodiscard]] Bytes signed_bytes(const ClusterContext& context, SignDomain domain, ByteView body);
 
-enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2 };
+// LAST: the block that ends an epoch. It is empty, and its body_root is the id of the decision (roster.h).
+enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, flag_last = 4 };
 
 // Releases may execute operations differently, and all replicas have to do it alike, also when they execute an old
-// block again: so each block says by which rules. A number that this release does not know is refused by the decoder.
+// block again: so each block says by which rules. A block with a number that this release does not know is refused.
 //   0  release 2c1d6a4
 //   1  equal envelopes and the margin of leases
 //   2  everybody knows of fast commits (N6, V4)
 //   3  results are hashed for receipts only (S1); history fills pages, and asks for blocks that drop it (B5)
-//   4  this one: what etcd's clients ask of operations (kvstore::execution_rules_of); changes name their authors
-inline constexpr std::uint8_t execution_rules_newest = 4;
+//   4  what etcd's clients ask of operations (kvstore::execution_rules_of); changes name their authors
+//   5  this one: changes of members (G16)
+inline constexpr std::uint8_t execution_rules_newest = 5;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
 inline constexpr std::uint8_t execution_rules_etcd = 4;
 inline constexpr std::uint8_t execution_rules_authors = 4;
+inline constexpr std::uint8_t execution_rules_members = 5;
 
 struct Header {
     View view;
@@ -241,8 +249,8 @@ struct Echo {
     std::optional<ViewChange> view_change;  // without its attachment
     std::vector<Setting> settings = {};     // the sender's; release 2c1d6a4 tells none
 };
-struct Recover {  // 17: the sender is AMNESIAC (A3)
-    std::uint64_t nonce = 0;
+struct Recover {              // 17: the sender is AMNESIAC (A3)
+    std::uint64_t nonce = 0;  // 0: it is not, but new in this epoch, and asks for an ECHO (G8)
 };
 struct RecoverAck {  // 18: proves a view that is at least the sender's promised one minus 1
     std::uint64_t nonce = 0;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 
+#include "base/limits.h"
 #include "crypto/digest.h"
 
 namespace loyal::consensus {
@@ -31,6 +32,19 @@ using Epoch = Number<struct EpochTag, std::uint32_t>;
 using PersistId = Number<struct PersistTag, std::uint64_t>;  // 0: nothing to wait for
 using SessionId = Number<struct SessionTag, std::uint64_t>;
 using Seq = Number<struct SeqTag, std::uint64_t>;
+
+// G2: each epoch has views of its own, so whatever names a view names its epoch.
+[[nodiscard]] constexpr View first_view_of(Epoch epoch) {
+    return View(epoch.value * limits::views_per_epoch);
+}
+[[nodiscard]] constexpr Epoch epoch_of(View view) {
+    const std::uint64_t epoch = view.value / limits::views_per_epoch;
+    return Epoch(epoch > UINT32_MAX ? UINT32_MAX : static_cast<std::uint32_t>(epoch));
+}
+// Such a view needs no NEWVIEW.
+[[nodiscard]] constexpr bool opens_epoch(View view) {
+    return view.value % limits::views_per_epoch == 0;
+}
 
 // Identity of a client: the first 16 bytes of H("client", public key).
 struct ClientId {

@@ -15,13 +15,19 @@ Result<void> reject(std::string why) {
     return fail(Errc::unauthentic, std::move(why));
 }
 
+// Guests have no voice (G9, G10). Those who left give blocks and state, newcomers take them, and say READY.
+bool guest_may_send(const PeerMessage& message, bool has_left) {
+    const auto is = [&]<class... Kind>() { return (std::holds_alternative<Kind>(message) || ...); };
+    return has_left ? is.operator()<Heartbeat, Blocks, StateChunk>() : is.operator()<Fetch, StateRequest, Relay>();
+}
+
 // What a VIEW-CHANGE says, whoever signed it.
 Result<void> check_view_change_content(const Membership& membership, const ViewChange& message, const RuleSet& rules) {
-    if ((!message.lock.view.before(message.new_view) && rules.has("V5-lock-view")) || message.new_view.value == 0 ||
-        message.last_prep.view >= message.new_view) {
+    if ((!message.lock.view.before(message.new_view) && rules.has("V5-lock-view")) ||
+        message.new_view <= first_view_of(membership.epoch()) || message.last_prep.view >= message.new_view) {
         return reject("view change whose lock is not of an earlier view");
     }
-    if (message.lock.view.is_genesis() && message.lock.block != genesis_block(membership.context)) {
+    if (message.lock.view.is_genesis() && message.lock.block != membership.first_block()) {
         return reject("view change with a false genesis lock");
     }
     return {};
@@ -93,7 +99,8 @@ crypto::Verified<PeerMessage> MessageVerifier::finish(Checking checking) const {
 }
 
 Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaId from) const {
-    if (from.value >= quorum_.n) {
+    if (from.value >= quorum_.n &&
+        (from.value >= places_max || !guest_may_send(message, from.value < membership_.first_newcomer()))) {
         return fail(Errc::unauthentic, "sender is not a replica of this cluster");
     }
     Checking checking;
@@ -218,11 +225,15 @@ Result<void> MessageVerifier::check_certificate(const Certificate& certificate, 
     if (membership_.fault_model == FaultModel::crash) {
         return reject("certificates do not exist in the crash fault model");
     }
+    if (is_past(certificate.view)) {
+        return check_past_commit(certificate);
+    }
     if (certificate.path.size() > membership_.window) {
         return reject("certificate path longer than the window");
     }
     if (certificate.votes.size() > quorum_.n || certificate.target.view > certificate.view ||
-        certificate.target.height.value == 0) {
+        certificate.target.height <=
+            (membership_.handovers.empty() ? Height() : membership_.handovers.back()->last.height)) {
         return reject("certificate out of bounds");
     }
     std::vector<crypto::Digest> ids{header_id(membership_.context, certificate.target)};
@@ -260,6 +271,24 @@ Result<void> MessageVerifier::check_certificate(const Certificate& certificate, 
         }
     }
     return voters.size() >= quorum_.q ? Result<void>() : reject("certificate without a quorum");
+}
+
+Result<void> MessageVerifier::check_past_commit(const Certificate& certificate) const {
+    const Epoch epoch = epoch_of(certificate.view);
+    if (certificate.kind != CertKind::commit ||
+        certificate.target.height > membership_.handovers[epoch.value]->last.height) {
+        return reject("certificate of an epoch that is over");
+    }
+    const Membership then = membership_.in(epoch);
+    return MessageVerifier(then, signatures_).check_certificate(certificate);
+}
+
+bool MessageVerifier::is_its_leaders(const Block& block) const {
+    if (is_past(block.header.view)) {
+        const Membership then = membership_.in(epoch_of(block.header.view));
+        return MessageVerifier(then, signatures_).is_its_leaders(block);
+    }
+    return signature_ok(leader_of(block.header.view, quorum_.n), SignDomain::propose, block.id.view(), block.signature);
 }
 
 // Rule V3.
@@ -406,8 +435,7 @@ Result<void> MessageVerifier::check_blocks(const Blocks& message, Envelopes& env
         if (covered.contains(block->id)) {
             continue;
         }
-        if (!signature_ok(leader_of(block->header.view, quorum_.n), SignDomain::propose, block->id.view(),
-                          block->signature)) {
+        if (!is_its_leaders(*block)) {
             return reject("fetched block without its leader's signature");
         }
         TRY(check_later(*block, envelopes));
@@ -416,14 +444,13 @@ Result<void> MessageVerifier::check_blocks(const Blocks& message, Envelopes& env
 }
 
 Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) const {
-    const std::uint64_t interval = membership_.checkpoint_interval;
-    if (interval == 0 || proof.headers.empty() || proof.headers.size() > limits::fetch_blocks_max) {
+    const CheckpointGrid grid = membership_.grid();
+    if (!grid.any() || proof.headers.empty() || proof.headers.size() > limits::fetch_blocks_max) {
         return reject("checkpoint out of bounds");
     }
     const Header& carrier = proof.headers.front();
-    const bool in_step = proof.block.height.value > 0 && proof.block.height.value % interval == 0 &&
-                         carrier.checkpoint == proof.block.height &&
-                         carrier.height == proof.block.height.plus(interval);
+    const bool in_step = proof.block.height.value > 0 && grid.has(proof.block.height) &&
+                         carrier.checkpoint == proof.block.height && carrier.height == grid.after(proof.block.height);
     if (!in_step) {
         return reject("checkpoint whose header does not carry it");
     }
@@ -465,7 +492,8 @@ Result<void> MessageVerifier::check_recover_ack(const RecoverAck& message) const
                    : reject("recover ack that proves another view");
     }
     if (message.view_changes.empty()) {
-        return message.proven.value == 0 ? Result<void>() : reject("recover ack without a proof");
+        return message.proven == first_view_of(membership_.epoch()) ? Result<void>()
+                                                                    : reject("recover ack without a proof");
     }
     std::set<ReplicaId> voters;
     for (const ViewChange& change : message.view_changes) {

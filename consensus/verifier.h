@@ -8,22 +8,13 @@
 #include <vector>
 
 #include "base/result.h"
+#include "consensus/membership.h"
 #include "consensus/messages.h"
 #include "consensus/quorum.h"
 #include "consensus/rules.h"
 #include "crypto/verified.h"
 
 namespace loyal::consensus {
-
-struct Membership {
-    ClusterContext context;
-    FaultModel fault_model = FaultModel::byzantine;
-    std::vector<crypto::PublicKey> replicas;        // index = replica id
-    std::map<ClientId, crypto::PublicKey> clients;  // genesis clients
-    std::uint64_t window = 8;                       // W
-    std::uint64_t checkpoint_interval = 0;          // C; 0: no checkpoints
-    [[nodiscard]] Quorum quorum() const { return Quorum::of(fault_model, replicas.size()); }
-};
 
 // The part of V5 that the leader's own signature covers, so that a failure is its guilt (E6): the signatures of the
 // VIEW-CHANGEs and the certificate inside are not, anybody could have spoilt them on the way.
@@ -91,6 +82,10 @@ class MessageVerifier {
     [[nodiscard]] Result<void> check_blocks(const Blocks& message, Envelopes& envelopes) const;
     [[nodiscard]] Result<void> check_echo(const Echo& message) const;
     [[nodiscard]] Result<void> check_recover_ack(const RecoverAck& message) const;
+    [[nodiscard]] bool is_its_leaders(const Block& block) const;
+    // The view is of an epoch that is over: what was committed there is judged by its members (G11).
+    [[nodiscard]] bool is_past(View view) const { return epoch_of(view) < membership_.epoch(); }
+    [[nodiscard]] Result<void> check_past_commit(const Certificate& certificate) const;
     [[nodiscard]] Result<void> check_later(const Block& block, Envelopes& envelopes) const;
 
     const Membership& membership_;

@@ -33,7 +33,7 @@ Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& v
       log_writer(log, durable, room),
       pool(verifier, verified, verify_threads()),
       background(log, keeper, served, keeper_events, disk, room) {
-    executor_options.checkpoint_interval = keeper.setup.checkpoints.interval;
+    executor_options.checkpoints = keeper.setup.checkpoints.grid;
     executor_options.keeper_works = &background.keeper_works();
 }
 

@@ -82,7 +82,7 @@ FORBIDDEN = (
     (r"consensus/", r"crypto/(?!(digest|signature|canonical|verified)\.h)"),
     (r"(crypto|kvstore)/", "|".join((NETWORK, PROTOBUF, ARGUMENTS))),
     # State is made of blocks, not of the rules by which they were agreed on.
-    (r"kvstore/", r"consensus/(?!(types|envelope|messages|input_effect|quorum)\.h)"),
+    (r"kvstore/", r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|governance)\.h)"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/|openssl/|boost/asio/ssl"),
     (r"config/", "|".join((PROTOBUF, ARGUMENTS))),

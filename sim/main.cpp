@@ -28,9 +28,9 @@ std::string summary(const RunNumbers& n) {
     return fmt::format(
         "{} operations executed in {} blocks, {} answered, {} unknown; reads {} fast, {} ordered, {} failed; "
         "{} changes told to watches; "
-        "{} messages, {} crashes, {} accusations; {} states installed, {} times votes lost",
+        "{} messages, {} crashes, {} accusations; {} states installed, {} times votes lost; {} changes of members",
         n.operations, n.blocks, n.done, n.unknown, n.reads_fast, n.reads_ordered, n.reads_failed, n.changes_told,
-        n.messages, n.crashes, n.accusations, n.installs, n.amnesias);
+        n.messages, n.crashes, n.accusations, n.installs, n.amnesias, n.epochs);
 }
 
 double milliseconds(TimeUs time) {
@@ -174,6 +174,9 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_flag("--too-many-traitors", mix.too_many_traitors,
                  "One more than the model allows, who work together: violations are expected");
     app.add_option("--watches", mix.watches, "So many watches of each client (default: of some seeds)");
+    app.add_option(
+        "--members", mix.members_every,
+        "Members change in one of so many seeds; 0: never (default: 17, unless another option here chooses the runs)");
     app.add_flag("--disk-faults", mix.disk_faults,
                  "In every run disks fail one operation in ten, rot, vanish or come back from the past");
 }
@@ -238,6 +241,11 @@ int main_of(int argc, char** argv) {
         return app.exit(error) == 0 ? 0 : 2;
     }
     crypto::initialize();
+    Mix& mix = arguments.reduction.mix;
+    if (!mix.members_every && !mix.timing && !mix.failures && !mix.uniform && !mix.too_many_traitors &&
+        !mix.disk_faults) {
+        mix.members_every = Mix::members_every_default;
+    }
     if (run_command->parsed()) {
         return run(arguments);
     }

@@ -224,6 +224,17 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     choose_adversary(scenario, shape, mix);
     shape_watches(scenario, mix);
     shape_model(scenario, mix);
+    if (mix.members_every.value_or(0) != 0 && seed % *mix.members_every == 0) {
+        scenario.timing = Timing::partial;
+        scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
+        scenario.scheming = Scheming::none;
+        scenario.ending = Ending::recover;
+        scenario.changes_of_members = shape.between(1, 4);
+        scenario.core.recovery_rotation_ms = 500;
+        scenario.workload.operations *= 2;
+        scenario.faults_end_us *= 2;
+        return scenario;
+    }
     shape_endurance(scenario, mix);
     shape_newcomer(scenario, mix);
     Random random(seed, plan_stream);

@@ -173,6 +173,7 @@ struct Scenario {
     TimeUs steady_us = 0;
     TimeUs cut_off_us = 0;                // for so long of it a correct backup hears nobody
     std::uint32_t codec_ppm = 1'000'000;  // so many messages go through encode, decode and all signature checks
+    std::size_t changes_of_members = 0;   // such a run has no plan: it draws faults for whoever is a member then
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
@@ -191,6 +192,9 @@ struct Mix {
     // Every seed has replicas, at most f with the traitors, whose disks fail, rot, vanish or come back from the past.
     bool disk_faults = false;
     std::optional<std::size_t> watches;  // of each client
+    // In one of so many seeds members, keys and settings change among the faults (sim/members/).
+    std::optional<std::uint64_t> members_every = {};
+    static constexpr std::uint64_t members_every_default = 17;
 };
 
 [[nodiscard]] Scenario make_scenario(std::uint64_t seed, const Mix& mix = {});

@@ -56,6 +56,9 @@ std::string Reduction::command(std::uint64_t seed) const {
     text += mix.uniform ? " --uniform" : "";
     text += mix.too_many_traitors ? " --too-many-traitors" : "";
     text += mix.disk_faults ? " --disk-faults" : "";
+    text += mix.members_every && *mix.members_every != Mix::members_every_default
+                ? fmt::format(" --members {}", *mix.members_every)
+                : "";
     text += mix.watches ? fmt::format(" --watches {}", *mix.watches) : "";
     for (const std::string& rule : rules_off) {
         text += " --without " + rule;

@@ -56,6 +56,7 @@ class SimClient {
     SimClient(std::size_t index, const ClientContext& context, const crypto::PublicKey& key, const SimSigner* signer,
               Random random);
 
+    void enter_epoch() { session_->enter_epoch(context_.scheduler.now_ms()); }
     void connected(consensus::ReplicaId replica);
     void disconnected(consensus::ReplicaId replica);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message);

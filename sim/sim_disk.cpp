@@ -35,7 +35,7 @@ bool SimReplica::open_data() {
 bool SimReplica::open_log(bool lost) {
     kvstore::LogOptions options;
     options.lost = lost || log_store_.is_hollow();
-    options.checkpoint_interval = context_.membership.checkpoint_interval;
+    options.checkpoints = context_.membership.grid();
     options.fault_model = context_.membership.fault_model;
     auto log = kvstore::ConsensusLog::open(log_store_, context_.membership.context, options);
     if (!log) {
@@ -96,6 +96,7 @@ Result<consensus::Recovered> SimReplica::recover_data() {
         if (machine_) {
             recovered.executed_digests = machine_->recent_digests();
             recovered.executed_hlc = machine_->hlc();
+            recovered.governance = machine_->governance();
             recovered.due = machine_->due(recovered);
         }
         if (checkpoints_) {

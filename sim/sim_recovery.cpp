@@ -20,7 +20,7 @@ constexpr int fetch_steps_a_turn = 64;
 }  // namespace
 
 kvstore::CheckpointOptions SimReplica::checkpoint_options() const {
-    return {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.checkpoint_interval};
+    return {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()};
 }
 
 // ---- Checkpoints
@@ -212,7 +212,7 @@ void SimReplica::begin_fetch() {
     builder_ = std::move(*builder);
     kvstore::FetchOptions options;
     options.self = id_;
-    options.replicas = context_.membership.replicas.size();
+    options.replicas = context_.membership.first_newcomer();
     options.salt = checkpoint_options().salt;
     options.peers.timeout_min_ms = 100;
     options.peers.timeout_first_ms = 200;

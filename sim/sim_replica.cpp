@@ -41,6 +41,9 @@ void SimReplica::start() {
     if (!recovered) {
         return disk_failed("cannot recover", recovered.error());
     }
+    if (context_.membership.founders) {
+        id_ = replica::place_in(context_.membership, signer_.public_key(), recovered->voting);
+    }
     context_.trace.event("start", id_.value, executed().value, recovered->voting.promised.value);
     context_.world.on_recovered(id_, *recovered);
     std::unique_ptr<faults::FaultModel> fault = make_fault();
@@ -50,6 +53,7 @@ void SimReplica::start() {
     replica::NodeOptions options;
     options.core = context_.scenario.core;
     options.core.self = id_;
+    options.folder = folder_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;
     node_ = std::make_unique<replica::Node>(options, context_.verifier, signer_, *recovered, port);
@@ -144,6 +148,9 @@ void SimReplica::behave(const faults::Fault& told) {
 }
 
 std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
+    if (id_.value >= context_.membership.replicas.size()) {
+        return nullptr;
+    }
     faults::FaultContext context{context_.membership,
                                  id_,
                                  signer_,

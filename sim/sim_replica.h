@@ -104,6 +104,14 @@ class SimReplica final : private replica::NodePort {
     [[nodiscard]] bool paused() const { return context_.scheduler.now() < paused_until_; }
     [[nodiscard]] consensus::ReplicaId id() const { return id_; }
 
+    // ---- Changes of members. The context's membership and the key may be others at each start().
+    void set_folder(const crypto::Digest& folder) { folder_ = folder; }
+    void join_anew() { folder_gone_ = false; }  // after lose_disk(): as with `loyald --join`
+    void prepare(const replica::Succession::Preparations& preparations) { node_->prepare(preparations); }
+    [[nodiscard]] std::optional<consensus::Handover> own_handover() const {
+        return replica::own_handover(node_->standing(), *log_);
+    }
+
     // ---- Inputs
     [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return node_->expects_blocks(from); }
     void receive(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message);
@@ -221,6 +229,7 @@ class SimReplica final : private replica::NodePort {
     [[nodiscard]] bool holds_all(const ReferenceModel& model) const;
 
     // The disk.
+    crypto::Digest folder_;
     SimStore log_store_;
     std::unique_ptr<SimStore> kv_store_;    // of the generation in force
     std::unique_ptr<SimStore> next_store_;  // the next one, under construction

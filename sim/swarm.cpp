@@ -178,6 +178,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.checkpoint = std::max(total.checkpoint, one.checkpoint);
     total.installs += one.installs;
     total.amnesias += one.amnesias;
+    total.epochs += one.epochs;
     total.accusations += one.accusations;
     total.undecided += one.undecided;
     total.steady.silence = std::max(total.steady.silence, one.steady.silence);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "sim/members/random_changes.h"
 
 namespace loyal::sim {
 
@@ -142,7 +143,7 @@ void World::make_members() {
         client_names_.emplace(name, client_ids_.at(client));
     }
     state_options_.rules_off = scenario_.state_rules_off;
-    state_options_.checkpoint_interval = scenario_.checkpoint_interval;
+    state_options_.checkpoints = scenario_.checkpoint_interval;
     state_options_.salt = kvstore::salt_of(membership_.context.cluster_id);
     verifier_ = std::make_unique<consensus::MessageVerifier>(membership_, signatures_, scenario_.core.rules_off);
     tree_ = std::make_unique<HeaderTree>(consensus::genesis_block(membership_.context));
@@ -182,6 +183,17 @@ RunResult World::run() {
     return result;
 }
 
+void count_client(RunNumbers& numbers, const SimClient& client) {
+    const ClientCounters& seen = client.counters();
+    numbers.done += seen.done;
+    numbers.unknown += seen.unknown;
+    numbers.reads_fast += seen.reads_fast;
+    numbers.reads_ordered += seen.reads_ordered;
+    numbers.reads_failed += seen.reads_failed;
+    numbers.changes_told += client.changes_told();
+    numbers.slowest_us = std::max(numbers.slowest_us, seen.slowest_us);
+}
+
 void World::count(RunNumbers& numbers) const {
     numbers.trace_hash = trace_.hash();
     numbers.virtual_us = scheduler_.now();
@@ -203,14 +215,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.unsafe = failure_ && !only_slow_ ? 1 : 0;
     numbers.steady = endurance_.longest();
     for (const auto& client : clients_) {
-        const ClientCounters& seen = client->counters();
-        numbers.done += seen.done;
-        numbers.unknown += seen.unknown;
-        numbers.reads_fast += seen.reads_fast;
-        numbers.reads_ordered += seen.reads_ordered;
-        numbers.reads_failed += seen.reads_failed;
-        numbers.changes_told += client->changes_told();
-        numbers.slowest_us = std::max(numbers.slowest_us, seen.slowest_us);
+        count_client(numbers, *client);
     }
 }
 
@@ -635,7 +640,7 @@ void World::on_accused(ReplicaId by, const consensus::Accuse& evidence) {
 }
 
 RunResult run_scenario(const Scenario& scenario, const RunOptions& options) {
-    return World(scenario, options).run();
+    return scenario.changes_of_members > 0 ? run_random_changes(scenario, options) : World(scenario, options).run();
 }
 
 }  // namespace loyal::sim

@@ -46,10 +46,13 @@ struct RunNumbers {  // trivially copyable: they travel between processes as the
     std::uint64_t checkpoint = 0;   // highest whose root a correct replica had
     std::uint64_t installs = 0;     // states that came by transfer, or began anew
     std::uint64_t amnesias = 0;     // times that a replica found out that it had lost votes
+    std::uint64_t epochs = 0;       // changes of members
     std::uint64_t accusations = 0;  // of traitors
     std::uint64_t undecided = 0;    // keys whose history was too much for the checker's bound
     Endurance::Longest steady;      // under a steady load after the faults
 };
+
+void count_client(RunNumbers& numbers, const SimClient& client);
 
 struct RunResult {
     bool passed = false;

@@ -28,6 +28,9 @@ struct Read {                 // 7
     consensus::Height min_executed;  // answer only from this height on (R4's retry)
     bool want_result = true;         // false: the digest is enough
     bool stale = false;              // answer at once from what is executed, no target
+    // How many epochs the client knows; 0: it is of a release that knows of none. Answered in the last of them only
+    // (G12).
+    std::uint32_t epochs = 0;
 };
 struct StatusRequest {
     std::uint64_t nonce = 0;

@@ -76,7 +76,7 @@ ONLY_NUMBERS(ClientFrame, status_request, StatusRequest, nonce)
 ONLY_NUMBERS(ClientFrame, checkpoint_ask, CheckpointAsk, nonce, snapshot)
 ONLY_NUMBERS(ClientFrame, receipt_ask, ReceiptAsk, nonce, session, seq, height)
 ONLY_NUMBERS(ClientFrame, unwatch, Unwatch, id, nonce)
-NUMBERS(Read, nonce, min_executed, want_result, stale)
+NUMBERS(Read, nonce, min_executed, want_result, stale, epochs)
 NUMBERS(Watch, id, nonce, want_previous, want_authors)
 
 ONLY_NUMBERS(ReplicaFrame, welcome, Welcome, replica, view, primary, hlc)

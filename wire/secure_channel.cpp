@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::uint8_t kind_handshake = 1;
 constexpr std::uint8_t kind_refusal = 2;
+constexpr std::uint8_t kind_epochs = 3;  // config/epoch_scout.h
 constexpr std::size_t opening_frame_bytes_max = crypto::LinkHandshake::frame_bytes_max + 1;
 constexpr std::size_t sealed_frame_bytes_max = limits::frame_bytes_max + crypto::LinkCipher::overhead_bytes;
 constexpr std::size_t refusal_bytes_max = 200;
@@ -49,6 +50,8 @@ struct SecureChannel::State {
     std::optional<crypto::LinkCipher> cipher;
     bool failed = false;
     Bytes refusal;
+    std::uint8_t refusal_kind = kind_refusal;
+    std::function<Bytes(ByteView)> tell;
 
     [[nodiscard]] Result<Received> take(ByteView bytes);
     [[nodiscard]] Result<void> on_opening_frame(ByteView frame, Received& got);
@@ -68,6 +71,10 @@ SecureChannel SecureChannel::responder(const crypto::LinkOptions& options,
     return SecureChannel(std::make_unique<State>(crypto::LinkHandshake::responder(options, std::move(allow)), false));
 }
 
+void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> tell) {
+    state_->tell = std::move(tell);
+}
+
 Bytes SecureChannel::start() {
     if (!state_->initiates) {
         return {};
@@ -83,6 +90,11 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
         const bool key = !payload.empty() && payload.front() == refused_key;
         return fail(key ? Errc::permission : Errc::conflict,
                     "refused by the other side: " + harmless(payload.subspan(payload.empty() ? 0 : 1)));
+    }
+    if (kind == kind_epochs && tell) {
+        refusal = tell(payload);
+        refusal_kind = kind_epochs;
+        return fail(Errc::not_found, "it asked for the epochs");
     }
     if (kind != kind_handshake) {
         return fail(Errc::invalid_argument, "not a LoyalKV handshake");
@@ -141,7 +153,7 @@ Bytes SecureChannel::take_refusal() {
     if (state_->refusal.empty()) {
         return {};
     }
-    return opening_frame(kind_refusal, std::exchange(state_->refusal, {}));
+    return opening_frame(state_->refusal_kind, std::exchange(state_->refusal, {}));
 }
 
 bool SecureChannel::established() const {

@@ -39,6 +39,10 @@ class SecureChannel {
     SecureChannel(SecureChannel&&) noexcept;
     SecureChannel& operator=(SecureChannel&&) noexcept;
 
+    // G11: a responder answers a frame of kind 3, from anybody, with what `tell` makes of it, and ends: the answer is
+    // take_refusal(), the error Errc::not_found.
+    void answer_strangers(std::function<Bytes(ByteView question)> tell);
+
     // What to write when the connection stands; empty for the responder. Once.
     [[nodiscard]] Bytes start();
 

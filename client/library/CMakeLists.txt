@@ -1,6 +1,6 @@
 # The client library as applications get it: LoyalKV::client (shared) and LoyalKV::client_static, of the same objects as
 # the programs.
-set(parts loyal_base loyal_crypto loyal_consensus loyal_config loyal_data loyal_wire_proto loyal_wire loyal_client
+set(parts loyal_base loyal_crypto loyal_consensus loyal_config loyal_scout loyal_data loyal_wire_proto loyal_wire loyal_client
     loyal_proof loyal_proof_collect)
 set(objects)
 foreach(part ${parts})

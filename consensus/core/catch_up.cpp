@@ -34,14 +34,15 @@ void CatchUp::heard(ReplicaId from, const Vote& vote) {
 }
 
 std::size_t CatchUp::peers_beyond(Height committed) const {
-    return static_cast<std::size_t>(
-        std::count_if(peers_.begin(), peers_.end(), [&](const Heartbeat& beat) { return beat.committed > committed; }));
+    return static_cast<std::size_t>(std::count_if(peers_.begin(),
+                                                  peers_.begin() + static_cast<std::ptrdiff_t>(setup_.quorum.n),
+                                                  [&](const Heartbeat& beat) { return beat.committed > committed; }));
 }
 
 // What w peers, one of them correct, say that they have committed.
 Height CatchUp::reported() const {
     std::vector<Height> heights;
-    for (std::size_t i = 0; i < peers_.size(); ++i) {
+    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
         if (i != setup_.options.self.value) {
             heights.push_back(peers_[i].committed);
         }
@@ -87,9 +88,10 @@ void CatchUp::answered(ReplicaId from, std::size_t bytes) {
 // The next peer, in turn, that claims what this replica lacks.
 template <class Ahead>
 std::optional<ReplicaId> CatchUp::next_peer(std::size_t& turn, const Ahead& ahead) const {
-    for (std::size_t i = 1; i <= setup_.quorum.n; ++i) {
-        const std::size_t candidate = (turn + i) % setup_.quorum.n;
-        if (candidate != setup_.options.self.value && ahead(peers_[candidate])) {
+    for (std::size_t i = 1; i <= peers_.size(); ++i) {
+        const std::size_t candidate = (turn + i) % peers_.size();
+        const bool is_there = candidate < setup_.quorum.n || peers_[candidate].committed.value != 0;
+        if (is_there && candidate != setup_.options.self.value && ahead(peers_[candidate])) {
             turn = candidate;
             return ReplicaId(static_cast<std::uint16_t>(candidate));
         }

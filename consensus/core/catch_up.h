@@ -16,7 +16,7 @@ namespace loyal::consensus {
 class CatchUp {
  public:
     explicit CatchUp(const Setup& setup)
-        : setup_(setup), peers_(setup.quorum.n), feeders_(setup.quorum.n), last_new_view_served_(setup.quorum.n, 0) {}
+        : setup_(setup), peers_(setup.sources()), feeders_(setup.sources()), last_new_view_served_(setup.quorum.n, 0) {}
 
     // Where this replica is.
     struct Position {

@@ -4,14 +4,15 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "consensus/governance.h"
 
 namespace loyal::consensus {
 
 Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recovered)
     : setup_(setup),
       journal_(journal),
-      tree_(setup.genesis, recovered.executed.value == 0 ? recovered.executed_hlc : Hlc()),
-      committed_(setup.genesis),
+      tree_(setup.origin, recovered.executed.value == 0 ? recovered.executed_hlc : Hlc()),
+      committed_(setup.origin),
       executed_(recovered.executed),
       execute_asked_(recovered.executed),
       due_(recovered.due) {
@@ -22,13 +23,13 @@ Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recove
         recovered_top_ = tree_.top();
         if (!setup.rules.has("V6-log")) {  // mutant: what the own heads do not lead to stays in the log
             const VotingState& voting = recovered.voting;
-            const BlockRef base = recovered.new_view ? recovered.new_view->base.block : setup.genesis;
+            const BlockRef base = recovered.new_view ? recovered.new_view->base.block : setup.origin;
             const BlockRef executed{recovered.executed, recovered.executed_id};
             tree_.drop_forks({voting.prep.block, voting.lock.block, base, recovered.committed, executed},
                              View(limits::view_max));
         }
         const BlockRef executed_block =
-            recovered.executed.value == 0 ? setup.genesis : BlockRef{recovered.executed, recovered.executed_id};
+            recovered.executed.value == 0 ? setup.origin : BlockRef{recovered.executed, recovered.executed_id};
         committed_ = recovered.committed.height > executed_block.height ? recovered.committed : executed_block;
         if (recovered.installed) {
             const BlockRef installed{recovered.installed->height, header_id(setup.context, *recovered.installed)};
@@ -36,6 +37,10 @@ Chain::Chain(const Setup& setup, const Journal& journal, const Recovered& recove
             committed_ = std::max(committed_, installed);
         }
     }
+    if (setup.handover != nullptr) {
+        tree_.add_header(setup.genesis.id, setup.handover->last);
+    }
+    learn_end(recovered.governance.get());
     executed_digests_.insert(recovered.executed_digests.begin(), recovered.executed_digests.end());
     executed_digests_[Height(0)] = crypto::Digest{};
     for (BlockRef at = committed_;;) {
@@ -160,6 +165,18 @@ void Chain::executed(const Executed& result) {
     executed_ = result.height;
     executed_digests_[executed_] = result.digest;
     due_ = result.due;
+    learn_end(result.governance.get());
+}
+
+void Chain::learn_end(const Governance* governance) {
+    if (const auto last = governance != nullptr ? governance->end_of(setup_.context.changes) : std::nullopt) {
+        end_ = EpochEnd{*last, governance->decision ? governance->decision->id() : crypto::Digest()};
+    }
+}
+
+bool Chain::is_last(const BlockRef& block) const {
+    const Header* header = tree_.header(block);
+    return header != nullptr && (header->flags & flag_last) != 0 && block.height > setup_.genesis.height;
 }
 
 bool Chain::is_executed(const BlockRef& block) const {

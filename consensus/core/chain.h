@@ -78,6 +78,16 @@ class Chain {
         return std::max({head, committed_.height, recovered_top_}).plus(4 * setup_.window);
     }
 
+    // ---- The end of the epoch: G5
+    struct EpochEnd {
+        Height last;
+        crypto::Digest decision;
+    };
+    // By what is executed here. Who could vote for a height has executed what decides whether the epoch ends there.
+    [[nodiscard]] const std::optional<EpochEnd>& end() const { return end_; }
+    // By its header.
+    [[nodiscard]] bool is_last(const BlockRef& block) const;
+
     // Nothing is decided any more. False: it was halted before.
     bool halt(const std::string& why);
     [[nodiscard]] bool halted() const { return !why_halted_.empty(); }
@@ -85,6 +95,7 @@ class Chain {
     void check_invariants(bool executes) const;
 
  private:
+    void learn_end(const Governance* governance);
     [[nodiscard]] bool is_durable(const BlockTree::Node* node) const;
 
     const Setup& setup_;
@@ -99,6 +110,7 @@ class Chain {
     Height execute_asked_;                            // next_to_execute() returned up to here
     std::map<Height, crypto::Digest> executed_digests_;
     std::optional<Hlc> due_;  // of the executed state
+    std::optional<EpochEnd> end_;
     std::string why_halted_;
 };
 

@@ -30,9 +30,9 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
     : setup_(setup),
       out_(out),
       lost_at_start_(recovered.state_lost),
-      serves_from_(recovered.known_committed),
-      offers_(setup.quorum.n) {
-    if (setup_.checkpoint_interval == 0) {
+      serves_from_(std::max(recovered.known_committed, setup.genesis.height)),
+      offers_(setup.sources()) {
+    if (!setup_.grid.any()) {
         return;
     }
     if (recovered.stable && !recovered.stable->headers.empty()) {
@@ -40,7 +40,7 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
         headers_.emplace(stable_.height, recovered.stable->block);
         certified_roots_.emplace(stable_.height, stable_.root);
     }
-    if (recovered.installed && recovered.installed->height.value % setup_.checkpoint_interval == 0) {
+    if (recovered.installed && setup_.grid.has(recovered.installed->height)) {
         headers_.emplace(recovered.installed->height, *recovered.installed);
     }
     for (const Header& header : chain) {
@@ -64,15 +64,14 @@ bool Checkpoints::start(Height certified_top, const Now& now) {
 // ---- Headers
 
 bool Checkpoints::carries(Height height) const {
-    const std::uint64_t interval = setup_.checkpoint_interval;
-    return interval != 0 && height.value % interval == 0 && height.value >= 2 * interval;
+    return setup_.grid.has(height) && setup_.grid.before(height).value != 0;
 }
 
 std::optional<StateRoot> Checkpoints::to_carry(Height height) const {
     if (!carries(height)) {
         return StateRoot{};
     }
-    const auto own = roots_.find(height.minus(setup_.checkpoint_interval));
+    const auto own = roots_.find(setup_.grid.before(height));
     return own == roots_.end() ? std::nullopt : std::optional(StateRoot{own->first, own->second});
 }
 
@@ -82,7 +81,7 @@ bool Checkpoints::agrees(const Header& header) const {
     if (!carries(header.height)) {
         return header.checkpoint.value == 0 && header.checkpoint_root.is_zero();
     }
-    if (header.checkpoint != header.height.minus(setup_.checkpoint_interval)) {
+    if (header.checkpoint != setup_.grid.before(header.height)) {
         return false;
     }
     const auto own = roots_.find(header.checkpoint);
@@ -93,14 +92,13 @@ bool Checkpoints::agrees(const Header& header) const {
 }
 
 bool Checkpoints::awaits_own_root(Height next, Height executed) const {
-    return !state_lost() && !to_carry(next) && executed >= next.minus(setup_.checkpoint_interval);
+    return !state_lost() && !to_carry(next) && executed >= setup_.grid.before(next);
 }
 
 // ---- What becomes certain
 
 bool Checkpoints::computed(const StateRoot& root, const Now& now) {
-    const std::uint64_t interval = setup_.checkpoint_interval;
-    if (interval == 0 || root.height.value == 0 || root.height.value % interval != 0) {
+    if (root.height.value == 0 || !setup_.grid.has(root.height)) {
         return false;
     }
     roots_[root.height] = root.root;
@@ -111,7 +109,7 @@ bool Checkpoints::computed(const StateRoot& root, const Now& now) {
 }
 
 bool Checkpoints::committed(const Header& header, const Now& now) {
-    if (setup_.checkpoint_interval == 0 || header.height.value % setup_.checkpoint_interval != 0) {
+    if (!setup_.grid.has(header.height)) {
         return false;
     }
     remember(header, now.committed);
@@ -119,7 +117,7 @@ bool Checkpoints::committed(const Header& header, const Now& now) {
 }
 
 void Checkpoints::remember(const Header& header, Height committed) {
-    if (header.height.value % setup_.checkpoint_interval != 0) {
+    if (!setup_.grid.has(header.height)) {
         return;
     }
     headers_.insert_or_assign(header.height, header);
@@ -133,7 +131,7 @@ void Checkpoints::remember(const Header& header, Height committed) {
 
 void Checkpoints::certified(Height top, const Now& now) {
     for (const auto& [checkpoint, root] : certified_roots_) {
-        if (checkpoint > stable_.height && checkpoint.plus(setup_.checkpoint_interval) <= top) {
+        if (checkpoint > stable_.height && setup_.grid.after(checkpoint) <= top) {
             stable_ = {checkpoint, root};
         }
     }
@@ -156,7 +154,7 @@ void Checkpoints::tell_stable(Height executed) {
 
 // The two newest are served to others; an older one is needed while the header that carries it is not committed.
 void Checkpoints::forget_old_roots(Height committed) {
-    while (roots_.size() > roots_remembered && roots_.begin()->first.plus(setup_.checkpoint_interval) <= committed) {
+    while (roots_.size() > roots_remembered && setup_.grid.after(roots_.begin()->first) <= committed) {
         roots_.erase(roots_.begin());
     }
 }

@@ -22,7 +22,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       unanimity_(setup_),
       amnesia_(setup_),
       accountability_(setup_, chain_, voter_, proposals_, view_changes_),
-      restarted_(!recovered.fresh) {}
+      restarted_(!recovered.fresh && !recovered.new_in_epoch) {}
 
 void Core::Conductor::start(Effects& effects) {
     out_.open(effects);
@@ -49,13 +49,13 @@ void Core::Conductor::begin() {
         forget_old_blocks();
     }
     execute_committed();
-    if (voter_.must_stay_silent()) {
+    if (voter_.must_stay_silent() || setup_.is_guest()) {
         end_batch();  // A1: durable before anything else
         return;
     }
     if (!restarted_) {
-        if (setup_.leads(View(0))) {
-            voter_.lead(View(0));
+        if (setup_.leads(setup_.first_view)) {
+            voter_.lead(setup_.first_view);
             proposals_.lead(journal_.next_id());
         }
         write_batch();
@@ -99,9 +99,12 @@ void Core::Conductor::dispatch(const Input& input) {
 }
 
 void Core::Conductor::on_received(ReplicaId from, const PeerMessage& message) {
-    if (from.value >= setup_.quorum.n || setup_.is_self(from)) {
+    if (setup_.is_self(from)) {
         out_.reject(from, "not a peer");
         return;
+    }
+    if (from.value >= setup_.quorum.n || setup_.is_guest()) {
+        return on_guest_message(from, message);
     }
     known_rules_.heard(from, tick_);
     std::visit(Overloaded{
@@ -132,6 +135,10 @@ void Core::Conductor::end_batch() {
         // What it knows of others' guilt is worth most just then.
         journal_.flush_evidence();
         return;
+    }
+    commit_handover();
+    if (setup_.is_guest()) {
+        return end_batch_as_guest();
     }
     check_exposed();
     enter_waiting_view();

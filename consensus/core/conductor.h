@@ -1,7 +1,7 @@
 // Conductor: the inside of Core. It gives each input to the parts that it concerns, keeps the order in which a batch
 // ends, and is the only one that changes more than one part. Parts return what they found out, and the conductor acts
 // on it; they read each other through const references, or are told numbers. Its functions stand in conductor_*.cpp, by
-// what happens: blocks, views, catching up, time.
+// what happens: blocks, views, catching up, epochs, time.
 //
 //   Setup     what never changes             Proposals       envelopes and blocks that wait
 //   Outbox    effects on their way out       ViewChanges     messages that end and begin views
@@ -84,6 +84,7 @@ class Core::Conductor {
     void learn_commit();
     void certify(const BlockRef& block, const Certificate& certificate);
     void commit(const BlockRef& block, std::optional<Certificate> certificate);
+    void write_commit(CommitRecord record);
     void trust_committed(ReplicaId from, View view, Height height);
     [[nodiscard]] Height committed_to_tell() const;
     void execute_committed();
@@ -142,6 +143,11 @@ class Core::Conductor {
     void on_recover(ReplicaId from, const Recover& message);
     void on_recover_ack(ReplicaId from, const RecoverAck& message);
     void answer_recover(ReplicaId to);
+
+    // ---- conductor_epochs.cpp: G7 to G10
+    void commit_handover();
+    void on_guest_message(ReplicaId from, const PeerMessage& message);
+    void end_batch_as_guest();
 
     // ---- conductor_time.cpp: what happens once a tick, and heartbeats
     void on_tick();

@@ -33,6 +33,11 @@ Proposals::Place Core::Conductor::next_place() const {
     place.due = chain_.due_after(place.parent.height);
     place.closed = voter_.view_ends();
     place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
+    if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
+        place.due = Hlc();  // up to the end nobody waits for clients, and until it is proven the leader is watched
+        place.closed = place.closed || place.height() > end->last;
+        place.decision = place.height() == end->last ? std::optional(end->decision) : std::nullopt;
+    }
     return place;
 }
 
@@ -41,9 +46,9 @@ Proposals::Place Core::Conductor::next_place() const {
 void Core::Conductor::propose() {
     while (may_propose()) {
         const Proposals::Place place = next_place();
-        const bool ends = pacemaker_.tenure_over(voter_.blocks_of_view(), tick_);
+        const bool ends = !place.decision && pacemaker_.tenure_over(voter_.blocks_of_view(), tick_);
         const bool wanted = proposals_.pool().has_unproposed() || ends || proposals_.is_due(place, wall_ms_);
-        if (!wanted || place.executed > chain_.executed()) {
+        if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
             return;
         }
         const Height settled = setup_.crash_mode ? std::max(chain_.committed().height, voter_.base().height)
@@ -196,7 +201,7 @@ void Core::Conductor::learn_prepared() {
 bool Core::Conductor::lock_is_due() const {
     const Lock& lock = voter_.decided().lock;
     if (!setup_.rules.has("N5-wait") || !setup_.rules.has("N6-fast") || !voter_.on_fast_chain() ||
-        !lock.view.is(voter_.entered()) || voter_.view_ends() || !unanimity_.expected()) {
+        !lock.view.is(voter_.entered()) || voter_.view_ends() || chain_.end() || !unanimity_.expected()) {
         return true;
     }
     if (voter_.prepared() <= lock.block.height) {
@@ -263,8 +268,17 @@ void Core::Conductor::certify(const BlockRef& block, const Certificate& certific
         return;
     }
     chain_.certify(block);
-    journal_.write_lazily(CommitRecord{block, certificate});
+    write_commit({block, certificate});
     checkpoints_.certified(block.height, now());
+}
+
+// The handover is made from the log, and everybody waits for it.
+void Core::Conductor::write_commit(CommitRecord record) {
+    if (chain_.is_last(record.block)) {
+        journal_.write(std::move(record));
+    } else {
+        journal_.write_lazily(std::move(record));
+    }
 }
 
 // Rule 8c: in crash mode the leader's word is believed in its own view, for the own chain, up to the own head.
@@ -320,7 +334,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
             forget_old_blocks();  // nothing below looks them up without asking
         }
     }
-    journal_.write_lazily(CommitRecord{block, std::move(certificate)});
+    write_commit({block, std::move(certificate)});
     if (provable) {
         chain_.certify(block);
     }

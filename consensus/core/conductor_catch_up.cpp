@@ -24,7 +24,7 @@ CatchUp::Position Core::Conductor::position() const {
     position.state_lost = checkpoints_.state_lost();
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
-    position.missing = missing_body();
+    position.missing = setup_.is_guest() ? std::nullopt : missing_body();
     return position;
 }
 
@@ -115,7 +115,7 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
         return;
     }
     if (message.checkpoint) {
-        if (message.checkpoint->commit) {
+        if (message.checkpoint->commit && message.checkpoint->commit->view >= setup_.first_view) {
             examine(*message.checkpoint->commit);
         }
         catch_up_.answered_by_checkpoint(from);
@@ -128,7 +128,7 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
         examine_block(block);
     }
     for (const auto& certificate : {message.commit, message.prepare}) {
-        if (certificate) {
+        if (certificate && certificate->view >= setup_.first_view) {
             examine(*certificate);
         }
     }
@@ -138,6 +138,9 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
         const Height height = block->header.height;
         useful_bytes += height > before && height <= chain_.committed().height ? block->body->size() : 0;
+    }
+    if (setup_.is_guest()) {
+        return catch_up_.answered(from, useful_bytes);
     }
     if (setup_.rules.has("N10-gap")) {
         follow_commit();  // so that the chain behind is near the head, and is held
@@ -299,11 +302,19 @@ std::optional<View> Core::Conductor::silent_view() const {
     if (chain_.halted() || checkpoints_.state_lost()) {
         return std::nullopt;
     }
+    // G8: the next epoch may have begun, with votes of this replica in it.
+    if ((chain_.is_last(voter_.decided().lock.block) || chain_.is_last(chain_.committed())) &&
+        setup_.rules.has("G8-end")) {
+        return std::nullopt;
+    }
     return amnesia_.silent_view(voter_.decided(), voter_.base() == setup_.genesis && voter_.base_ready());
 }
 
 // True if this replica may promise or enter `view` as one that speaks.
 bool Core::Conductor::may_speak_in(View view) const {
+    if (setup_.is_guest() || epoch_of(view) != setup_.context.changes) {
+        return false;
+    }
     if (!voter_.must_stay_silent()) {
         return true;
     }

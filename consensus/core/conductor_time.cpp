@@ -11,12 +11,14 @@ void Core::Conductor::on_tick() {
     if (chain_.halted()) {
         return;
     }
-    relay_envelopes();
-    check_leader();
-    check_view_change_timer();
-    help_amnesiacs();
-    resend();
-    heartbeat();
+    if (!setup_.is_guest()) {
+        relay_envelopes();
+        check_leader();
+        check_view_change_timer();
+        help_amnesiacs();
+        resend();
+        heartbeat();
+    }
     for (CatchUp::Question& question : catch_up_.questions(position())) {
         out_.send(question.to, std::move(question.what));
     }
@@ -71,7 +73,8 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.has_work = head > chain_.committed().height || proposals_.holds_any() || !voter_.base_ready() ||
                      proposals_.is_due(next_place(), wall_ms_) || proposals_.pool().leader_has_any();
     facts.left_out_since = proposals_.pool().left_out_since();
-    facts.catches_up = lags_behind || checkpoints_.awaits_own_root(head.next(), executed);
+    facts.catches_up =
+        lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
     facts.may_ask_again = view_changes_.may_ask_again(tick_);
     return facts;
 }
@@ -157,6 +160,9 @@ void Core::Conductor::on_heartbeat(ReplicaId from, const Heartbeat& message) {
 
 // Heartbeats and votes wait behind a long block on its way.
 void Core::Conductor::on_transfer(ReplicaId from) {
+    if (from.value >= setup_.sources()) {
+        return;
+    }
     catch_up_.receives_from(from, tick_);
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_);

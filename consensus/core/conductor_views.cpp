@@ -12,7 +12,7 @@ namespace loyal::consensus {
 
 // The promise, the lock and the message's bytes are durable before it leaves; the lock is frozen from here on.
 void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
-    if (view <= voter_.promised() || view.value >= limits::view_max || !may_speak_in(view)) {
+    if (view <= voter_.promised() || !may_speak_in(view)) {
         return;
     }
     if (!setup_.rules.has("V2-after-commit") && voter_.voted_to_commit()) {
@@ -311,6 +311,9 @@ void Core::Conductor::publish(const Accountability::Proofs& proofs) {
 }
 
 void Core::Conductor::examine_block(const BlockPtr& block) {
+    if (block->header.view < setup_.first_view) {
+        return;
+    }
     for (const BlockPtr& rival : accountability_.rivals_of(block)) {
         on_equivocation(rival, block);
     }

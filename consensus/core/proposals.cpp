@@ -64,13 +64,13 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, std::
     if (last_proposed_.height > settled || !place.executed_digest || !checkpoint || !hlc) {
         return nullptr;
     }
-    std::vector<Envelope> envelopes = pool_.next_batch();
+    std::vector<Envelope> envelopes = place.decision ? std::vector<Envelope>() : pool_.next_batch();
     const auto body = std::make_shared<const Bytes>(make_body(envelopes));
     Header header;
     header.view = place.view;
     header.height = place.height();
     header.parent = place.parent.id;
-    header.body_root = body_root_of(*body);
+    header.body_root = place.decision ? *place.decision : body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.envelopes = static_cast<std::uint32_t>(envelopes.size());
     header.hlc = *hlc;
@@ -79,7 +79,8 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, std::
     header.checkpoint = checkpoint->height;
     header.checkpoint_root = checkpoint->root;
     header.flags =
-        static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none));
+        static_cast<std::uint8_t>((ends ? flag_end : flag_none) | (envelopes.empty() ? flag_empty : flag_none) |
+                                  (place.decision ? flag_last : flag_none));
     header.execution_rules = std::max(parent.execution_rules, place.execution_rules);
     crypto::Signature signature;
     if (!setup_.crash_mode) {
@@ -114,6 +115,9 @@ void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms,
 }
 
 bool Proposals::fits(const Header& header, const Place& place) const {
+    if (place.decision != ((header.flags & flag_last) != 0 ? std::optional(header.body_root) : std::nullopt)) {
+        return false;
+    }
     // Without an own digest this replica has not executed so far yet; with another one somebody computed wrongly.
     return header.parent == place.parent.id && header.executed == place.executed && checkpoints_.agrees(header) &&
            place.parent_header != nullptr && header.hlc > place.parent_header->hlc &&

@@ -27,8 +27,9 @@ class Proposals {
         Height executed;                                // W below: whose digest the header carries
         std::optional<crypto::Digest> executed_digest;  // nothing: not executed here so far
         std::optional<Hlc> due;                         // from then on an empty block is wanted (B5)
-        bool closed = false;                            // the parent ended the view (L1)
+        bool closed = false;                            // the parent ended the view (L1) or the epoch (G5)
         std::uint8_t execution_rules = 0;               // that a leader may name (N2); never less than the parent's
+        std::optional<crypto::Digest> decision = {};    // it is the LAST block, which names this
         [[nodiscard]] Height height() const { return parent.height.next(); }
         [[nodiscard]] bool is_due(Hlc now) const { return due && now >= *due; }
     };

@@ -12,10 +12,13 @@ Setup::Setup(const Options& core_options, const MessageVerifier& message_verifie
       quorum(message_verifier.membership().quorum()),
       crash_mode(message_verifier.membership().fault_model == FaultModel::crash),
       window(message_verifier.membership().window),
-      checkpoint_interval(message_verifier.membership().checkpoint_interval),
+      grid(message_verifier.membership().grid()),
       rules(core_options.rules_off),
       context(message_verifier.membership().context),
-      genesis(genesis_block(message_verifier.membership().context)) {
+      origin(genesis_block(context)),
+      genesis(message_verifier.membership().first_block()),
+      first_view(first_view_of(context.changes)),
+      handover(context.changes.value == 0 ? nullptr : message_verifier.membership().handovers.back().get()) {
     LOYAL_ASSERT(quorum.is_sound(), "two quorums must meet in a correct replica");
     LOYAL_ASSERT(window >= 1 && window <= limits::window_max, "the window is within its limits");
 }

@@ -15,11 +15,19 @@ struct Setup {
     const crypto::Signer& signer;
     const Quorum quorum;
     const bool crash_mode;
-    const std::uint64_t window;               // W
-    const std::uint64_t checkpoint_interval;  // C; 0: no checkpoints
+    const std::uint64_t window;  // W
+    const CheckpointGrid grid;
     const RuleSet rules;
     const ClusterContext context;
-    const BlockRef genesis;
+    const BlockRef origin;   // of the chain, at height 0
+    const BlockRef genesis;  // of this epoch: no vote, lock or certificate of it is at or below (G7)
+    const View first_view;
+    const Handover* const handover;  // that began it; null in epoch 0
+
+    // It follows what is committed, and has no voice (G9, G10).
+    [[nodiscard]] bool is_guest() const { return options.self.value >= quorum.n; }
+    // Who can be asked for blocks: members, and those who just left.
+    [[nodiscard]] std::size_t sources() const { return verifier.membership().first_newcomer(); }
 
     [[nodiscard]] ReplicaId leader_of(View view) const { return consensus::leader_of(view, quorum.n); }
     [[nodiscard]] bool leads(View view) const { return is_self(leader_of(view)); }

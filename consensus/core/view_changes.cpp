@@ -259,8 +259,8 @@ std::optional<RecoverAck> ViewChanges::prove_view(std::uint64_t nonce, const Vot
     }
     const View least = decided.promised.minus(1);
     const View entered = decided.entered;
-    if (entered >= least && durable.entered == entered && (entered.value == 0 || new_view_)) {
-        return RecoverAck{nonce, entered, entered.value == 0 ? std::nullopt : new_view_, {}};
+    if (entered >= least && durable.entered == entered && (entered == setup_.first_view || new_view_)) {
+        return RecoverAck{nonce, entered, entered == setup_.first_view ? std::nullopt : new_view_, {}};
     }
     RecoverAck ack{nonce, least, std::nullopt, {}};
     for (const auto& change : latest_) {

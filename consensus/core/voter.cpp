@@ -125,7 +125,8 @@ bool Voter::follow_commit() {
     // A voter for the losing side of an equivocation stays silent in this view; it still executes. So does one that
     // cannot tell any more, because its state came by transfer: two votes for two chains would be evidence against it
     // (E2). In crash mode a view has one chain only.
-    if (head_in_view() && base_ready_) {
+    const bool is_handed_over = setup_.handover != nullptr && head() == setup_.genesis;  // so it is committed
+    if (head_in_view() && base_ready_ && !is_handed_over) {
         const auto on_chain = chain_.committed_at(head().height);
         const bool cannot_tell = setup_.crash_mode && !on_chain;
         if (!cannot_tell && on_chain != head().id) {
@@ -311,7 +312,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     sort_by_head(support, &Vote::prep);
     const Height reached = std::min(support[setup_.quorum.q - 1]->prep.height, head().height);
     const bool higher = LockView(vs_.entered) > vs_.lock.view || reached > vs_.lock.block.height;
-    if (!higher || reached.value == 0) {
+    if (!higher || reached <= setup_.genesis.height) {
         return std::nullopt;
     }
     const crypto::Digest id = ids[reached.value - lower.value];
@@ -371,7 +372,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         const BlockTree::Node* node = tree.find(at.id);
         return node != nullptr && node->header.execution_rules >= execution_rules_fast_commits;
     };
-    if (!knows_fast_commits(block) || (tree.find(block.id)->header.flags & flag_end) != 0) {
+    if (!knows_fast_commits(block) || (tree.find(block.id)->header.flags & (flag_end | flag_last)) != 0) {
         return std::nullopt;
     }
     const auto locked = std::count_if(votes.begin(), votes.end(), [&](const Vote* vote) {
@@ -436,7 +437,7 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
         said.entered != vs_.entered || said.prep.view != said.entered) {
         return std::nullopt;
     }
-    const bool nothing_but_genesis = said.prep.block.height.value == 0;
+    const bool nothing_but_genesis = said.prep.block.height <= setup_.genesis.height;
     if (nothing_but_genesis || (head_damaged_ && !chain_.is_durable(said.prep.block))) {
         return std::nullopt;
     }

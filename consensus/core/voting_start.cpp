@@ -11,7 +11,7 @@ bool fits_together(const Setup& setup, const VotingStart& start) {
     const bool certified = certificate && vs.lock.view.is(certificate->view) &&
                            vs.lock.block.height == certificate->target.height &&
                            vs.lock.block.id == header_id(setup.context, certificate->target);
-    const bool view_known = vs.entered.value == 0 || (start.new_view && start.new_view->view == vs.entered);
+    const bool view_known = vs.entered == setup.first_view || (start.new_view && start.new_view->view == vs.entered);
     const bool prep_known = vs.prep.block.height.value != 0 || vs.prep.block == setup.genesis;
     return view_known && prep_known && (genesis_lock || (setup.crash_mode ? !vs.lock.view.is_genesis() : certified));
 }
@@ -19,7 +19,8 @@ bool fits_together(const Setup& setup, const VotingStart& start) {
 VotingStart from_genesis(const Setup& setup) {
     VotingStart start;
     start.base = {LockView(), setup.genesis};
-    start.decided.prep = {View(0), setup.genesis};
+    start.decided.promised = start.decided.entered = setup.first_view;
+    start.decided.prep = {setup.first_view, setup.genesis};
     start.decided.lock = start.base;
     return start;
 }

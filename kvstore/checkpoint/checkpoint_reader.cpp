@@ -7,9 +7,10 @@ namespace loyal::kvstore {
 
 using consensus::Height;
 
-CheckpointReader::CheckpointReader(const ReadTxn& txn, Height checkpoint, Height complete, std::uint64_t interval)
+CheckpointReader::CheckpointReader(const ReadTxn& txn, Height checkpoint, Height complete,
+                                   const consensus::CheckpointGrid& grid)
     : txn_(txn) {
-    for (std::uint64_t height = checkpoint.value; height <= complete.value; height += interval) {
+    for (Height height = checkpoint; height <= complete; height = grid.after(height)) {
         checkpoints_.emplace_back(height);
     }
 }

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/checkpoint_grid.h"
 #include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/store/store.h"
@@ -21,7 +22,7 @@ class CheckpointReader {
  public:
     // `complete`: the height of the store's meta record.
     CheckpointReader(const ReadTxn& txn, consensus::Height checkpoint, consensus::Height complete,
-                     std::uint64_t interval);
+                     const consensus::CheckpointGrid& grid);
     // Of a snapshot. `below`: the checkpoints from the newest one on that are not above it.
     CheckpointReader(const ReadTxn& txn, consensus::Height snapshot_base, std::vector<consensus::Height> below)
         : txn_(txn), checkpoints_{snapshot_base}, below_(std::move(below)) {}

@@ -41,11 +41,11 @@ Result<void> CheckpointTaker::load() {
     if (transfer) {
         return fail(Errc::unavailable, "the state is being put together: it has no checkpoints");
     }
-    auto progress = TRY(read_progress(*txn, options_.interval));
-    if (progress.interval != options_.interval) {
-        return fail(Errc::conflict, "checkpoint_interval is " + std::to_string(options_.interval) +
+    auto progress = TRY(read_progress(*txn, options_.grid.first_interval()));
+    if (progress.interval != options_.grid.first_interval()) {
+        return fail(Errc::conflict, "checkpoint_interval is " + std::to_string(options_.grid.first_interval()) +
                                         ", but this state was begun with " + std::to_string(progress.interval) +
-                                        ", and that cannot be changed; set it back to " +
+                                        ", and only `loyal members set` changes that; set it back to " +
                                         std::to_string(progress.interval) + " in cluster.toml");
     }
     progress_ = std::move(progress);
@@ -88,14 +88,14 @@ const DigestTree* CheckpointTaker::tree(Height checkpoint) const {
 }
 
 void CheckpointTaker::hold(Height checkpoint) {
-    if (checkpoint != Height(0) && options_.interval <= held_blocks_max && served_.count(checkpoint) != 0) {
+    if (checkpoint != Height(0) && options_.grid.interval() <= held_blocks_max && served_.count(checkpoint) != 0) {
         held_[checkpoint] = trees_.at(checkpoint);
     }
 }
 
 // Once an interval: those that nobody asked for since the last time, and those that are too old or too many.
 void CheckpointTaker::let_go_of_held() {
-    const std::uint64_t blocks = std::min(held_blocks_max, held_intervals_max * options_.interval);
+    const std::uint64_t blocks = std::min(held_blocks_max, held_intervals_max * options_.grid.interval());
     for (auto held = held_.begin(); held != held_.end();) {
         const bool goes = served_.count(held->first) == 0 || held_.size() > held_max ||
                           held->first.plus(blocks) < progress_.newest().height;
@@ -115,7 +115,7 @@ void CheckpointTaker::release_below(Height height) {
 }
 
 Result<bool> CheckpointTaker::work(std::size_t records_max) {
-    if (options_.interval == 0) {
+    if (!options_.grid.any()) {
         return false;
     }
     const auto due = is_due();
@@ -157,7 +157,7 @@ Result<CheckpointTaker::Step> CheckpointTaker::read_step(std::size_t records_max
     if (!meta || meta->height < progress_.taking) {
         return fail(Errc::corrupted, "the state is behind the checkpoint that is being taken of it");
     }
-    const CheckpointReader reader(*txn, progress_.taking, meta->height, options_.interval);
+    const CheckpointReader reader(*txn, progress_.taking, meta->height, options_.grid);
     PreCursor changed(*txn, progress_.newest().height);
     TRY(changed.start(progress_.next));
     Step step;

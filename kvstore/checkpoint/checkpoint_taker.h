@@ -29,7 +29,7 @@ class CheckpointTaker {
     [[nodiscard]] const DigestTree* tree(consensus::Height checkpoint) const;
     // Somebody fetches this one: it stays readable a little longer than it is kept.
     void note_served(consensus::Height checkpoint) { served_.insert(checkpoint); }
-    [[nodiscard]] std::uint64_t interval() const { return options_.interval; }
+    [[nodiscard]] const consensus::CheckpointGrid& grid() const { return options_.grid; }
     // The next one can be taken, or is being taken: up to which bucket.
     [[nodiscard]] Result<bool> is_due() const;
     [[nodiscard]] Bucket looked_at() const { return progress_.next; }
@@ -45,9 +45,7 @@ class CheckpointTaker {
         Bucket next = 0;  // the first bucket that was not looked at
         std::size_t records = 0;
     };
-    [[nodiscard]] consensus::Height next_checkpoint() const {
-        return progress_.newest().height.plus(options_.interval);
-    }
+    [[nodiscard]] consensus::Height next_checkpoint() const { return options_.grid.after(progress_.newest().height); }
     [[nodiscard]] Result<void> take(std::size_t records_max);
     [[nodiscard]] Result<Step> read_step(std::size_t records_max) const;
     // All of one bucket, on the first of whose records `changed` stands.

@@ -72,7 +72,7 @@ tl::unexpected<Error> no_checkpoint(Height checkpoint) {
 
 // A snapshot first: somebody waits for it, and no checkpoint may be taken meanwhile. Unless it gives way itself.
 Result<bool> StoredCheckpoints::work(std::size_t records_max) {
-    if (taker_.interval() == 0) {
+    if (!taker_.grid().any()) {
         return false;
     }
     const auto taken = TRY(snapshots_.take(records_max));
@@ -85,7 +85,7 @@ const DigestTree* StoredCheckpoints::readable(Height checkpoint) const {
     if (snapshot != nullptr) {
         snapshots_.note_served();
     }
-    const DigestTree* tree = taker_.interval() == 0 ? nullptr : taker_.tree(checkpoint);
+    const DigestTree* tree = !taker_.grid().any() ? nullptr : taker_.tree(checkpoint);
     if (tree != nullptr) {
         taker_.note_served(checkpoint);
     }
@@ -109,7 +109,7 @@ Result<StoredCheckpoints::Reading> StoredCheckpoints::begin(Height checkpoint) c
     }
     const CheckpointReader reader =
         is_snapshot ? snapshots_.reader(*txn)
-                    : CheckpointReader(*txn, checkpoint, meta ? meta->height : Height(0), taker_.interval());
+                    : CheckpointReader(*txn, checkpoint, meta ? meta->height : Height(0), taker_.grid());
     return Reading{std::move(txn), reader, *tree};
 }
 

@@ -20,6 +20,7 @@
 #include <optional>
 #include <vector>
 
+#include "consensus/checkpoint_grid.h"
 #include "kvstore/store/store.h"
 #include "kvstore/tables/state_digest.h"
 
@@ -27,7 +28,7 @@ namespace loyal::kvstore {
 
 struct CheckpointOptions {
     Salt salt;
-    std::uint64_t interval = 0;  // C; 0: none are taken
+    consensus::CheckpointGrid grid = {};
     // When room is short, a snapshot that nobody has asked for or read for so long goes.
     std::chrono::milliseconds snapshot_rest{10'000};
 };

@@ -27,7 +27,7 @@ Result<std::optional<Bytes>> first_stale(const ReadTxn& txn, Height snapshot) {
 
 std::vector<Height> SnapshotTaker::checkpoints_up_to_it() const {
     std::vector<Height> heights;
-    for (Height at = checkpoints_.kept().back().height; at <= height_; at = at.plus(checkpoints_.interval())) {
+    for (Height at = checkpoints_.kept().back().height; at <= height_; at = checkpoints_.grid().after(at)) {
         heights.push_back(at);
     }
     return heights;

@@ -275,7 +275,7 @@ Result<void> StoredBuilder::finish() {
     }
     auto txn = TRY(store_.begin_write());
     CheckpointProgress progress;
-    progress.interval = options_.interval;
+    progress.interval = options_.grid.first_interval();
     progress.kept.push_back(target_);
     return write_progress(*txn, progress).and_then([&] { return erase_transfer(*txn); }).and_then([&] {
         return txn->commit(Durability::synced);
@@ -283,7 +283,7 @@ Result<void> StoredBuilder::finish() {
 }
 
 Result<void> StoredBuilder::mark(const StateRoot& target) {
-    if (options_.interval != 0 && target.height.value % options_.interval != 0) {
+    if (options_.grid.any() && !options_.grid.has(target.height)) {
         return fail(Errc::invalid_argument,
                     "height " + std::to_string(target.height.value) + " is not that of a checkpoint");
     }

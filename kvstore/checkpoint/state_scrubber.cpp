@@ -82,11 +82,11 @@ Result<bool> StateScrubber::check_linked(const ReadTxn& txn, const RootedTable& 
 }
 
 Result<void> StateScrubber::check_leaf(const ReadTxn& txn, const RootedTable& rooted, const LinkedEntry& entry) const {
-    if (taker_.interval() == 0) {
+    if (!taker_.grid().any()) {
         return {};
     }
     const LeafName name = leaf_name(salt_, rooted.id, entry.key);
-    const CheckpointReader reader(txn, taker_.kept().back().height, complete_, taker_.interval());
+    const CheckpointReader reader(txn, taker_.kept().back().height, complete_, taker_.grid());
     const auto changed = reader.changed_since(name);
     if (!changed || *changed) {
         return changed.map([](bool) {});

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/checkpoint_grid.h"
 #include "consensus/input_effect.h"
 #include "kvstore/log/log_index.h"
 #include "kvstore/log/log_records.h"
@@ -64,7 +65,7 @@ struct Suspect;  // record_reader.h
 struct LogOptions {
     // The folder was made anew after a loss: before anything else the log holds that this replica is AMNESIAC (A1).
     bool lost = false;
-    std::uint64_t checkpoint_interval = 0;  // C; 0: there are no checkpoints to prove
+    consensus::CheckpointGrid checkpoints = {};
     // Crash mode has no certificates. Nothing: told from what is in the log, where that shows it.
     std::optional<consensus::FaultModel> fault_model;
     bool read_only = false;  // what a start would write is not written, and nothing is appended
@@ -124,7 +125,9 @@ class ConsensusLog {
     // otherwise. Errors: as those of append().
     [[nodiscard]] Result<void> prepare() { return records_->prepare(); }
 
-    // ---- Checkpoints (S4, S5). `checkpoint` is a multiple of C.
+    // ---- Checkpoints (S4, S5)
+    // Between two epochs, while no other thread uses the log.
+    void set_checkpoints(consensus::CheckpointGrid grid) { options_.checkpoints = std::move(grid); }
     // What proves the state after that block to others. Nothing when a header, or the certificate, is not here.
     [[nodiscard]] Result<std::optional<consensus::CheckpointProof>> checkpoint_proof(
         consensus::Height checkpoint) const;

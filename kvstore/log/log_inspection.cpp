@@ -46,10 +46,10 @@ Result<void> inspect_records(const LogRecords& log, const consensus::ClusterCont
 }  // namespace
 
 Result<LogInspection> inspect_log(std::unique_ptr<LogRecords> records, const consensus::ClusterContext& context,
-                                  std::uint64_t checkpoint_interval,
+                                  const consensus::CheckpointGrid& checkpoints,
                                   const std::function<void(std::uint64_t)>& progress) {
     LogOptions options;
-    options.checkpoint_interval = checkpoint_interval;
+    options.checkpoints = checkpoints;
     options.read_only = true;
     const LogRecords& inside = *records;
     const auto log = TRY(ConsensusLog::open(std::move(records), context, options));

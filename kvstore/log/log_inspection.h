@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "consensus/checkpoint_grid.h"
 #include "kvstore/log/consensus_log.h"
 
 namespace loyal::kvstore {
@@ -25,7 +26,7 @@ struct LogInspection {
 
 [[nodiscard]] Result<LogInspection> inspect_log(std::unique_ptr<LogRecords> records,
                                                 const consensus::ClusterContext& context,
-                                                std::uint64_t checkpoint_interval,
+                                                const consensus::CheckpointGrid& checkpoints,
                                                 const std::function<void(std::uint64_t records)>& progress = {});
 
 }  // namespace loyal::kvstore

@@ -18,10 +18,10 @@ struct ConsensusLog::ProofPlan {
 
 std::optional<ConsensusLog::ProofPlan> ConsensusLog::plan_proof(Height checkpoint) const {
     const std::shared_lock guard(mutex_);
-    const std::uint64_t interval = options_.checkpoint_interval;
-    const Height carrier = checkpoint.plus(interval);
-    if (interval == 0 || checkpoint.value == 0 || checkpoint.value % interval != 0 ||
-        carrier > index_.committed().height || checkpoint < index_.base().height) {
+    const consensus::CheckpointGrid& grid = options_.checkpoints;
+    const Height carrier = grid.after(checkpoint);
+    if (checkpoint.value == 0 || !grid.has(checkpoint) || carrier > index_.committed().height ||
+        checkpoint < index_.base().height) {
         return std::nullopt;
     }
     ProofPlan plan;
@@ -78,10 +78,8 @@ Result<std::optional<consensus::CheckpointProof>> ConsensusLog::checkpoint_proof
 }
 
 Height ConsensusLog::newest_checkpoint() const {
-    const std::uint64_t interval = options_.checkpoint_interval;
-    if (interval == 0) {
-        return {};
-    }
+    const consensus::CheckpointGrid& grid = options_.checkpoints;
+
     Height top;
     Height base;
     {
@@ -89,11 +87,8 @@ Height ConsensusLog::newest_checkpoint() const {
         top = index_.committed().height;
         base = index_.base().height;
     }
-    for (Height at(top.value / interval * interval); at.value > interval; at = at.minus(interval)) {
-        const Height checkpoint = at.minus(interval);
-        if (checkpoint < base) {
-            break;
-        }
+    for (Height checkpoint = grid.before(grid.up_to(top)); checkpoint.value > 0 && checkpoint >= base;
+         checkpoint = grid.before(checkpoint)) {
         if (const auto proof = checkpoint_proof(checkpoint); proof && *proof) {
             return checkpoint;
         }

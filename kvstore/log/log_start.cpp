@@ -153,7 +153,7 @@ std::string ConsensusLog::lost_support(const View& view, bool lost_unknown) cons
         return "the certificate of its lock is damaged or gone, so it could not prove the lock in a view change";
     }
     const bool at_home = voting_->prep.view == voting_->entered && voting_->lock.view.is(voting_->entered);
-    if (lost_unknown && voting_->entered.value > 0 && !at_home && !index_.new_view(voting_->entered)) {
+    if (lost_unknown && !consensus::opens_epoch(voting_->entered) && !at_home && !index_.new_view(voting_->entered)) {
         return "the NEWVIEW of the view it is in is damaged or gone, so it does not know the view's base";
     }
     return {};

@@ -62,7 +62,8 @@ void ConsensusLog::release_below(Height height) {
 Height ConsensusLog::releasable() const {
     const Height committed = index_.committed().height;
     const Height provable = has_certificates() ? index_.certified(committed) : committed;
-    return std::min(Height(released_.load()), provable.minus(options_.checkpoint_interval));
+    const consensus::CheckpointGrid& grid = options_.checkpoints;
+    return std::min(Height(released_.load()), grid.any() ? grid.before(grid.up_to(provable)) : provable);
 }
 
 // Only records of earlier groups are looked at: what is written again at the end is not met again in this round.

@@ -185,6 +185,16 @@ struct Encoder {
         out.number(query.limit);
     }
     void operator()(const SnapshotTake&) const { write_head(out, Kind::snapshot_take); }
+    void operator()(const MembersStep& step) const {
+        write_head(out, Kind::members_step, static_cast<std::uint8_t>(step.kind));
+        switch (step.kind) {
+            case MembersStep::Kind::propose: out.sized(step.roster).signature(step.approval); break;
+            case MembersStep::Kind::approve: out.digest(step.change).signature(step.approval); break;
+            case MembersStep::Kind::withdraw: out.digest(step.change); break;
+            case MembersStep::Kind::ready: out.digest(step.change).digest(step.folder); break;
+        }
+    }
+    void operator()(const MembersQuery&) const { write_head(out, Kind::members_query); }
 
  private:
     template <class Right>
@@ -200,7 +210,8 @@ struct Encoder {
 
 bool is_query(const Operation& operation) {
     return std::holds_alternative<Range>(operation) || std::holds_alternative<LeaseQuery>(operation) ||
-           std::holds_alternative<LockQuery>(operation) || std::holds_alternative<ClientQuery>(operation);
+           std::holds_alternative<LockQuery>(operation) || std::holds_alternative<ClientQuery>(operation) ||
+           std::holds_alternative<MembersQuery>(operation);
 }
 
 Operation to_operation(Query query) {
@@ -217,6 +228,9 @@ Query to_query(const Operation& operation) {
     }
     if (const auto* clients = std::get_if<ClientQuery>(&operation)) {
         return *clients;
+    }
+    if (std::holds_alternative<MembersQuery>(operation)) {
+        return MembersQuery{};
     }
     return std::get<Range>(operation);
 }

@@ -27,6 +27,9 @@
 //   17 revoke right   as 16
 //   18 client query   after: a client name, or nothing | limit u32
 //   19 snapshot
+//   20 members    flags: the step | 0 propose: roster u32+bytes, signature 64 | 1 approve: change 32, signature 64
+//                 | 2 withdraw: change 32 | 3 ready: change 32, folder 32
+//   21 members query
 //   fence: name | token u64
 // Keys and names are never empty, but for the bounds of a range that has an end. Pure and thread-safe.
 #pragma once
@@ -200,11 +203,24 @@ struct ClientQuery {
 // is no such operation.
 struct SnapshotTake {};
 
+// A step on the way to the next epoch (kvstore/state/governor.h).
+struct MembersStep {
+    enum class Kind : std::uint8_t { propose, approve, withdraw, ready };
+    Kind kind = Kind::propose;
+    Bytes roster{};                // to propose: consensus::encode_roster
+    crypto::Digest change{};       // otherwise its id
+    crypto::Signature approval{};  // to propose or approve
+    crypto::Digest folder{};       // of who is ready
+};
+
+// By operators. The answer is consensus::encode_governance.
+struct MembersQuery {};
+
 using Operation = std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive,
                                LockAcquire, LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove,
-                               RightGrant, RightRevoke, ClientQuery, SnapshotTake>;
+                               RightGrant, RightRevoke, ClientQuery, SnapshotTake, MembersStep, MembersQuery>;
 // What changes nothing, and may be answered without being ordered.
-using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery>;
+using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery>;
 [[nodiscard]] bool is_query(const Operation& operation);
 [[nodiscard]] Operation to_operation(Query query);
 // `operation` is one (asserted).

@@ -167,6 +167,10 @@ struct Checker {
         return query.after.empty() ? Result<void>() : check_name(query.after);
     }
     Result<void> operator()(const SnapshotTake&) const { return {}; }
+    Result<void> operator()(const MembersStep& step) const {
+        return check_value(step.roster, limits::roster_bytes_max);
+    }
+    Result<void> operator()(const MembersQuery&) const { return {}; }
 };
 
 }  // namespace

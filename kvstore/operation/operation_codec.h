@@ -27,6 +27,8 @@ enum class OperationKind : std::uint8_t {
     right_revoke = 17,
     client_query = 18,
     snapshot_take = 19,
+    members_step = 20,
+    members_query = 21,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;

@@ -273,6 +273,23 @@ ClientQuery read_client_query(CanonicalReader& in) {
     return query;
 }
 
+MembersStep read_members_step(CanonicalReader& in, std::uint8_t flags) {
+    allow(in, flags, static_cast<unsigned>(MembersStep::Kind::ready));
+    MembersStep step{static_cast<MembersStep::Kind>(flags)};
+    if (step.kind == MembersStep::Kind::propose) {
+        const ByteView roster = in.sized(limits::roster_bytes_max);
+        step.roster.assign(roster.begin(), roster.end());
+    } else {
+        step.change = in.digest();
+    }
+    if (step.kind == MembersStep::Kind::ready) {
+        step.folder = in.digest();
+    } else if (step.kind != MembersStep::Kind::withdraw) {
+        step.approval = in.signature();
+    }
+    return step;
+}
+
 // One operation; the reader is not ok afterwards when it breaks the format or a bound.
 Operation read_operation(CanonicalReader& in) {
     const auto kind = in.number<std::uint8_t>();
@@ -285,6 +302,7 @@ Operation read_operation(CanonicalReader& in) {
             return read_compare_and_set(in, flags);
         case Kind::range: return read_range(in, flags);
         case Kind::txn: return read_txn(in, flags, false);
+        case Kind::members_step: return read_members_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         default: allow(in, flags, 0); break;
     }
@@ -302,6 +320,7 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::right_revoke: return read_right<RightRevoke>(in);
         case Kind::client_query: return read_client_query(in);
         case Kind::snapshot_take: return SnapshotTake{};
+        case Kind::members_query: return MembersQuery{};
         default: in.reject(); return Delete{};
     }
 }

@@ -56,6 +56,8 @@ struct Needs {
     bool operator()(const RightRevoke& revoke) const { return may(client, below(revoke.prefix), right_admin); }
     bool operator()(const ClientQuery&) const { return is_operator(client); }
     bool operator()(const SnapshotTake&) const { return is_operator(client); }
+    bool operator()(const MembersStep&) const { return is_operator(client); }
+    bool operator()(const MembersQuery&) const { return is_operator(client); }
 };
 
 }  // namespace

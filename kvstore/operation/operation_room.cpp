@@ -34,6 +34,8 @@ struct TakesNoRoom {
     bool operator()(const RightRevoke&) const { return true; }
     bool operator()(const ClientQuery&) const { return true; }
     bool operator()(const SnapshotTake&) const { return false; }  // what changes is kept twice then
+    bool operator()(const MembersStep&) const { return true; }    // bounded, and the way to larger disks
+    bool operator()(const MembersQuery&) const { return true; }
 };
 
 }  // namespace

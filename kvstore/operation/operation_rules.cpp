@@ -28,6 +28,9 @@ struct NeedsRulesEtcd {
 }  // namespace
 
 std::uint8_t execution_rules_of(const Operation& operation) {
+    if (std::holds_alternative<MembersStep>(operation) || std::holds_alternative<MembersQuery>(operation)) {
+        return consensus::execution_rules_members;
+    }
     if (std::visit(NeedsRulesEtcd{}, operation)) {
         return consensus::execution_rules_etcd;
     }

@@ -33,7 +33,7 @@ enum class Status : std::uint8_t {
     exhausted = 15,      // too many leases of a client, keys of a lease, waiters for a lock, clients, or grants of one
     no_client = 16,      // no client has that name, or it has none of these rights there
     exists = 17,         // a client has that name or that key
-    last_operator = 18,  // nobody would be left who may change rights
+    last_operator = 18,  // nobody would be left who may change rights, or changes of members need this one
 };
 [[nodiscard]] bool is_status(std::uint8_t number);
 [[nodiscard]] std::string_view to_string(Status status);

@@ -58,7 +58,9 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
       view_(context.store, context.overlay),
       writer_(view_, context.overlay, context.live.meta, context.live.leases, context.live.clients,
               block.header.execution_rules, context.changes),
-      applier_(writer_, context.history_revisions, context.rules.lease_margin_ms(block.header.execution_rules)) {
+      governor_(context.charter, context.live.governance, writer_),
+      applier_(writer_, governor_, context.history_revisions,
+               context.rules.lease_margin_ms(block.header.execution_rules)) {
     StateMeta& meta = context_.live.meta;
     const std::uint64_t before = meta.hlc.wall_ms();
     meta.hlc = block.header.hlc;
@@ -66,6 +68,7 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     meta.block = block.id;
     const std::uint64_t step = meta.hlc.wall_ms() > before ? meta.hlc.wall_ms() - before : 0;
     meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
+    governor_.begin_block();
     std::size_t operations = 0;
     for (const consensus::Envelope& envelope : block.envelopes) {
         operations += envelope.count;
@@ -80,6 +83,11 @@ Outcome BlockExecutor::outcome_of(Seq seq, Status status, Bytes result) const {
 
 Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Replies replies{envelope.client, envelope.session, {}};
+    if (const auto ready = ready_in(envelope);
+        ready && block_.header.execution_rules >= consensus::execution_rules_members) {
+        governor_.take_ready(envelope, *ready);
+        return replies;
+    }
     replies.outcomes.reserve(envelope.count);
     if (context_.live.clients.find(envelope.client) == nullptr) {
         for (std::uint16_t i = 0; i < envelope.count; ++i) {

@@ -34,6 +34,7 @@ class BlockExecutor {
         Store& store;
         Overlay& overlay;
         LiveState& live;  // after the block before; becomes what this one makes of it, but for its digest
+        const Charter& charter;
         ExecutionRules rules;
         std::uint64_t history_revisions = 0;
         Changes changes = Changes::listed;
@@ -71,6 +72,7 @@ class BlockExecutor {
     const consensus::Block& block_;
     StateView view_;
     StateWriter writer_;
+    Governor governor_;
     OperationApplier applier_;
     std::vector<ExecutedOperationRef> executed_;
     std::vector<crypto::Digest> leaves_;  // by older execution rules

@@ -31,7 +31,8 @@ Result<Applied> OperationApplier::remove(const ClientRemove& remove) {
     if (!id) {
         return done(Status::no_client);
     }
-    if (is_operator(*writer_.clients().find(*id)) && writer_.clients().operators() == 1) {
+    const ClientRecord& client = *writer_.clients().find(*id);
+    if (is_operator(client) && (writer_.clients().operators() == 1 || governor_.needs(client.key))) {
         return done(Status::last_operator);
     }
     writer_.remove_client(*id);
@@ -62,7 +63,7 @@ Result<Applied> OperationApplier::revoke(const RightRevoke& revoke) {
     if (!take_rights(client, revoke.prefix, revoke.rights)) {
         return done(Status::no_client);
     }
-    if (was_operator && !is_operator(client) && writer_.clients().operators() == 1) {
+    if (was_operator && !is_operator(client) && (writer_.clients().operators() == 1 || governor_.needs(client.key))) {
         return done(Status::last_operator);
     }
     writer_.put_client(*id, std::move(client));

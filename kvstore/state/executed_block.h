@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "consensus/governance.h"
 #include "kvstore/operation/history.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/operation/result_tree.h"
@@ -35,6 +36,7 @@ struct ExecutedBlock {
     std::optional<consensus::Hlc> due;
     std::shared_ptr<const ClientDirectory> clients;         // when the block changed who may do what; otherwise null
     std::shared_ptr<const BlockResults> results = nullptr;  // what receipts are made of
+    std::shared_ptr<const consensus::Governance> governance = nullptr;  // when the block changed it
 };
 
 // Test switches (StateMachineOptions::rules_off).

@@ -15,8 +15,8 @@ class GenerationWriter {
     GenerationWriter(WriteTxn& txn, consensus::Height from, consensus::Height snapshot,
                      std::optional<Revision> base_revision, const CheckpointOptions& options, bool sparing)
         : txn_(txn), options_(options), sparing_(sparing), snapshot_(snapshot), base_revision_(base_revision) {
-        if (options.interval != 0) {
-            base_ = checkpoint_below(from, options.interval);
+        if (options.grid.any()) {
+            base_ = options.grid.up_to(from);
         }
     }
 
@@ -141,11 +141,11 @@ Result<void> write_generation(WriteTxn& txn, const Generation& generation, conse
     }
     const auto snapshot = TRY(read_snapshot(txn));
     std::optional<Revision> base_revision;
-    if (seen != nullptr && options.interval != 0) {
-        if (from.value % options.interval == 0) {
+    if (seen != nullptr && options.grid.any()) {
+        if (options.grid.has(from)) {
             *seen = {from, meta ? meta->revision : Revision()};
         }
-        if (seen->height == checkpoint_below(from, options.interval)) {
+        if (seen->height == options.grid.up_to(from)) {
             base_revision = seen->revision;
         }
     }
@@ -171,7 +171,7 @@ Result<void> write_generation(WriteTxn& txn, const Generation& generation, conse
         }
     }
     TRY(writer.put(StateTable::meta, view_of(meta_key), encode_meta(generation.meta)));
-    if (options.interval != 0 && generation.meta.snapshot == generation.meta.hlc) {
+    if (options.grid.any() && generation.meta.snapshot == generation.meta.hlc) {
         TRY(write_snapshot(txn, generation.meta.height));
     }
     return writer.finish();

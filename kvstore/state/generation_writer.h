@@ -10,11 +10,6 @@
 
 namespace loyal::kvstore {
 
-// The newest checkpoint at or below `height`; genesis is one.
-[[nodiscard]] inline consensus::Height checkpoint_below(consensus::Height height, std::uint64_t interval) {
-    return consensus::Height(height.value / interval * interval);
-}
-
 // The checkpoint that was last passed, and the store's revision there: with it fewer records have to be looked for. One
 // that was not seen is of no height.
 struct CheckpointSeen {

@@ -81,6 +81,12 @@ Result<LiveState> load_state(const ReadTxn& txn, const ClientDirectory::Clients&
     TRY(each_record(txn, StateTable::sessions, [&](const auto& entry) { return load_session(entry, live.sessions); }));
     TRY(each_record(txn, StateTable::leases, [&](const auto& entry) { return load_lease(entry, live.leases); }));
     TRY(each_record(txn, StateTable::clients, [&](const auto& entry) { return load_client(entry, live.clients); }));
+    const auto stored = TRY(linked_table(StateTable::meta).find(txn, view_of(governance_key)));
+    auto governance = stored ? consensus::decode_governance(*stored) : consensus::Governance();
+    if (!governance) {
+        return fail(Errc::corrupted, governance.error().message);
+    }
+    live.governance = std::make_shared<const consensus::Governance>(std::move(*governance));
     return live;
 }
 

@@ -2,6 +2,7 @@
 // leases and clients, each derived from a table. Values; changed by the block executor only.
 #pragma once
 
+#include "consensus/governance.h"
 #include "kvstore/operation/rights.h"
 #include "kvstore/store/store.h"
 #include "kvstore/tables/kv_tables.h"
@@ -15,6 +16,7 @@ struct LiveState {
     SessionDirectory sessions;
     LeaseDirectory leases;
     ClientDirectory clients;
+    std::shared_ptr<const consensus::Governance> governance = {};  // never null once it is loaded
 };
 
 // As it is in the store; an empty one is the genesis state, with the genesis `clients`. Errors: StateMachine::open.

@@ -21,8 +21,10 @@ Applied refused(Status status) {
 
 }  // namespace
 
-OperationApplier::OperationApplier(StateWriter& writer, std::uint64_t history_revisions, std::uint64_t lease_margin_ms)
+OperationApplier::OperationApplier(StateWriter& writer, Governor& governor, std::uint64_t history_revisions,
+                                   std::uint64_t lease_margin_ms)
     : writer_(writer),
+      governor_(governor),
       history_revisions_(history_revisions),
       lease_margin_ms_(lease_margin_ms),
       result_bytes_left_(block_result_bytes_max) {}
@@ -50,6 +52,11 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const RightRevoke& each) const { return applier.revoke(each); }
         Result<Applied> operator()(const ClientQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const SnapshotTake&) const { return applier.take_snapshot(); }
+        Result<Applied> operator()(const MembersStep& each) const {
+            return Applied{
+                applier.governor_.apply(applier.writer_.clients().find(caller.client)->key, each), {}, false};
+        }
+        Result<Applied> operator()(const MembersQuery& each) const { return applier.query(caller, each); }
     };
     return std::visit(Dispatch{*this, caller}, operation);
 }
@@ -297,6 +304,7 @@ Applied OperationApplier::take_snapshot() {
 }
 
 Result<void> OperationApplier::end_block() {
+    governor_.end_block();
     std::uint64_t deleted = 0;
     const LeaseDirectory& leases = writer_.leases();
     writer_.free_room();  // whatever others replaced, leases end
@@ -311,7 +319,7 @@ Result<void> OperationApplier::end_block() {
         const auto keys = TRY(end_lease(next->second));
         deleted += keys + 1;
     }
-    return writer_.trim_history(history_revisions_);
+    return writer_.trim_history(governor_.history_revisions(history_revisions_));
 }
 
 Status OperationApplier::may_grant(const Caller& caller) const {

@@ -4,6 +4,7 @@
 
 #include "kvstore/operation/branches.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/state/governor.h"
 #include "kvstore/state/locks.h"
 #include "kvstore/state/state_writer.h"
 
@@ -24,8 +25,9 @@ struct Caller {
 
 class OperationApplier {
  public:
-    // `writer` outlives it.
-    OperationApplier(StateWriter& writer, std::uint64_t history_revisions, std::uint64_t lease_margin_ms);
+    // References outlive it.
+    OperationApplier(StateWriter& writer, Governor& governor, std::uint64_t history_revisions,
+                     std::uint64_t lease_margin_ms);
 
     // After StateWriter::begin_operation().
     [[nodiscard]] Result<Applied> apply(Caller& caller, const Operation& operation);
@@ -83,6 +85,7 @@ class OperationApplier {
     [[nodiscard]] Result<std::optional<Erased>> keys_of(const Delete& erase);
 
     StateWriter& writer_;
+    Governor& governor_;
     std::uint64_t history_revisions_;
     std::uint64_t lease_margin_ms_;
     std::size_t result_bytes_left_;

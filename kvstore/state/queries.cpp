@@ -1,6 +1,7 @@
 #include "kvstore/state/queries.h"
 
 #include "base/limits.h"
+#include "consensus/governance.h"
 #include "kvstore/state/locks.h"
 #include "kvstore/tables/leases.h"
 
@@ -105,6 +106,11 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
     }
     if (const auto* clients = std::get_if<ClientQuery>(&query)) {
         return list_clients(source.clients, *clients);
+    }
+    if (std::holds_alternative<MembersQuery>(query)) {
+        const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));
+        return QueryAnswer{Status::ok,
+                           stored ? Bytes(stored->begin(), stored->end()) : consensus::encode_governance({})};
     }
     return answer_lock(source.view, std::get<LockQuery>(query));
 }

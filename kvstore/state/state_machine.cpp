@@ -82,7 +82,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     ExecutedBlock executed;
     executed.height = block.header.height;
     executed.hlc = block.header.hlc;
-    BlockExecutor executor({store_, overlay_, live_, rules_, options_.history_revisions, changes}, block);
+    const auto governance = live_.governance;
+    BlockExecutor executor({store_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes},
+                           block);
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
         auto replies = TRY(executor.execute(envelope));
@@ -96,6 +98,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     last_rules_ = block.header.execution_rules;
     const bool drops_history = TRY(has_history_to_drop());
     executed.due = due(last_rules_, drops_history);
+    if (live_.governance != governance) {
+        executed.governance = live_.governance;
+    }
     if (executor.changed_clients()) {
         executed.clients = clients();
     }
@@ -123,6 +128,10 @@ bool StateMachine::may_ask(const consensus::ClientId& client, const Query& query
 // C6: what a client may do is not asked here. Its right may be in a block that this replica has yet to execute, or be
 // gone since a block in which the envelope was executed.
 Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
+    if (const auto ready = ready_in(envelope)) {
+        const bool awaited = is_awaited(*live_.governance, envelope, *ready, live_.meta.hlc);
+        return AdmissionResult{awaited ? Admission::admit : Admission::denied, {}, true};
+    }
     if (live_.clients.find(envelope.client) == nullptr) {
         return AdmissionResult{Admission::denied, {}};
     }
@@ -244,9 +253,8 @@ bool StateMachine::has_work_behind(consensus::Hlc next) const {
 // ---- Background writing
 
 bool StateMachine::ends_generation(const StateMeta& meta) const {
-    const std::uint64_t interval = options_.checkpoint_interval;
     const bool is_snapshot = meta.snapshot == meta.hlc;
-    return interval != 0 && (meta.height.value % interval == 0 || is_snapshot);
+    return options_.checkpoints.any() && (options_.checkpoints.has(meta.height) || is_snapshot);
 }
 
 bool StateMachine::freeze_due() const {
@@ -267,7 +275,7 @@ Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
     const Generation* frozen = overlay_.frozen();
     LOYAL_ASSERT(frozen != nullptr, "freeze() comes before write_frozen()");
     const auto txn = TRY(store_.begin_write());
-    TRY(write_generation(*txn, *frozen, stored_height_, {options_.salt, options_.checkpoint_interval}, sparing,
+    TRY(write_generation(*txn, *frozen, stored_height_, {options_.salt, options_.checkpoints}, sparing,
                          &checkpoint_seen_));
     TRY(txn->commit(durability));
     if (durability == Durability::synced) {

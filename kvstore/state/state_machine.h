@@ -24,6 +24,7 @@
 #include "consensus/messages.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/generation_writer.h"
+#include "kvstore/state/governor.h"
 #include "kvstore/state/live_state.h"
 #include "kvstore/state/overlay.h"
 #include "kvstore/store/store.h"
@@ -60,10 +61,11 @@ struct StateMachineOptions {
     // "S1-lean" (results are hashed in every block).
     std::vector<std::string> rules_off;
     SessionBounds session_bounds;
-    // Of the cluster, fixed at its genesis. Salt: state_digest.h.
-    std::uint64_t checkpoint_interval = 0;                                // C; 0: no checkpoints
+    consensus::CheckpointGrid checkpoints = {};
+    // Of the cluster at its genesis. Salt: state_digest.h.
     std::uint64_t history_revisions = limits::history_revisions_default;  // older ones are forgotten
     crypto::Digest salt;
+    Charter charter = {};
 };
 
 class StateMachine {
@@ -92,6 +94,7 @@ class StateMachine {
         return std::make_shared<const ClientDirectory>(live_.clients);
     }
 
+    [[nodiscard]] const std::shared_ptr<const consensus::Governance>& governance() const { return live_.governance; }
     [[nodiscard]] consensus::Height executed() const { return live_.meta.height; }
     [[nodiscard]] consensus::BlockRef executed_block() const {  // zero id at height 0
         return {live_.meta.height, live_.meta.block};

@@ -110,6 +110,8 @@ struct StateMeta {
 };
 inline constexpr std::uint16_t state_format = 3;
 inline constexpr std::string_view meta_key = "state";
+// A second record of that table, from the first proposal of a change on: consensus/governance.h.
+inline constexpr std::string_view governance_key = "members";
 [[nodiscard]] Bytes encode_meta(const StateMeta& meta);
 [[nodiscard]] Result<StateMeta> decode_meta(ByteView content);
 // What the store is complete for; nothing in one that no batch was written to.

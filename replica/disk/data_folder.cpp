@@ -171,7 +171,7 @@ StartResult<bool> log_is_lost(const config::Cluster& cluster, const fs::path& pa
 kvstore::LogOptions log_options(const config::Cluster& cluster, bool lost) {
     kvstore::LogOptions options;
     options.lost = lost;
-    options.checkpoint_interval = cluster.checkpoint_interval;
+    options.checkpoints = cluster.membership().grid();
     options.fault_model = cluster.fault_model;
     return options;
 }

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "crypto/identity.h"
 #include "kvstore/store/lmdb_store.h"
 
 namespace loyal::replica {
@@ -63,11 +64,13 @@ StateSetup state_setup(const config::Cluster& cluster, const fs::path& data, std
         setup.machine.clients[config::client_id_of(client.public_key)] =
             kvstore::client_with(client.name, client.public_key, client.rights);
     }
-    setup.machine.checkpoint_interval = cluster.checkpoint_interval;
-    setup.machine.history_revisions = cluster.history_revisions;
+    static const crypto::Ed25519Verifier signatures;
+    const consensus::Membership membership = cluster.membership();
+    setup.machine.checkpoints = setup.checkpoints.grid = membership.grid();
+    setup.machine.history_revisions = cluster.founded().history_revisions;
+    setup.machine.charter = {cluster.fault_model, membership.founders, &signatures};
     setup.machine.salt = kvstore::salt_of(cluster.salt_id());
     setup.genesis_state = cluster.genesis_state;
-    setup.checkpoints.interval = cluster.checkpoint_interval;
     setup.checkpoints.salt = setup.machine.salt;
     setup.faults = std::move(faults);
     return setup;
@@ -100,35 +103,14 @@ std::optional<std::uint64_t> newest_generation(const fs::path& data) {
     return newest == found.end() ? std::nullopt : std::optional(*newest);
 }
 
-namespace {
-
-// Whole and durable, or as before.
-Result<void> replace_file(const fs::path& path, const std::string& text) {
-    fs::path fresh = path;
-    fresh += ".new";
-    {
-        const FileHandle file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-        const int failed = file.valid() ? write_all(file.get(), view_of(text)) : errno;
-        if (failed != 0) {
-            return fail_errno("cannot write", fresh, failed);
-        }
-        TRY(sync_file(file.get(), fresh));
-    }
-    if (::rename(fresh.c_str(), path.c_str()) != 0) {
-        return fail_errno("cannot replace", path, errno);
-    }
-    return sync_folder(path.parent_path());
-}
-
-}  // namespace
-
 Result<void> put_in_force(const fs::path& data, std::uint64_t generation) {
-    return replace_file(data / "state", std::to_string(generation) + "\n");
+    return replace_file(data / "state", view_of(std::to_string(generation) + "\n"), 0600);
 }
 
 Result<void> mark_lost(const fs::path& data, std::uint64_t generation, const std::string& why) {
     return replace_file(data / lost_mark_name,
-                        std::to_string(generation) + " " + why.substr(0, lost_mark_bytes_max / 2) + "\n");
+                        view_of(std::to_string(generation) + " " + why.substr(0, lost_mark_bytes_max / 2) + "\n"),
+                        0600);
 }
 
 // A mark that cannot be made sense of counts: it is there only while a state is lost, or for a moment longer.
@@ -245,6 +227,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     }
     recovered->executed_digests = state.machine->recent_digests();
     recovered->executed_hlc = state.machine->hlc();
+    recovered->governance = state.machine->governance();
     recovered->due = state.machine->due(*recovered);
     recovered->roots = state.checkpoints->roots();
     auto proof = log.checkpoint_proof(log.newest_checkpoint());

@@ -107,6 +107,7 @@ void ClientRequests::connected(LinkId link, const consensus::ClientId& client) {
 
 void ClientRequests::disconnected(LinkId link) {
     routes_.disconnected(link);
+    old_clients_.erase(link);
     reads_.drop_link(link);
     watches_.drop_link(link);
 }
@@ -147,11 +148,16 @@ void ClientRequests::envelope(LinkId link, crypto::Verified<consensus::Envelope>
 
 // Each peer has room of its own: no other one can keep out what it hands over.
 void ClientRequests::relayed(consensus::ReplicaId from, crypto::Verified<consensus::Envelope> envelope) {
-    if (!is_primary() || !core_.serving() || !relays_admitting_[from].take(*envelope)) {
+    if (!wants_relayed(*envelope) || !core_.serving() || !relays_admitting_[from].take(*envelope)) {
         rejected_.add("relay not wanted");
         return;
     }
     port_.admit(relay_from(from), std::move(envelope));
+}
+
+// Every member waits for a READY as for a client's write, so that no leader can hide it (G4).
+bool ClientRequests::wants_relayed(const consensus::Envelope& envelope) const {
+    return is_primary() || (!standing_.is_guest() && kvstore::ready_in(envelope));
 }
 
 bool ClientRequests::Admitting::take(const consensus::Envelope& envelope) {
@@ -184,7 +190,7 @@ std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
     LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result) {
     if (const auto from = relayed_by(link)) {
         release(relays_admitting_, *from, *envelope);
-        if (result.verdict == kvstore::Admission::admit && is_primary() && takes(result)) {
+        if (result.verdict == kvstore::Admission::admit && wants_relayed(*envelope) && takes(result)) {
             return envelope;
         }
         return std::nullopt;
@@ -235,12 +241,21 @@ bool ClientRequests::contains(const consensus::BlockRef& block) const {
     return standing_.rule_off("R2") || core_.is_executed(block);
 }
 
+// G12: a quorum of answers is one only among the members of one epoch, and only until that ends.
+bool ClientRequests::is_of_epoch(const wire::Read& request) const {
+    const bool same = consensus::Epoch(request.epochs).minus(1) == standing_.membership.epoch();
+    return request.stale || (same && !standing_.is_over() && !standing_.calls_the_roll) || standing_.rule_off("G12");
+}
+
 void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read request) {
     if (routes_.client_of(link) != client || (fault_ && !fault_->from_client(client, request))) {
         return;  // the link closed meanwhile, or a traitor does not listen
     }
     ++counters_.reads;
-    if (!core_.serving()) {
+    if (request.epochs == 0) {
+        old_clients_.insert(link);
+    }
+    if (!core_.serving() || !is_of_epoch(request)) {
         refuse_read(link, request);
         return;
     }
@@ -278,6 +293,9 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
         rejected_.add(std::string("read ") + wire::name_of(code));
         send(link, *client, wire::Refusal{standing_.self, code, true, {}, request.nonce, answer.error().message});
         return;
+    }
+    if (!is_of_epoch(request)) {
+        return refuse_read(link, request);
     }
     wire::ReadReply reply;
     reply.replica = standing_.self;

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "consensus/core.h"
@@ -77,6 +78,8 @@ class ClientRequests final : private ReadView, private WatchPort {
 
     [[nodiscard]] ClientCounters counters() const;
     [[nodiscard]] std::size_t waiting_reads() const { return reads_.size(); }
+    // Links over which a release has read that cannot follow a change of members.
+    [[nodiscard]] std::size_t old_clients() const { return old_clients_.size(); }
     [[nodiscard]] const WatchHub& watches() const { return watches_; }
 
  private:
@@ -107,6 +110,8 @@ class ClientRequests final : private ReadView, private WatchPort {
     void refuse_read(LinkId link, const wire::Read& request);
     void read_now(LinkId link, wire::Read request, consensus::Height lock);
     void reply(const kvstore::Replies& replies);
+    [[nodiscard]] bool wants_relayed(const consensus::Envelope& envelope) const;
+    [[nodiscard]] bool is_of_epoch(const wire::Read& request) const;
     [[nodiscard]] bool is_primary() const { return standing_.primary == standing_.self; }
     [[nodiscard]] consensus::Hlc current_hlc() const;
     [[nodiscard]] ReplyContext reply_context() const {
@@ -132,6 +137,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     // Envelopes that wait for admission, of each client and of each peer that handed them over.
     std::map<consensus::ClientId, Admitting> admitting_;
     std::map<consensus::ReplicaId, Admitting> relays_admitting_;
+    std::set<LinkId> old_clients_;
     ClientCounters counters_;
 };
 

@@ -19,26 +19,39 @@ ClockSyncOptions clock_options(const Standing& standing) {
 
 // ---- Life
 
-Node::Node(NodeOptions options, const consensus::MessageVerifier& verifier, const crypto::Signer& signer,
+Node::Node(const NodeOptions& options, const consensus::MessageVerifier& verifier, const crypto::Signer& signer,
            const consensus::Recovered& recovered, NodePort& port)
+    : Node(in_epoch(recovered, verifier.membership(), options), options, verifier, signer, port) {}
+
+Node::Node(const consensus::Recovered& recovered, const NodeOptions& options,
+           const consensus::MessageVerifier& verifier, const crypto::Signer& signer, NodePort& port)
     : port_(port),
       verifier_(verifier),
-      standing_(std::move(options), verifier.membership()),
+      standing_(options, verifier.membership()),
       peers_(standing_, signer, recovered, fault_, port),
       core_(std::in_place, standing_.options.core, verifier, peers_.signer(), recovered),
       clients_(standing_, *core_, peers_.signer(), fault_, rejected_, port),
       clocks_(clock_options(standing_)),
-      words_(standing_) {
+      words_(standing_),
+      succession_(standing_, signer, words_, peers_),
+      roll_call_(standing_.quorum) {
+    standing_.calls_the_roll = recovered.new_in_epoch && !recovered.voting.amnesiac && !standing_.rule_off("G8-echo");
     standing_.begin(recovered, core_->stance());
 }
 
 void Node::remember(const std::vector<consensus::Evidence>& evidence) {
-    core_->remember(evidence);
+    std::vector<consensus::Evidence> of_epoch = evidence;  // places of earlier ones may be others' now
+    std::erase_if(of_epoch, [this](const auto& each) {
+        return standing_.membership.epoch().value > 0 && !check_evidence(verifier_, each);
+    });
+    core_->remember(of_epoch);
 }
 
 void Node::start(std::uint64_t wall_ms) {
     standing_.wall_ms = fault_ ? fault_->wall_ms(wall_ms) : wall_ms;
-    start_core();
+    if (!standing_.calls_the_roll) {
+        start_core();
+    }
 }
 
 void Node::start_core() {
@@ -52,8 +65,10 @@ void Node::start_core() {
 void Node::restart(const consensus::Recovered& recovered, const std::vector<consensus::Evidence>& evidence) {
     peers_.restart();
     clients_.restart();
-    core_.emplace(standing_.options.core, verifier_, peers_.signer(), recovered);  // in place: clients_ refers to it
-    core_->remember(evidence);
+    // In place: clients_ refers to it.
+    core_.emplace(standing_.options.core, verifier_, peers_.signer(),
+                  in_epoch(recovered, standing_.membership, standing_.options));
+    remember(evidence);
     standing_.begin(recovered, core_->stance());
     start_core();
 }
@@ -61,6 +76,9 @@ void Node::restart(const consensus::Recovered& recovered, const std::vector<cons
 // ---- The core
 
 void Node::step(const consensus::Input& input) {
+    if (standing_.calls_the_roll) {
+        return roll_call_.hold(input);
+    }
     consensus::Effects effects;
     core_->step(input, effects);
     if (!std::holds_alternative<consensus::ClockReading>(input)) {  // which changes nothing that they are about
@@ -116,7 +134,7 @@ void Node::executed(const kvstore::ExecutedBlock& result) {
         operations_executed_ += replies.outcomes.size();
     }
     clients_.reply(block);
-    step(consensus::Executed{block.height, block.digest, block.due});
+    step(consensus::Executed{block.height, block.digest, block.due, block.governance});
     clients_.executed(block);
 }
 
@@ -136,7 +154,10 @@ void Node::tick() {
     monotonic_ms_ += standing_.options.core.tick_ms;
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
-    compare_clocks();
+    tick_succession();
+    if (!standing_.is_guest()) {
+        compare_clocks();
+    }
     if (fault_) {
         misbehave();
     }
@@ -154,11 +175,14 @@ void Node::end_of_batch() {
 // ---- Peers
 
 void Node::peer_message(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message) {
-    if (fault_ && !fault_->from_peer(from, *message)) {
-        return;
-    }
-    if (!words_.take(from, *message, monotonic_ms_)) {
-        return;
+    if (from.value < standing_.quorum.n) {
+        if ((fault_ && !fault_->from_peer(from, *message)) || !words_.take(from, *message, monotonic_ms_) ||
+            on_roll_call(from, message)) {
+            return;
+        }
+        if (const auto* beat = std::get_if<consensus::Heartbeat>(&*message)) {
+            succession_.heard(from, *beat);
+        }
     }
     if (on_clock_message(from, *message) || on_state_message(from, *message)) {
         return;
@@ -180,11 +204,63 @@ void Node::refused_peer_message(const consensus::Evidence& evidence) {
 }
 
 void Node::peer_up(consensus::ReplicaId peer) {
-    words_.link_up(peer);
-    consensus::Echo echo = core_->echo_for(peer).value_or(consensus::Echo());
+    if (peer.value < standing_.quorum.n) {
+        words_.link_up(peer);
+    }
+    if (!standing_.is_guest()) {
+        send_echo(peer);
+    }
+}
+
+void Node::peer_down(consensus::ReplicaId peer) {
+    if (peer.value < standing_.quorum.n) {
+        words_.link_down(peer);
+    }
+}
+
+void Node::send_echo(consensus::ReplicaId peer) {
+    consensus::Echo echo =
+        (peer.value < standing_.quorum.n ? core_->echo_for(peer) : std::nullopt).value_or(consensus::Echo());
     echo.settings = words_.settings();
-    if (echo.vote || echo.view_change || !echo.settings.empty()) {
+    if (echo.vote || echo.view_change || !echo.settings.empty() || standing_.membership.epoch().value > 0) {
         peers_.send(peer, std::move(echo));
+    }
+}
+
+bool Node::on_roll_call(consensus::ReplicaId from, const crypto::Verified<consensus::PeerMessage>& message) {
+    const bool is_echo = std::holds_alternative<consensus::Echo>(*message);
+    if (standing_.is_guest()) {
+        return is_echo;
+    }
+    if (const auto* asked = std::get_if<consensus::Recover>(&*message); asked != nullptr && asked->nonce == 0) {
+        send_echo(from);
+        return true;
+    }
+    if (!is_echo || !standing_.calls_the_roll) {
+        return false;
+    }
+    consensus::Effects effects;
+    core_->step(consensus::Received{from, message}, effects);
+    apply(effects);
+    if (roll_call_.answer(from)) {
+        standing_.calls_the_roll = false;
+        start_core();
+        for (const consensus::Input& input : roll_call_.take_held()) {
+            step(input);
+        }
+    }
+    return true;
+}
+
+void Node::tick_succession() {
+    const consensus::Options& timers = standing_.options.core;
+    if (standing_.calls_the_roll && monotonic_ms_ % timers.heartbeat_ms < timers.tick_ms) {
+        peers_.submit({std::nullopt, consensus::Recover{0}, {}});
+    }
+    if (auto ready = succession_.tick(monotonic_ms_, core_->serving()); ready && !standing_.is_guest()) {
+        clients_.relayed(
+            standing_.self,
+            consensus::MessageVerifier::relayed(verifier_.own(consensus::Relay{std::move(*ready)})).value());
     }
 }
 
@@ -232,7 +308,8 @@ bool Node::on_state_message(consensus::ReplicaId from, const consensus::PeerMess
 void Node::admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope,
                     const kvstore::AdmissionResult& result) {
     if (auto wanted = clients_.admitted(link, std::move(envelope), result)) {
-        submit(std::move(*wanted), relayed_by(link));
+        const auto from = kvstore::ready_in(**wanted) ? std::nullopt : relayed_by(link);
+        submit(std::move(*wanted), from);
     }
 }
 
@@ -258,8 +335,9 @@ void Node::misbehave() {
 
 bool Node::is_at_rest() const {
     const consensus::Stance now = core_->stance();
-    return !fault_ && core_->serving() && !now.in_view_change && now.pending_envelopes == 0 &&
-           now.committed.height == now.executed && peers_.waiting() == 0 && clients_.waiting_reads() == 0;
+    return !fault_ && !standing_.calls_the_roll && core_->serving() && !now.in_view_change &&
+           now.pending_envelopes == 0 && now.committed.height == now.executed && peers_.waiting() == 0 &&
+           clients_.waiting_reads() == 0;
 }
 
 NodeCounters Node::counters() const {

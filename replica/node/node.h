@@ -18,11 +18,13 @@
 #include "kvstore/state/state_machine.h"
 #include "replica/node/client_requests.h"
 #include "replica/node/clock_sync.h"
+#include "replica/node/epoch_entry.h"
 #include "replica/node/node_port.h"
 #include "replica/node/peer_sender.h"
 #include "replica/node/peer_words.h"
 #include "replica/node/rejections.h"
 #include "replica/node/standing.h"
+#include "replica/node/succession.h"
 
 namespace loyal::replica {
 
@@ -37,7 +39,7 @@ struct NodeCounters : ClientCounters {              // monotone; for metrics
 class Node {
  public:
     // References outlive the node.
-    Node(NodeOptions options, const consensus::MessageVerifier& verifier, const crypto::Signer& signer,
+    Node(const NodeOptions& options, const consensus::MessageVerifier& verifier, const crypto::Signer& signer,
          const consensus::Recovered& recovered, NodePort& port);
     Node(const Node&) = delete;  // its parts refer to each other
     Node& operator=(const Node&) = delete;
@@ -64,7 +66,7 @@ class Node {
     void peer_transfers(consensus::ReplicaId from) { step(consensus::Transfer{from}); }
     // The link to a peer is up: it is told what this replica holds of its statements (A1), and this one's settings.
     void peer_up(consensus::ReplicaId peer);
-    void peer_down(consensus::ReplicaId peer) { words_.link_down(peer); }
+    void peer_down(consensus::ReplicaId peer);
     // The answers to serve_committed and serve_state, on their way to `to`.
     void served(consensus::ReplicaId to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
     void state_served(consensus::ReplicaId to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
@@ -121,6 +123,11 @@ class Node {
     // The log has found no room for long: no vote leaves, and the others are told that this replica takes no part.
     void log_waits(bool waits) { log_waits_ = waits; }
 
+    // ---- Changes of members
+    void prepare(const Succession::Preparations& preparations) { succession_.set(preparations); }
+    [[nodiscard]] bool may_retire() const { return succession_.may_retire(); }
+    [[nodiscard]] std::size_t old_clients() const { return clients_.old_clients(); }
+
     // ---- Faults
     void set_fault(std::unique_ptr<faults::FaultModel> fault) { fault_ = std::move(fault); }  // null: honest
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
@@ -144,7 +151,14 @@ class Node {
     [[nodiscard]] const WatchHub& watches() const { return clients_.watches(); }
 
  private:
+    // `recovered` is of this epoch.
+    Node(const consensus::Recovered& recovered, const NodeOptions& options, const consensus::MessageVerifier& verifier,
+         const crypto::Signer& signer, NodePort& port);
     void start_core();
+    void send_echo(consensus::ReplicaId peer);
+    void tick_succession();
+    // Of a member. True if it was part of a roll call, and is done with.
+    [[nodiscard]] bool on_roll_call(consensus::ReplicaId from, const crypto::Verified<consensus::PeerMessage>& message);
     void step(const consensus::Input& input);
 
     // ---- Effects of the core
@@ -177,6 +191,8 @@ class Node {
     ClientRequests clients_;
     ClockSync clocks_;
     PeerWords words_;
+    Succession succession_;
+    RollCall roll_call_;
     std::uint64_t monotonic_ms_ = 0;  // counted in ticks
     bool view_moved_ = false;
     bool log_waits_ = false;

@@ -19,7 +19,7 @@ PeerSender::PeerSender(const Standing& standing, const crypto::Signer& key, cons
       gate_off_(standing.rule_off("D1")),
       asked_off_(standing.rule_off("N10-asked")),
       guard_(key, standing.membership.context, standing.quorum.n, standing.self, recovered),
-      questions_(standing.quorum.n) {
+      questions_(consensus::places_max) {
     for (std::size_t i = 0; i < standing.quorum.n; ++i) {
         if (const ReplicaId id(static_cast<std::uint16_t>(i)); id != standing.self) {
             others_.push_back(id);
@@ -59,10 +59,13 @@ void PeerSender::leave(consensus::Send send) {
     if (!guard_off_ && guard_.holds_back(send.message)) {
         return;  // it waited for the disk when this replica learned that it may have forgotten votes
     }
+    if (standing_.has_left() && std::holds_alternative<consensus::Fetch>(send.message)) {
+        return;  // it is given nothing any more
+    }
     if (send.to) {
         questions_.sent(*send.to, send.message);
     }
-    if (!fault_) {
+    if (!fault_ || (send.to && send.to->value >= standing_.quorum.n)) {
         const OutgoingFrame frame(std::move(send.message));
         if (send.to) {
             port_.send(*send.to, frame);

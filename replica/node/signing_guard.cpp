@@ -278,7 +278,8 @@ Result<void> SigningGuard::check_signed(ByteView message) const {
     const auto domain = static_cast<SignDomain>(reader.number<std::uint8_t>());
     const crypto::Digest cluster_id = reader.digest();
     const consensus::Epoch epoch(reader.number<std::uint32_t>());
-    if (!reader.ok() || text_of(magic) != "LKV1" || cluster_id != context_.cluster_id || epoch != context_.epoch) {
+    if (!reader.ok() || text_of(magic) != "LKV1" || cluster_id != context_.cluster_id ||
+        epoch != context_.epoch.plus(context_.changes.value)) {
         return contradiction("bytes that are no message of this cluster and epoch");
     }
     const ByteView content = reader.raw(reader.left());

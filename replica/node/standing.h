@@ -26,6 +26,8 @@ struct NodeOptions {
     std::vector<consensus::Setting> settings = {};
     // Those that differ in one of these go on, and say so: a leader is judged by the others' timers.
     std::vector<consensus::Setting> timers = {};
+    // Random, made with the data folder: tells it from another one of the same key (G8).
+    crypto::Digest folder = {};
 };
 
 struct Standing {
@@ -39,6 +41,23 @@ struct Standing {
         const auto& off = options.core.rules_off;
         return std::find(off.begin(), off.end(), rule) != off.end();
     }
+    [[nodiscard]] bool is_guest() const { return self.value >= quorum.n; }
+    [[nodiscard]] bool has_left() const { return is_guest() && self.value < membership.first_newcomer(); }
+    // The change of this epoch that is approved; null: none.
+    [[nodiscard]] const consensus::Proposal* change() const {
+        return governance && governance->epoch() == membership.epoch() ? governance->approved() : nullptr;
+    }
+    // In the order of their places.
+    [[nodiscard]] std::vector<consensus::Member> newcomers() const {
+        return change() == nullptr ? std::vector<consensus::Member>()
+                                   : change()->roster.members_not_in(membership.roster());
+    }
+    // The epoch's last block is executed.
+    [[nodiscard]] bool is_over() const {
+        const auto last = governance ? governance->end_of(membership.epoch()) : std::nullopt;
+        return last && executed_height >= *last;
+    }
+
     // The core begins with what the log and the state hold.
     void begin(const consensus::Recovered& recovered, const consensus::Stance& core) {
         executed_height = recovered.executed;
@@ -49,12 +68,16 @@ struct Standing {
                 executed_digest = digest;
             }
         }
+        governance = recovered.governance;
         view = core.entered;
         primary = core.leader;
     }
     void executed(const kvstore::ExecutedBlock& block) {
         executed_height = block.height;
         executed_digest = block.digest;
+        if (block.governance) {
+            governance = block.governance;
+        }
         executed_hlc = std::max(executed_hlc, block.hlc);
         recent_states.emplace_back(block.height, block.digest);
         if (recent_states.size() > recent_states_max) {
@@ -88,6 +111,8 @@ struct Standing {
     std::deque<std::pair<consensus::Height, crypto::Digest>> recent_states;  // oldest first
     std::deque<consensus::Hlc> proposed;  // times of the last blocks that leaders sent to this replica
     std::uint64_t wall_ms = 0;
+    std::shared_ptr<const consensus::Governance> governance;  // of what is executed; null: there is no state
+    bool calls_the_roll = false;                              // epoch_entry.h
 };
 
 }  // namespace loyal::replica

@@ -215,7 +215,7 @@ void Executor::slow_down(std::size_t bytes_before) {
     }
     const std::size_t bytes = machine_.overlay_bytes();
     const BlocksLeft left{bytes - std::min(bytes, bytes_before), bytes - std::min(bytes, frozen_bytes_),
-                          overlay_bytes_max(), machine_.executed().value, options_.checkpoint_interval};
+                          overlay_bytes_max(), machine_.executed().value, options_.checkpoints};
     std::this_thread::sleep_until(last_block_ + block_spacing(std::chrono::steady_clock::now() - last_freeze_, left));
     last_block_ = std::chrono::steady_clock::now();
 }

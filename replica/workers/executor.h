@@ -74,7 +74,7 @@ struct ExecutorOptions {
     std::uint64_t freeze_ms = 2'000;
     std::size_t overlay_bytes_max = 0;  // 0: limits
     bool short_tasks_here = true;       // false: run_here() does nothing
-    std::uint64_t checkpoint_interval = 0;
+    consensus::CheckpointGrid checkpoints;
     const std::atomic<bool>* keeper_works = nullptr;  // StateKeeper::works
 };
 

@@ -127,7 +127,7 @@ Result<kvstore::StateProof> StateKeeper::proof_of(ByteView key) {
         return fail(
             Errc::unavailable,
             "no checkpoint is stable here yet: one is taken every " +
-                std::to_string(options_.setup.checkpoints.interval) +
+                std::to_string(options_.setup.checkpoints.grid.interval()) +
                 " blocks, and is stable once as many more are committed (`cluster init --checkpoint-interval`)");
     }
     auto certified = kvstore::certified_root(*checkpoint, options_.quorum.q);

@@ -8,6 +8,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "consensus/checkpoint_grid.h"
+
 namespace loyal::replica {
 
 // How many more blocks like the last one can be executed before the writer has to be waited for. The active generation
@@ -17,12 +19,12 @@ struct BlocksLeft {
     std::size_t active_bytes = 0;
     std::size_t overlay_bytes_max = 0;
     std::uint64_t height = 0;
-    std::uint64_t checkpoint_interval = 0;  // 0: none
+    consensus::CheckpointGrid checkpoints = {};
 
     [[nodiscard]] std::uint64_t count() const {
         const std::size_t room = overlay_bytes_max / 2 - std::min(active_bytes, overlay_bytes_max / 2);
         const std::uint64_t fit = room / std::max<std::size_t>(block_bytes, 1);
-        return checkpoint_interval == 0 ? fit : std::min(fit, checkpoint_interval - height % checkpoint_interval);
+        return checkpoints.any() ? std::min(fit, checkpoints.after(consensus::Height(height)).value - height) : fit;
     }
 };
 

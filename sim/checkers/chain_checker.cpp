@@ -83,6 +83,9 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
         }
     }
     for (const consensus::Envelope& envelope : block.envelopes) {
+        if (kvstore::ready_in(envelope)) {
+            continue;
+        }
         std::uint64_t& acknowledged = acknowledged_[{envelope.client, envelope.session.value}];
         acknowledged = std::max(acknowledged, envelope.ack_low.value);
         const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -117,7 +120,8 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
 
 Finding ChainChecker::execute_one(const OpKey& key, const consensus::Block& block, const Operation& operation,
                                   const Outcome& outcome) {
-    if (!took_part(outcome.status)) {
+    // What becomes of members is judged by who changes them (sim/members/).
+    if (!took_part(outcome.status) || std::holds_alternative<kvstore::MembersStep>(operation)) {
         return {};
     }
     const auto known = executed_.find(key);

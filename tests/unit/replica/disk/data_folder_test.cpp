@@ -280,7 +280,9 @@ TEST_F(DataFolderTest, putting_a_generation_in_force_replaces_the_name_whole) {
     EXPECT_EQ(generation_in_force(data()).value(), 4U);
     ASSERT_TRUE(put_in_force(data(), 5));
     EXPECT_EQ(generation_in_force(data()).value(), 5U);
-    EXPECT_FALSE(fs::exists(data() / "state.new"));
+    for (const auto& file : fs::directory_iterator(data())) {
+        EXPECT_FALSE(file.path().filename().string().starts_with("state.tmp")) << file;
+    }
 }
 
 TEST_F(DataFolderTest, a_folder_of_another_replica_or_cluster_is_refused) {

@@ -1,0 +1,141 @@
+// How a Client follows changes of members (PROTOCOL.md G11 to G13).
+#include <algorithm>
+#include <utility>
+
+#include "client/client_loop.h"
+#include "config/epochs.h"
+#include "crypto/random.h"
+
+namespace loyal::client {
+
+using consensus::ReplicaId;
+
+void Client::State::make_links() {
+    far_ends = std::vector<FarEnd>(cluster.replicas.size());
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        ReplicaLinkOptions link;
+        link.replica = replica;
+        link.place = static_cast<std::uint16_t>(links.size());
+        link.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, options.identity.get(), &verifier};
+        link.connect_timeout_ms = options.connect_timeout_ms;
+        link.backoff_max_ms = options.backoff_max_ms;
+        link.jitter_seed = crypto::random_u64();
+        links.push_back(std::make_unique<ReplicaLink>(io, std::move(link), *this));
+    }
+}
+
+// G12: answers of different epochs never add up.
+bool Client::State::counts(std::uint16_t replica) const {
+    const auto& welcome = far_ends[replica].welcome;
+    return !in_doubt && (!welcome || consensus::epoch_of(welcome->view) <= membership.epoch());
+}
+
+void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome) {
+    FarEnd& far = far_ends[replica];
+    const consensus::Epoch named = consensus::epoch_of(welcome.view);
+    if (far.welcome && named <= consensus::epoch_of(far.welcome->view)) {
+        return;  // of another view: a replica has new links in each epoch
+    }
+    far.welcome = welcome;
+    if (named > membership.epoch()) {
+        session.disconnected(ReplicaId(replica), now_ms());
+        // Nothing but this would ask it again.
+        return scout(replica,
+                     [this, replica](const auto&) { links[replica]->drop("it names an epoch without proof"); });
+    }
+    const auto confirming = std::count_if(far_ends.begin(), far_ends.end(), [this](const FarEnd& each) {
+        return each.welcome && consensus::epoch_of(each.welcome->view) == membership.epoch();
+    });
+    if (static_cast<std::size_t>(confirming) < membership.quorum().q) {
+        return;
+    }
+    const std::uint64_t cached_ms = config::ms_since_epochs_cached(cluster);
+    if (std::exchange(epoch_is_news, false) || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
+        config::cache_epochs(cluster);
+    }
+    for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
+        const auto& said = far_ends[place].welcome;
+        if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
+            session.connected(ReplicaId(place), now_ms());
+            if (said) {
+                session.receive(ReplicaId(place), *said, now_ms());
+            }
+        }
+    }
+    in_doubt = false;
+}
+
+bool Client::State::hears_of_later_epoch() const {
+    return std::any_of(far_ends.begin(), far_ends.end(),
+                       [](const FarEnd& each) { return each.welcome && each.scout.is_out(); });
+}
+
+void Client::State::scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays) {
+    const config::ReplicaEntry& entry = cluster.replicas[replica];
+    const auto done = [this, stays = std::move(stays)](const Result<config::EpochAnswer>& answer) {
+        consensus::Membership later = membership;
+        if (answer) {
+            (void)later.learn(answer->handovers, verifier);  // as far as they are good
+        }
+        if (later.epoch() > membership.epoch()) {
+            enter(config::in_epoch(cluster, later));
+        } else {
+            stays(answer);
+        }
+        for (const auto& waiting : std::exchange(after_next_scout, {})) {
+            waiting();
+        }
+        settle();
+    };
+    far_ends[replica].scout.ask(io, entry.advertise, entry.client_port, {cluster.cluster_id, membership.epoch()},
+                                options.connect_timeout_ms, done);
+}
+
+void Client::State::enter(config::Cluster later) {
+    for (auto& link : std::exchange(links, {})) {
+        link->stop();
+        stopped_links.push_back(std::move(link));
+    }
+    auto open_asks = std::exchange(asks, {});
+    for (auto& [nonce, each] : open_asks) {
+        each.replica.value = membership.number_of(each.replica);
+    }
+    membership = later.membership();
+    {
+        const std::lock_guard lock(mutex);
+        cluster = std::move(later);
+    }
+    epoch_is_news = true;
+    make_links();
+    for (auto& link : links) {
+        link->start();
+    }
+    session.enter_epoch(now_ms());
+    for (auto& [nonce, each] : open_asks) {
+        // An order may have been obeyed; everything else only asks.
+        if (each.sent && std::holds_alternative<wire::Control>(each.message)) {
+            each.done(fail(Errc::unavailable, "the members changed before it answered"));
+        } else {
+            ask(each.replica, std::move(each.message), each.deadline_ms - std::min(each.deadline_ms, now_ms()),
+                std::move(each.done));
+        }
+    }
+}
+
+Result<ReplicaId> Client::State::place_of(ReplicaId number) const {
+    const config::ReplicaEntry* entry = cluster.replica(number.value);
+    if (entry == nullptr) {
+        return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number.value));
+    }
+    return ReplicaId(static_cast<std::uint16_t>(entry - cluster.replicas.data()));
+}
+
+SessionStatus Client::State::session_status() const {
+    SessionStatus now = session.status();
+    if (now.primary) {
+        now.primary->value = membership.number_of(*now.primary);
+    }
+    return now;
+}
+
+}  // namespace loyal::client

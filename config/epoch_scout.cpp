@@ -1,0 +1,136 @@
+#include "config/epoch_scout.h"
+
+#include <algorithm>
+#include <boost/asio/connect.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/read.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/write.hpp>
+#include <utility>
+
+#include "crypto/canonical.h"
+
+namespace loyal::config {
+namespace {
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+using boost::system::error_code;
+
+constexpr std::uint8_t epochs_frame_kind = 3;
+constexpr std::size_t epoch_answer_bytes_max = 64 + limits::handovers_page_max * (4 + limits::handover_bytes_max);
+
+Bytes question_frame(const EpochQuestion& question) {
+    crypto::CanonicalWriter frame;
+    frame.number(epochs_frame_kind).digest(question.cluster_id).number(question.known.value).number(question.peer_port);
+    return crypto::CanonicalWriter().sized(frame.view()).take();
+}
+
+Result<EpochAnswer> decode_answer_frame(ByteView bytes) {
+    crypto::CanonicalReader framed(bytes);
+    crypto::CanonicalReader in(framed.sized(epoch_answer_bytes_max));
+    const bool is_answer = in.number<std::uint8_t>() == epochs_frame_kind;
+    EpochAnswer answer;
+    std::ranges::copy(in.raw(answer.key.bytes.size()), answer.key.bytes.begin());
+    answer.epoch = consensus::Epoch(in.number<std::uint32_t>());
+    const ByteView handovers = in.raw(in.left());
+    if (!is_answer || !in.finish() || !framed.finish()) {
+        return fail(Errc::unavailable, "who answers there is no replica of this cluster, or of an earlier release");
+    }
+    answer.handovers.assign(handovers.begin(), handovers.end());
+    return answer;
+}
+
+}  // namespace
+
+std::optional<EpochQuestion> decode_epoch_question(ByteView bytes) {
+    crypto::CanonicalReader in(bytes);
+    const EpochQuestion question{in.digest(), consensus::Epoch(in.number<std::uint32_t>()), in.number<std::uint16_t>()};
+    return in.finish() ? std::optional(question) : std::nullopt;
+}
+
+Bytes answer_epoch_question(const EpochQuestion& question, const consensus::Membership& membership,
+                            const crypto::PublicKey& own_key) {
+    crypto::CanonicalWriter out;
+    if (question.cluster_id == membership.context.cluster_id) {
+        out.raw(own_key.bytes).number(membership.epoch().value);
+        out.raw(membership.handovers_from(question.known, limits::handovers_page_max));
+    }
+    return out.take();
+}
+
+struct EpochScout::Errand : std::enable_shared_from_this<Errand> {
+    explicit Errand(asio::io_context& loop) : resolver(loop), socket(loop), timer(loop) {}
+
+    // What follows a step that went well, unless the errand is over.
+    template <class Next>
+    auto then(Next next) {
+        return [self = shared_from_this(), next](const error_code& error, const auto& result) {
+            if (error && error != asio::error::eof) {
+                self->finish(fail(Errc::unavailable, error.message()));
+            } else if (self->done) {
+                ((*self).*next)(result);
+            }
+        };
+    }
+    void connect(const tcp::resolver::results_type& where) { asio::async_connect(socket, where, then(&Errand::write)); }
+    void write(const tcp::endpoint&) { asio::async_write(socket, asio::buffer(question), then(&Errand::read)); }
+    // The other side closes behind its answer.
+    void read(std::size_t) {
+        asio::async_read(socket, asio::dynamic_buffer(answer, epoch_answer_bytes_max), then(&Errand::decode));
+    }
+    void decode(std::size_t) { finish(decode_answer_frame(answer)); }
+
+    void finish(const Result<EpochAnswer>& result) {
+        error_code ignored;
+        resolver.cancel();
+        socket.close(ignored);
+        timer.cancel();
+        if (const Done tell = std::exchange(done, nullptr)) {
+            tell(result);
+        }
+    }
+
+    tcp::resolver resolver;
+    tcp::socket socket;
+    asio::steady_timer timer;
+    Bytes question, answer;
+    Done done;  // null: it is over
+};
+
+void EpochScout::ask(asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuestion& question,
+                     std::uint64_t timeout_ms, Done done) {
+    cancel();
+    const auto errand = std::make_shared<Errand>(loop);
+    errand_ = errand;
+    errand->question = question_frame(question);
+    errand->done = std::move(done);
+    errand->timer.expires_after(std::chrono::milliseconds(timeout_ms));
+    errand->timer.async_wait([errand](const error_code& cancelled) {
+        if (!cancelled) {
+            errand->finish(fail(Errc::unavailable, "no answer in time"));
+        }
+    });
+    error_code is_name;
+    const asio::ip::address address = asio::ip::make_address(host, is_name);
+    if (is_name) {
+        errand->resolver.async_resolve(host, std::to_string(port), errand->then(&Errand::connect));
+    } else {
+        errand->connect(tcp::resolver::results_type::create({address, port}, host, ""));
+    }
+}
+
+void EpochScout::cancel() {
+    if (const auto errand = std::exchange(errand_, {}).lock()) {
+        errand->done = nullptr;
+        errand->finish({});
+    }
+}
+
+bool EpochScout::is_out() const {
+    const auto errand = errand_.lock();
+    return errand && errand->done;
+}
+
+}  // namespace loyal::config

@@ -1,0 +1,147 @@
+#include "config/epochs.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+
+#include "base/files.h"
+#include "config/validate.h"
+#include "crypto/canonical.h"
+#include "crypto/identity.h"
+
+namespace loyal::config {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view epochs_magic = "LKVE";
+constexpr std::uint16_t epochs_version = 1;
+constexpr std::uintmax_t epochs_bytes_max = std::uintmax_t{256} << 20U;
+
+Bytes epochs_head(const crypto::Digest& cluster_id) {
+    return crypto::CanonicalWriter().raw(view_of(epochs_magic)).number(epochs_version).digest(cluster_id).take();
+}
+
+// In the order in which they are tried.
+std::vector<fs::path> cache_files(const Cluster& cluster) {
+    if (cluster.directory.empty()) {
+        return {};
+    }
+    std::vector<fs::path> files{cluster.directory / "cluster.epochs"};
+    const char *cache = ::secure_getenv("XDG_CACHE_HOME"), *home = ::secure_getenv("HOME");
+    const fs::path folder = cache != nullptr ? fs::path(cache) : home != nullptr ? fs::path(home) / ".cache" : "";
+    if (folder.is_absolute()) {
+        files.push_back(folder / "loyalkv" / (cluster.cluster_id.hex() + ".epochs"));
+    }
+    return files;
+}
+
+}  // namespace
+
+ReplicaEntry entry_of(const Cluster& cluster, const consensus::Member& member) {
+    const ReplicaEntry* founder = cluster.founded().replica(member.number);
+    const consensus::Address& address = member.address;
+    const bool is_founder = founder != nullptr && founder->name == member.name;  // whatever its key is now
+    ReplicaEntry entry = founder != nullptr && (is_founder || address.host.empty()) ? *founder : ReplicaEntry();
+    if (!address.host.empty()) {
+        if (entry.advertise != address.host && entry.listen != "::" && entry.listen != "0.0.0.0") {
+            entry.listen = listen_of(address.host);
+        }
+        entry.advertise = address.host;
+        entry.peer_port = address.peer_port;
+        entry.client_port = address.client_port;
+        entry.http_port = address.http_port;
+    }
+    entry.id = member.number;
+    entry.name = member.name;
+    entry.public_key = member.key;
+    return entry;
+}
+
+Cluster in_epoch(const Cluster& cluster, const consensus::Membership& membership) {
+    Cluster now = cluster.founded();
+    if (membership.handovers.empty()) {
+        return now;
+    }
+    const consensus::Roster& roster = membership.roster();
+    now.as_founded = std::make_shared<const Cluster>(now);
+    now.as_changed = std::make_shared<const consensus::Membership>(membership);
+    now.window = roster.window;
+    now.checkpoint_interval = roster.checkpoint_interval;
+    now.history_revisions = roster.history_revisions;
+    now.replicas.clear();
+    for (const consensus::Member& member : roster.members) {
+        now.replicas.push_back(entry_of(cluster, member));
+    }
+    return now;
+}
+
+Result<Cluster> with_handovers(const Cluster& cluster, ByteView handovers, const consensus::Vouched& vouched) {
+    consensus::Membership membership = cluster.membership();
+    TRY(membership.learn(handovers, crypto::Ed25519Verifier(), vouched));
+    return in_epoch(cluster, membership);
+}
+
+Result<void> write_epochs(const fs::path& file, const consensus::Membership& membership) {
+    crypto::CanonicalWriter out;
+    out.raw(epochs_head(membership.context.cluster_id)).raw(membership.handovers_from({}));
+    out.digest(crypto::digest_of("epochs", out.view()));
+    return replace_file(file, out.view(), 0644);
+}
+
+Result<Cluster> with_epochs_of(const Cluster& cluster, const fs::path& file) {
+    std::error_code error;
+    const std::uintmax_t size = fs::file_size(file, error);
+    Bytes bytes(error ? 0 : std::min(size, epochs_bytes_max));
+    bytes.resize(TRY(read_file(file, bytes, Secrecy::open_to_all)));
+
+    const Bytes head = epochs_head(cluster.cluster_id);
+    const ByteView sealed = ByteView(bytes).first(bytes.size() - std::min(bytes.size(), sizeof(crypto::Digest)));
+    if (sealed.size() < head.size() || !std::ranges::equal(head, sealed.first(head.size())) ||
+        !std::ranges::equal(crypto::digest_of("epochs", sealed).bytes, ByteView(bytes).subspan(sealed.size()))) {
+        return fail(Errc::corrupted, file.string() + " is damaged, or of another cluster");
+    }
+    auto changed = with_handovers(cluster, sealed.subspan(head.size()), {.all = true});
+    return changed ? changed : fail(Errc::corrupted, file.string() + ": " + changed.error().message);
+}
+
+Cluster with_cached_epochs(const Cluster& cluster) {
+    Cluster newest = cluster;
+    for (const fs::path& file : cache_files(cluster)) {
+        if (auto cached = with_epochs_of(newest, file)) {
+            newest = std::move(*cached);
+        }
+    }
+    return newest;
+}
+
+// Another client here may have got further meanwhile.
+void cache_epochs(const Cluster& cluster) {
+    const consensus::Membership newest = with_cached_epochs(cluster).membership();
+    std::error_code error;
+    if (!fs::is_directory(cluster.directory, error)) {
+        return;
+    }
+    for (const fs::path& file : cache_files(cluster)) {
+        if (make_folders(file.parent_path()) && write_epochs(file, newest)) {
+            return;
+        }
+    }
+}
+
+std::uint64_t ms_since_epochs_cached(const Cluster& cluster) {
+    std::optional<fs::file_time_type> newest;
+    for (const fs::path& file : cache_files(cluster)) {
+        std::error_code error;
+        if (const auto written = fs::last_write_time(file, error); !error) {
+            newest = std::max(newest, std::optional(written));
+        }
+    }
+    if (!newest) {
+        return 0;
+    }
+    const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(fs::file_time_type::clock::now() - *newest);
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(age.count(), 1));
+}
+
+}  // namespace loyal::config

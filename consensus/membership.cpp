@@ -1,0 +1,135 @@
+#include "consensus/membership.h"
+
+#include <algorithm>
+#include <set>
+
+#include "consensus/verifier.h"
+#include "crypto/canonical.h"
+
+namespace loyal::consensus {
+namespace {
+
+std::vector<crypto::PublicKey> keys_of(const std::vector<Member>& members) {
+    std::vector<crypto::PublicKey> keys;
+    keys.reserve(members.size());
+    for (const Member& member : members) {
+        keys.push_back(member.key);
+    }
+    return keys;
+}
+
+void follow_handovers(Membership& membership) {
+    const Epoch epoch(static_cast<std::uint32_t>(membership.handovers.size()));
+    const Roster& roster = membership.roster(epoch);
+    membership.context.changes = epoch;
+    membership.replicas = keys_of(roster.members);
+    membership.leavers = keys_of(membership.roster(epoch.minus(1)).members_not_in(roster));
+    membership.window = roster.window;
+    membership.checkpoint_interval = roster.checkpoint_interval;
+}
+
+}  // namespace
+
+BlockRef Membership::first_block() const {
+    return handovers.empty() ? genesis_block(context)
+                             : BlockRef{handovers.back()->last.height, header_id(context, handovers.back()->last)};
+}
+
+CheckpointGrid Membership::grid() const {
+    CheckpointGrid heights(handovers.empty() ? checkpoint_interval : founders->checkpoint_interval);
+    for (const auto& handover : handovers) {
+        heights.change(handover->last.height, handover->decision.roster.checkpoint_interval);
+    }
+    return heights;
+}
+
+ReplicaId Membership::place_of(const crypto::PublicKey& key) const {
+    const auto member = std::find(replicas.begin(), replicas.end(), key);
+    const auto beyond = member == replicas.end() ? std::find(leavers.begin(), leavers.end(), key) - leavers.begin() : 0;
+    return ReplicaId(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
+}
+
+std::uint16_t Membership::number_of(ReplicaId place) const {
+    if (handovers.empty() || place.value >= first_newcomer()) {
+        return place.value;
+    }
+    return place.value < replicas.size()
+               ? roster().members[place.value].number
+               : roster(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number;
+}
+
+bool Membership::was_ever_member(const crypto::PublicKey& key) const {
+    return founders->member(key) != nullptr || std::any_of(handovers.begin(), handovers.end(), [&](const auto& each) {
+               return each->decision.roster.member(key) != nullptr;
+           });
+}
+
+Membership Membership::in(Epoch earlier) const {
+    Membership then = *this;
+    if (earlier < epoch()) {
+        then.handovers.resize(earlier.value);
+        follow_handovers(then);
+    }
+    return then;
+}
+
+Result<void> Membership::check(const Handover& handover, const crypto::SignatureVerifier& signatures,
+                               const Vouched& vouched) const {
+    const auto& [last, decision, commit] = handover;
+    if (!founders || (last.flags & flag_last) == 0 || last.body_root != decision.id() ||
+        epoch_of(last.view) != epoch() || last.height <= first_block().height) {
+        return fail(Errc::unauthentic, "a handover whose block does not end this epoch with it");
+    }
+    TRY(check_successor(fault_model, roster(), decision.roster));
+
+    const crypto::Digest id = decision.roster.id();
+    const Bytes approved = approval_bytes(context.cluster_id, id);
+    std::set<crypto::PublicKey> approvers;
+    for (const Approval& approval : decision.approvals) {
+        if (roster().approver(approval.key) != nullptr &&
+            signatures.verify(approval.key, approved, approval.signature)) {
+            approvers.insert(approval.key);
+        }
+    }
+    const bool excused = roster().approvals == 0 && (vouched.all || vouched.roster == id);
+    if (approvers.size() < roster().approvals_needed() && !excused) {
+        return fail(Errc::unauthentic, "a handover without enough approvals");
+    }
+
+    if (fault_model == FaultModel::crash && !commit) {
+        return {};
+    }
+    if (!commit || commit->kind != CertKind::commit || commit->target != last) {
+        return fail(Errc::unauthentic, "a handover without its commit certificate");
+    }
+    return MessageVerifier(*this, signatures).check_certificate(*commit);
+}
+
+void Membership::enter(std::shared_ptr<const Handover> checked) {
+    handovers.push_back(std::move(checked));
+    follow_handovers(*this);
+}
+
+Bytes Membership::handovers_from(Epoch from, std::size_t most) const {
+    crypto::CanonicalWriter out;
+    for (std::size_t i = from.value; i < handovers.size() && i - from.value < most; ++i) {
+        out.sized(encode_handover(*handovers[i]));
+    }
+    return out.take();
+}
+
+Result<void> Membership::learn(ByteView encoded, const crypto::SignatureVerifier& signatures, const Vouched& vouched) {
+    for (crypto::CanonicalReader reader(encoded); reader.left() > 0;) {
+        Handover handover = TRY(decode_handover(reader.sized(limits::handover_bytes_max)));
+        const Epoch ends = epoch_of(handover.last.view);
+        if (ends >= epoch()) {
+            TRY(check(handover, signatures, vouched));
+            enter(std::make_shared<const Handover>(std::move(handover)));
+        } else if (handovers[ends.value]->last != handover.last) {
+            return fail(Errc::unauthentic, "epoch " + std::to_string(ends.value) + " is known to have ended otherwise");
+        }
+    }
+    return {};
+}
+
+}  // namespace loyal::consensus

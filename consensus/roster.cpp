@@ -1,0 +1,134 @@
+#include "consensus/roster.h"
+
+#include <algorithm>
+#include <set>
+
+namespace loyal::consensus {
+namespace {
+
+template <class Entry, class Field>
+const Entry* entry_with(const std::vector<Entry>& entries, Field Entry::*field, const Field& value) {
+    const auto found =
+        std::find_if(entries.begin(), entries.end(), [&](const Entry& each) { return each.*field == value; });
+    return found == entries.end() ? nullptr : &*found;
+}
+
+Result<void> demand(bool holds, const std::string& what) {
+    return holds ? Result<void>() : fail(Errc::invalid_argument, what);
+}
+
+Result<void> demand_within(const std::string& what, std::uint64_t value, std::uint64_t least, std::uint64_t most) {
+    return demand(least <= value && value <= most, what + " would be " + std::to_string(value) + "; it has to be " +
+                                                       std::to_string(least) + " to " + std::to_string(most));
+}
+
+// Names become parts of paths, and both names and hosts of lines in logs.
+bool is_plain(const std::string& text, std::string_view signs) {
+    return std::all_of(text.begin(), text.end(), [&](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               signs.find(c) != std::string_view::npos;
+    });
+}
+
+bool is_name(const std::string& text) {
+    return text.size() <= limits::client_name_bytes_max && is_plain(text, "._-") && is_plain(text.substr(0, 1), "");
+}
+
+Result<void> check_member(const Roster& roster, const Member& member) {
+    const std::string who = "replica " + std::to_string(member.number);
+    const Member* same_key = roster.member(member.key);
+    const Member* same_number = roster.member(member.number);
+    TRY(demand(same_key == nullptr || same_key == same_number, who + " has the key of another replica"));
+    TRY(demand(same_number != nullptr || member.number >= roster.unused_number,
+               who + " has a number that was used before"));
+    TRY(demand(is_name(member.name),
+               who + " has a name of other signs than letters, digits, dots, dashes and underscores"));
+    const Address& at = member.address;
+    const bool as_in_file = at == Address() && same_number != nullptr && same_number->address == at;
+    const bool whole = !at.host.empty() && at.host.size() <= limits::host_bytes_max && is_plain(at.host, "._-:") &&
+                       at.peer_port != 0 && at.client_port != 0 && at.http_port != 0;
+    return demand(as_in_file || whole, who + " needs a host name or an address, and three ports");
+}
+
+Result<void> check_members(FaultModel model, const Roster& roster, const Roster& next) {
+    TRY(demand_within("the number of replicas", next.members.size(),
+                      model == FaultModel::byzantine ? 4 : limits::replicas_min, limits::replicas_max));
+    std::set<crypto::PublicKey> keys;
+    int below = -1;
+    for (const Member& member : next.members) {
+        TRY(check_member(roster, member));
+        TRY(demand(keys.insert(member.key).second && member.number > below, "two replicas have one key or one number"));
+        below = member.number;
+    }
+    return demand(next.unused_number == std::max<int>(roster.unused_number, below + 1),
+                  "replicas are numbered wrongly");
+}
+
+Result<void> check_approvers(const Roster& next) {
+    TRY(demand_within("the number of approvers", next.approvers.size(), 1, limits::approvers_max));
+    for (std::size_t i = 0; i < next.approvers.size(); ++i) {
+        const Approver& approver = next.approvers[i];
+        TRY(demand(!approver.name.empty() && is_name(approver.name), "an approver has no name that a client can have"));
+        TRY(demand(i == 0 || next.approvers[i - 1].key < approver.key,
+                   "approver " + approver.name + " is there twice"));
+    }
+    return demand_within("approvals", next.approvals, 1, next.approvers.size());
+}
+
+Result<void> check_settings(const Roster& roster, const Roster& next) {
+    TRY(demand_within("window", next.window, 1, limits::window_max));
+    TRY(demand_within("history_revisions", next.history_revisions, limits::history_revisions_min,
+                      limits::history_revisions_max));
+    if (roster.checkpoint_interval == 0) {
+        return demand(next.checkpoint_interval == 0, "a cluster that began without checkpoints cannot have any");
+    }
+    return demand_within("checkpoint_interval (at least 4 windows)", next.checkpoint_interval, 4 * next.window,
+                         limits::checkpoint_interval_max);
+}
+
+}  // namespace
+
+crypto::Digest Roster::id() const {
+    return epoch.value == 0 ? previous : crypto::digest_of("epoch", encode_roster(*this));
+}
+
+const Member* Roster::member(const crypto::PublicKey& key) const {
+    return entry_with(members, &Member::key, key);
+}
+
+const Member* Roster::member(std::uint16_t number) const {
+    return entry_with(members, &Member::number, number);
+}
+
+const Approver* Roster::approver(const crypto::PublicKey& key) const {
+    return entry_with(approvers, &Approver::key, key);
+}
+
+std::vector<Member> Roster::members_not_in(const Roster& other) const {
+    std::vector<Member> rest = members;
+    std::erase_if(rest, [&](const Member& each) { return other.member(each.key) != nullptr; });
+    return rest;
+}
+
+Roster Roster::successor() const {
+    Roster next = *this;
+    next.epoch = epoch.next();
+    next.previous = id();
+    next.approvals = static_cast<std::uint8_t>(approvals_needed());
+    return next;
+}
+
+Result<void> check_successor(FaultModel model, const Roster& roster, const Roster& next) {
+    TRY(demand(next.epoch == roster.epoch.next() && next.previous == roster.id(),
+               "it is no change of epoch " + std::to_string(roster.epoch.value)));
+    TRY(check_members(model, roster, next));
+    TRY(check_approvers(next));
+    return check_settings(roster, next);
+}
+
+// The id binds the epoch.
+Bytes approval_bytes(const crypto::Digest& cluster_id, const crypto::Digest& roster_id) {
+    return signed_bytes({cluster_id, Epoch()}, SignDomain::approval, roster_id.view());
+}
+
+}  // namespace loyal::consensus

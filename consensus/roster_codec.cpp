@@ -1,0 +1,187 @@
+// Canonical bytes of roster.h and governance.h. Each layout is written down once, for both directions.
+#include <algorithm>
+#include <type_traits>
+
+#include "consensus/governance.h"
+#include "crypto/canonical.h"
+
+namespace loyal::consensus {
+namespace {
+
+constexpr std::uint16_t roster_format = 1;
+constexpr std::size_t entries_max = 32;  // of any list
+static_assert(limits::replicas_max <= entries_max && limits::approvers_max <= entries_max);
+
+template <class Value, class Type>
+concept Is = std::is_same_v<std::remove_const_t<Value>, Type>;
+
+void lay_out(auto& bytes, Is<Member> auto& of) {
+    bytes(of.number, of.name, of.key, of.address.host, of.address.peer_port, of.address.client_port,
+          of.address.http_port);
+}
+void lay_out(auto& bytes, Is<Approver> auto& of) {
+    bytes(of.name, of.key);
+}
+void lay_out(auto& bytes, Is<Approval> auto& of) {
+    bytes(of.key, of.signature);
+}
+void lay_out(auto& bytes, Is<Newcomer> auto& of) {
+    bytes(of.key, of.folder);
+}
+void lay_out(auto& bytes, Is<Readiness> auto& of) {
+    bytes(of.key, of.folder, of.until.packed);
+}
+void lay_out(auto& bytes, Is<Roster> auto& of) {
+    bytes.fixed(roster_format);
+    bytes(of.epoch.value, of.previous, of.expires.packed, of.window, of.checkpoint_interval, of.history_revisions,
+          of.unused_number, of.approvals, of.approvers, of.members);
+}
+void lay_out(auto& bytes, Is<Decision> auto& of) {
+    bytes(of.roster, of.approvals, of.newcomers);
+}
+void lay_out(auto& bytes, Is<Handover> auto& of) {
+    bytes(of.last, of.decision, of.commit);
+}
+void lay_out(auto& bytes, Is<Proposal> auto& of) {
+    bytes(of.roster, of.author, of.since.packed, of.approved, of.approvals, of.withdrawals, of.ready);
+}
+void lay_out(auto& bytes, Is<Governance> auto& of) {
+    bytes(of.roster, of.proposals, of.decision, of.last.value);
+}
+
+struct LayoutWriter {
+    crypto::CanonicalWriter out;
+
+    void operator()(const auto&... fields) { (put(fields), ...); }
+    void fixed(std::uint16_t number) { out.number(number); }
+
+    void put(const std::string& text) { out.sized(view_of(text)); }
+    void put(const Header& header) { out.raw(encode_header(header)); }
+    void put(const Certificate& certificate) { out.sized(encode_certificate(certificate)); }
+    template <class Value>
+    void put(const std::optional<Value>& value) {
+        put(value.has_value());
+        if (value) {
+            put(*value);
+        }
+    }
+    template <class Value>
+    void put(const std::vector<Value>& values) {
+        out.number(static_cast<std::uint16_t>(values.size()));
+        for (const Value& value : values) {
+            put(value);
+        }
+    }
+    template <class Value>
+    void put(const Value& value) {
+        if constexpr (std::is_integral_v<Value>) {
+            out.number(value);
+        } else if constexpr (requires { value.bytes; }) {
+            out.raw(value.bytes);
+        } else {
+            lay_out(*this, value);
+        }
+    }
+};
+
+struct LayoutReader {
+    crypto::CanonicalReader in;
+
+    void operator()(auto&... fields) { (take(fields), ...); }
+    void fixed(std::uint16_t number) { expect(in.number<std::uint16_t>() == number); }
+
+    void expect(bool holds) {
+        if (!holds) {
+            in.reject();
+        }
+    }
+    template <class Value>
+    void adopt(Result<Value> decoded, Value& value) {
+        expect(decoded.has_value());
+        value = std::move(decoded).value_or(Value());
+    }
+    void take(bool& flag) {
+        const auto number = in.number<std::uint8_t>();
+        expect(number <= 1);
+        flag = number == 1;
+    }
+    void take(std::string& text) { text = string_of(in.sized(limits::host_bytes_max)); }
+    void take(Header& header) { adopt(decode_header(in.raw(header_bytes)), header); }
+    void take(Certificate& certificate) {
+        adopt(decode_certificate(in.sized(limits::handover_bytes_max)), certificate);
+    }
+    template <class Value>
+    void take(std::optional<Value>& value) {
+        bool present = false;
+        take(present);
+        if (present) {
+            take(value.emplace());
+        }
+    }
+    template <class Value>
+    void take(std::vector<Value>& values) {
+        const auto count = in.number<std::uint16_t>();
+        expect(count <= entries_max);
+        while (in.ok() && values.size() < count) {
+            take(values.emplace_back());
+        }
+    }
+    template <class Value>
+    void take(Value& value) {
+        if constexpr (std::is_integral_v<Value>) {
+            value = in.number<Value>();
+        } else if constexpr (requires { value.bytes; }) {
+            const ByteView bytes = in.raw(value.bytes.size());
+            std::copy(bytes.begin(), bytes.end(), value.bytes.begin());
+        } else {
+            lay_out(*this, value);
+        }
+    }
+};
+
+Bytes laid_out(const auto& value) {
+    LayoutWriter writer;
+    writer(value);
+    return writer.out.take();
+}
+
+template <class Value>
+Result<Value> read_laid_out(ByteView bytes, const char* what) {
+    LayoutReader reader{crypto::CanonicalReader(bytes)};
+    Value value;
+    reader(value);
+    return reader.in.finish() ? Result<Value>(std::move(value))
+                              : fail(Errc::invalid_argument, std::string("malformed ") + what);
+}
+
+}  // namespace
+
+crypto::Digest Decision::id() const {
+    return crypto::digest_of("decision", laid_out(*this));
+}
+
+Bytes encode_roster(const Roster& roster) {
+    return laid_out(roster);
+}
+
+Result<Roster> decode_roster(ByteView bytes) {
+    return read_laid_out<Roster>(bytes, "roster");
+}
+
+Bytes encode_handover(const Handover& handover) {
+    return laid_out(handover);
+}
+
+Result<Handover> decode_handover(ByteView bytes) {
+    return read_laid_out<Handover>(bytes, "handover");
+}
+
+Bytes encode_governance(const Governance& governance) {
+    return laid_out(governance);
+}
+
+Result<Governance> decode_governance(ByteView bytes) {
+    return read_laid_out<Governance>(bytes, "record of the members");
+}
+
+}  // namespace loyal::consensus

@@ -1,0 +1,234 @@
+#include "kvstore/state/governor.h"
+
+#include <algorithm>
+
+#include "consensus/quorum.h"
+#include "kvstore/operation/operation_codec.h"
+#include "kvstore/state/state_writer.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Proposal;
+
+auto find_proposal(auto& proposals, const crypto::Digest& change) {
+    return std::find_if(proposals.begin(), proposals.end(),
+                        [&](const Proposal& each) { return each.roster.id() == change; });
+}
+
+}  // namespace
+
+std::optional<MembersStep> ready_in(const consensus::Envelope& envelope) {
+    if (envelope.count != 1 || envelope.operations.empty() ||
+        envelope.operations.front() != static_cast<std::uint8_t>(OperationKind::members_step)) {
+        return std::nullopt;
+    }
+    const auto operations = decode_operations(envelope.operations, 1);
+    const auto* step = operations ? &std::get<MembersStep>(operations->front().operation) : nullptr;
+    return step != nullptr && step->kind == MembersStep::Kind::ready ? std::optional(*step) : std::nullopt;
+}
+
+// A READY counts up to its envelope's not_after, so that a copy of an old one is worth nothing.
+bool is_awaited(const consensus::Governance& governance, const consensus::Envelope& envelope, const MembersStep& ready,
+                consensus::Hlc now) {
+    const Proposal* change = governance.approved();
+    return change != nullptr && !governance.decision && change->roster.member(envelope.key) != nullptr &&
+           envelope.not_after >= now && !change->is_ready(envelope.key, envelope.not_after) &&
+           change->roster.id() == ready.change;
+}
+
+Governor::Governor(const Charter& charter, std::shared_ptr<const consensus::Governance>& governance,
+                   StateWriter& writer)
+    : charter_(charter), governance_(governance), writer_(writer) {}
+
+void Governor::begin_block() {
+    const auto is_expired = [this](const Proposal& each) { return each.roster.expires < writer_.meta().hlc; };
+    if (governance_->decision) {
+        if (writer_.meta().height > governance_->last) {
+            enter_epoch();
+        }
+    } else if (std::any_of(governance_->proposals.begin(), governance_->proposals.end(), is_expired)) {
+        std::erase_if(changed().proposals, is_expired);
+    }
+}
+
+consensus::Governance& Governor::changed() {
+    if (!changed_) {
+        governance_ = changed_ = std::make_shared<consensus::Governance>(*governance_);
+    }
+    return *changed_;
+}
+
+// ---- People: G3
+
+bool Governor::operates(const crypto::PublicKey& key) const {
+    const ClientRecord* client = writer_.clients().find(consensus::client_id_of(key));
+    return client != nullptr && is_operator(*client);
+}
+
+bool Governor::needs(const crypto::PublicKey& client) const {
+    if (!charter_.founders) {
+        return false;
+    }
+    const Proposal* change = governance_->approved();
+    return (roster().approvals != 0 && roster().approver(client) != nullptr) ||
+           (change != nullptr && change->roster.approver(client) != nullptr);
+}
+
+// Entry: it is an operator's.
+bool Governor::may_approve(const crypto::PublicKey& key) const {
+    const auto& approvers = roster().approvers;
+    return roster().approver(key) != nullptr ||
+           (roster().approvals == 0 &&
+            std::none_of(approvers.begin(), approvers.end(), [this](const auto& each) { return operates(each.key); }));
+}
+
+bool Governor::holds(const consensus::Approval& approval, const crypto::Digest& change) const {
+    return charter_.signatures->verify(approval.key, consensus::approval_bytes(charter_.founders->id(), change),
+                                       approval.signature);
+}
+
+Status Governor::apply(const crypto::PublicKey& caller, const MembersStep& step) {
+    if (!charter_.founders || !may_approve(caller)) {
+        return Status::denied;
+    }
+    if (governance_->decision) {
+        return Status::exists;
+    }
+    switch (step.kind) {
+        case MembersStep::Kind::propose: return propose({caller, step.approval}, step.roster);
+        case MembersStep::Kind::approve: return approve({caller, step.approval}, step.change);
+        case MembersStep::Kind::withdraw: return withdraw(caller, step.change);
+        case MembersStep::Kind::ready: break;
+    }
+    return Status::invalid;
+}
+
+Status Governor::propose(const consensus::Approval& approval, ByteView encoded) {
+    const auto next = consensus::decode_roster(encoded);
+    if (next && next->previous != roster().id()) {
+        return Status::mismatch;
+    }
+    const consensus::Hlc now = writer_.meta().hlc;
+    const auto was_dismissed = [this](const consensus::Approver& each) {
+        return roster().approver(each.key) != nullptr && !operates(each.key);
+    };
+    if (!next || !check_successor(charter_.fault_model, roster(), *next) || next->expires < now ||
+        next->expires.wall_ms() > now.wall_ms() + limits::proposal_ms_max ||
+        std::any_of(next->approvers.begin(), next->approvers.end(), was_dismissed) || !holds(approval, next->id())) {
+        return Status::invalid;
+    }
+    if (find_proposal(governance_->proposals, next->id()) == governance_->proposals.end()) {
+        if (governance_->approved() != nullptr) {
+            return Status::exists;
+        }
+        std::erase_if(changed().proposals, [&](const Proposal& each) { return each.author == approval.key; });
+        changed().proposals.push_back({*next, approval.key, now});
+    }
+    return approve(approval, next->id());
+}
+
+Status Governor::approve(const consensus::Approval& approval, const crypto::Digest& change) {
+    std::vector<Proposal>& proposals = changed().proposals;
+    const auto proposal = find_proposal(proposals, change);
+    if (proposal == proposals.end()) {
+        return Status::not_found;
+    }
+    if (!holds(approval, change)) {
+        return Status::invalid;
+    }
+    if (proposal->approved) {
+        return Status::ok;
+    }
+    std::erase_if(proposal->approvals, [&](const auto& each) { return each.key == approval.key; });
+    proposal->approvals.push_back(approval);
+    if (proposal->approvals.size() >= roster().approvals_needed()) {
+        proposal->approved = true;
+        std::erase_if(proposals, [](const Proposal& each) { return !each.approved; });
+    }
+    return Status::ok;
+}
+
+// Before it is approved, others than its author take back only their own approval.
+Status Governor::withdraw(const crypto::PublicKey& caller, const crypto::Digest& change) {
+    std::vector<Proposal>& proposals = changed().proposals;
+    const auto proposal = find_proposal(proposals, change);
+    if (proposal == proposals.end()) {
+        return Status::not_found;
+    }
+    if (proposal->approved) {
+        std::erase(proposal->withdrawals, caller);
+        proposal->withdrawals.push_back(caller);
+    } else {
+        std::erase_if(proposal->approvals, [&](const auto& each) { return each.key == caller; });
+    }
+    if (proposal->approved ? proposal->withdrawals.size() >= roster().approvals_needed() : proposal->author == caller) {
+        proposals.erase(proposal);
+    }
+    return Status::ok;
+}
+
+// ---- Replicas: G4
+
+void Governor::take_ready(const consensus::Envelope& envelope, const MembersStep& ready) {
+    const consensus::Hlc now = writer_.meta().hlc;
+    if (is_awaited(*governance_, envelope, ready, now) &&
+        envelope.not_after.wall_ms() <= now.wall_ms() + limits::ready_ms) {
+        std::vector<consensus::Readiness>& all = changed().proposals.front().ready;
+        std::erase_if(all, [&](const auto& each) { return each.key == envelope.key; });
+        all.push_back({envelope.key, ready.folder, envelope.not_after});
+    }
+}
+
+void Governor::decide(const Proposal& proposal) {
+    consensus::Decision decision{proposal.roster, proposal.approvals, {}};
+    std::size_t ready = 0;
+    for (const consensus::Member& member : proposal.roster.members) {
+        const bool is_ready = proposal.is_ready(member.key, writer_.meta().hlc);
+        ready += is_ready ? 1 : 0;
+        if (roster().member(member.key) == nullptr) {
+            if (!is_ready) {
+                return;
+            }
+            decision.newcomers.push_back({member.key, proposal.readiness(member.key)->folder});
+        }
+    }
+    if (ready >= consensus::Quorum::of(charter_.fault_model, proposal.roster.members.size()).q) {
+        changed_->decision = std::move(decision);
+        changed_->last = writer_.meta().height.plus(roster().window);
+    }
+}
+
+void Governor::end_block() {
+    if (!changed_) {
+        return;
+    }
+    if (changed_->approved() != nullptr && !changed_->decision) {
+        decide(*changed_->approved());
+    }
+    writer_.put(StateTable::meta, view_of(governance_key), encode_governance(*changed_));
+}
+
+// ---- The next epoch: G15
+
+void Governor::enter_epoch() {
+    consensus::Roster next = governance_->decision->roster;
+    for (const consensus::Approver& approver : next.approvers) {
+        if (!operates(approver.key)) {
+            make_operator(approver);
+        }
+    }
+    changed() = {std::move(next), {}, {}, {}};
+}
+
+void Governor::make_operator(const consensus::Approver& approver) {
+    const consensus::ClientId id = consensus::client_id_of(approver.key);
+    const ClientRecord* known = writer_.clients().find(id);
+    std::string name = known != nullptr ? known->name : approver.name;
+    for (unsigned tries = 0; known == nullptr && writer_.clients().find_name(name); ++tries) {
+        name = "approver-" + std::to_string(tries);
+    }
+    writer_.put_client(id, client_with(name, approver.key, rights_all));
+}
+
+}  // namespace loyal::kvstore

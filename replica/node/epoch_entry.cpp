@@ -1,0 +1,81 @@
+#include "replica/node/epoch_entry.h"
+
+namespace loyal::replica {
+namespace {
+
+constexpr std::size_t held_inputs_max = 32;
+
+// The handover that brought this key in names another folder, and this one has no votes from then on.
+bool is_other_folder(const consensus::Membership& membership, const NodeOptions& options, consensus::Epoch voted_in) {
+    const crypto::PublicKey& key = membership.replicas[options.core.self.value];
+    for (std::size_t ended = membership.handovers.size(); ended-- > voted_in.value;) {
+        for (const consensus::Newcomer& newcomer : membership.handovers[ended]->decision.newcomers) {
+            if (newcomer.key == key) {
+                return newcomer.folder != options.folder;
+            }
+        }
+    }
+    return false;
+}
+
+}  // namespace
+
+std::optional<consensus::Handover> own_handover(const Standing& standing, const kvstore::ConsensusLog& log) {
+    const consensus::Governance* governance = standing.governance.get();
+    if (!standing.is_over() || governance->epoch() != standing.membership.epoch()) {
+        return std::nullopt;
+    }
+    auto range = log.committed_range(governance->last, governance->last, 0);
+    // A state that diverged may have decided something else.
+    if (!range || range->headers.size() != 1 || range->headers.front().body_root != governance->decision->id()) {
+        return std::nullopt;
+    }
+    return consensus::Handover{range->headers.front(), *governance->decision, std::move(range->certificate)};
+}
+
+consensus::ReplicaId place_in(const consensus::Membership& membership, const crypto::PublicKey& key,
+                              const consensus::VotingState& voting) {
+    return membership.place_of(consensus::epoch_of(voting.entered) > membership.epoch() ? crypto::PublicKey() : key);
+}
+
+consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::Membership& membership,
+                              const NodeOptions& options) {
+    const consensus::View first = consensus::first_view_of(membership.epoch());
+    const bool is_guest = options.core.self.value >= membership.replicas.size();
+    if (recovered.voting.entered >= first && !is_guest) {
+        return recovered;
+    }
+    bool amnesiac = recovered.voting.amnesiac || !recovered.votes_lost.empty();
+    if (is_guest) {
+        recovered.votes_lost.clear();  // the log has written that itself
+    } else if (!amnesiac && is_other_folder(membership, options, consensus::epoch_of(recovered.voting.entered)) &&
+               consensus::RuleSet(options.core.rules_off).has("G8-folder")) {
+        amnesiac = true;
+        recovered.votes_lost = "its key became a member with another data folder";
+    }
+    const consensus::BlockRef genesis = membership.first_block();
+    recovered.voting = {first, first, -1, {first, genesis}, {consensus::LockView(), genesis}, amnesiac};
+    recovered.lock_certificate.reset();
+    recovered.new_view.reset();
+    recovered.view_change.reset();
+    recovered.new_in_epoch = !is_guest;
+    return recovered;
+}
+
+bool RollCall::answer(consensus::ReplicaId from) {
+    missing_ -= answered_.at(from.value) ? 0 : 1;
+    answered_[from.value] = true;
+    return missing_ == 0;
+}
+
+void RollCall::hold(const consensus::Input& input) {
+    const bool comes_once = std::holds_alternative<consensus::CheckpointReady>(input) ||
+                            std::holds_alternative<consensus::StateLost>(input);
+    const bool is_said =
+        std::holds_alternative<consensus::Received>(input) || std::holds_alternative<consensus::Submitted>(input);
+    if (comes_once || (is_said && held_.size() < held_inputs_max)) {
+        held_.push_back(input);
+    }
+}
+
+}  // namespace loyal::replica

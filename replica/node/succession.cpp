@@ -1,0 +1,99 @@
+#include "replica/node/succession.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace loyal::replica {
+namespace {
+
+// Less than a READY may claim, by more than clocks differ.
+constexpr std::uint64_t ready_for_ms = limits::ready_ms - 10'000;
+constexpr std::uint64_t ready_renewed_ms = 20'000;
+constexpr std::uint64_t ready_again_heartbeats = 8;  // while the state does not have it
+
+}  // namespace
+
+void Succession::heard(consensus::ReplicaId member, const consensus::Heartbeat& beat) {
+    if (standing_.has_left()) {
+        confirmed_.at(member.value) = beat.committed >= standing_.membership.first_block().height;
+    }
+}
+
+bool Succession::may_retire() const {
+    return static_cast<std::size_t>(std::count(confirmed_.begin(), confirmed_.end(), true)) >= standing_.quorum.q;
+}
+
+std::optional<consensus::Envelope> Succession::tick(std::uint64_t now_ms, bool serving) {
+    if (now_ms < next_look_ms_) {
+        return std::nullopt;
+    }
+    const std::uint64_t heartbeat_ms = standing_.options.core.heartbeat_ms;
+    next_look_ms_ = now_ms + heartbeat_ms;
+    tell_height();
+
+    const consensus::Proposal* change = standing_.change();
+    if (change == nullptr || standing_.governance->decision || standing_.has_left()) {
+        goal_.reset();
+        return std::nullopt;
+    }
+    if (!keeps_up(now_ms) || !serving || !preparations_.addresses_answer || now_ms < next_ready_ms_) {
+        return std::nullopt;
+    }
+    auto said = say_ready(*change);
+    next_ready_ms_ = said ? now_ms + ready_again_heartbeats * heartbeat_ms : 0;
+    return said;
+}
+
+// Members tell guests, and who left tells members.
+void Succession::tell_height() {
+    const consensus::Membership& membership = standing_.membership;
+    std::size_t from = 0, to = standing_.has_left() ? standing_.quorum.n : 0;
+    if (!standing_.is_guest()) {
+        from = standing_.quorum.n;
+        to = membership.first_newcomer() + standing_.newcomers().size();
+    }
+    consensus::Heartbeat beat;
+    beat.committed = standing_.executed_height;
+    for (std::size_t place = from; place < to; ++place) {
+        peers_.send(consensus::ReplicaId(static_cast<std::uint16_t>(place)), beat);
+    }
+}
+
+// It hears a quorum, and is near what that had a moment ago.
+bool Succession::keeps_up(std::uint64_t now_ms) {
+    const PeersView view = words_.view(now_ms);
+    const auto heard = std::count_if(view.words.begin(), view.words.end(),
+                                     [](const PeerWord& word) { return !word.silent && word.refused.empty(); });
+    const auto goal = std::exchange(goal_, view.committed);
+    return static_cast<std::size_t>(heard) + (standing_.is_guest() ? 0 : 1) >= standing_.quorum.q && goal &&
+           !is_far(goal->minus(standing_.executed_height.value).value);
+}
+
+// All READYs of a key have one session and number: when one is executed, no pool waits for another.
+std::optional<consensus::Envelope> Succession::say_ready(const consensus::Proposal& change) {
+    const crypto::Signer* key = change.roster.member(key_.public_key()) != nullptr ? &key_ : preparations_.next_key;
+    if (key == nullptr || change.roster.member(key->public_key()) == nullptr) {
+        return std::nullopt;
+    }
+    const std::uint64_t until_ms = std::max(standing_.wall_ms, standing_.executed_hlc.wall_ms()) + ready_for_ms;
+    const consensus::Readiness* known = change.readiness(key->public_key());
+    if (known != nullptr && known->folder == standing_.options.folder &&
+        known->until.wall_ms() + ready_renewed_ms > until_ms) {
+        return std::nullopt;
+    }
+
+    const kvstore::MembersStep ready{
+        kvstore::MembersStep::Kind::ready, {}, change.roster.id(), {}, standing_.options.folder};
+    const consensus::EnvelopeContent content{
+        key->public_key(), consensus::SessionId(1),         consensus::Seq(1), 1, consensus::Hlc(until_ms, 0),
+        consensus::Seq(0), kvstore::encode_operation(ready)};
+    const consensus::ClusterContext& context = standing_.membership.context;
+    const consensus::Envelope envelope =
+        consensus::parse_envelope(
+            std::make_shared<const Bytes>(make_envelope(content, context.cluster_id, context.epoch, key)))
+            .value();
+    peers_.submit({std::nullopt, consensus::Relay{envelope}, {}});
+    return envelope;
+}
+
+}  // namespace loyal::replica
