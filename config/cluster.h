@@ -50,6 +50,8 @@ struct ReplicaEntry {
     std::uint16_t http_port = 0;
     std::string fault;      // experiments only: a fault line that is in force from the start; empty: none
     std::string name = {};  // may be empty
+    // What it binds for HTTP; empty: `listen`. For a new entry: http_listen_of(listen), config/validate.h.
+    std::string http_listen = {};
 
     // What its key, data folder, pid file and log are called in a cluster's folder: its name, else "replica-N".
     [[nodiscard]] std::string stem() const { return name.empty() ? "replica-" + std::to_string(id) : name; }

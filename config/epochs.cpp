@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "base/files.h"
+#include "config/ports.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
@@ -45,7 +46,12 @@ ReplicaEntry entry_of(const Cluster& cluster, const consensus::Member& member) {
     ReplicaEntry entry = founder != nullptr && (is_founder || address.host.empty()) ? *founder : ReplicaEntry();
     if (!address.host.empty()) {
         if (entry.advertise != address.host && entry.listen != "::" && entry.listen != "0.0.0.0") {
+            // HTTP is open to other machines only where the founder's file has it so.
+            const bool stays_here = entry.http_listen.empty() && (entry.listen.empty() || is_loopback(entry.listen));
             entry.listen = listen_of(address.host);
+            if (stays_here) {
+                entry.http_listen = is_loopback(entry.listen) ? entry.listen : http_listen_of(entry.listen);
+            }
         }
         entry.advertise = address.host;
         entry.peer_port = address.peer_port;

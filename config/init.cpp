@@ -115,6 +115,7 @@ Result<void> assign_addresses(const InitOptions& options, Cluster& cluster) {
         replica.id = static_cast<std::uint16_t>(i);
         replica.advertise = options.hosts.empty() ? "127.0.0.1" : options.hosts[i];
         replica.listen = listen_of(replica.advertise);
+        replica.http_listen = http_listen_of(replica.listen);
         replica.peer_port = static_cast<std::uint16_t>(options.base_port + i);
         replica.client_port = static_cast<std::uint16_t>(replica.peer_port + client_port_offset);
         replica.http_port = static_cast<std::uint16_t>(replica.peer_port + http_port_offset);

@@ -144,4 +144,15 @@ bool is_address(const std::string& host) {
     return resolve(host) != nullptr;
 }
 
+bool is_loopback(const std::string& host) {
+    const AddressList list = resolve(host);
+    if (list == nullptr) {
+        return host == "localhost";
+    }
+    if (list->ai_family == AF_INET6) {
+        return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6*>(list->ai_addr)->sin6_addr);
+    }
+    return ntohl(reinterpret_cast<const sockaddr_in*>(list->ai_addr)->sin_addr.s_addr) >> 24U == IN_LOOPBACKNET;
+}
+
 }  // namespace loyal::config

@@ -1,4 +1,4 @@
-// Inside config/ only: ports that are free now, for `cluster init --base-port 0`.
+// Addresses, and ports that are free now, for `cluster init --base-port 0`.
 #pragma once
 
 #include <cstdint>
@@ -16,5 +16,7 @@ namespace loyal::config {
 
 // An IPv4 or IPv6 address, as opposed to a host name.
 [[nodiscard]] bool is_address(const std::string& host);
+// Only this machine can reach it: "localhost", 127.0.0.0/8 or ::1.
+[[nodiscard]] bool is_loopback(const std::string& host);
 
 }  // namespace loyal::config

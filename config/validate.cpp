@@ -89,7 +89,8 @@ Result<void> check_ports(const Cluster& cluster) {
 Result<void> check_hosts(const Cluster& cluster) {
     for (const auto& replica : cluster.replicas) {
         for (const auto& [field, host] :
-             {std::pair("advertise", &replica.advertise), std::pair("listen", &replica.listen)}) {
+             {std::pair("advertise", &replica.advertise), std::pair("listen", &replica.listen),
+              std::pair("http_listen", replica.http_listen.empty() ? &replica.listen : &replica.http_listen)}) {
             if (!is_valid_host(*host)) {
                 return invalid(
                     fmt::format("[[replica]] {} {}: \"{}\" is no host name or address; write it without "
@@ -290,6 +291,10 @@ std::string listen_of(const std::string& host) {
         return "127.0.0.1";
     }
     return is_address(host) ? host : "::";
+}
+
+std::string http_listen_of(const std::string& listen) {
+    return is_loopback(listen) ? "" : "127.0.0.1";
 }
 
 Result<void> check_cluster(const Cluster& cluster) {

@@ -28,6 +28,8 @@ inline constexpr std::uint64_t tenure_blocks_max = 1'000'000'000;
 [[nodiscard]] bool is_valid_host(std::string_view host) noexcept;
 // What a replica binds that is dialled at that host, unless it is told otherwise.
 [[nodiscard]] std::string listen_of(const std::string& host);
+// The http_listen of a new replica: loopback. Empty where `listen` is that already, for release 0.1 refuses the field.
+[[nodiscard]] std::string http_listen_of(const std::string& listen);
 // Everything that concerns more than one field, but not the cluster id. Expects replicas in order of id.
 [[nodiscard]] Result<void> check_cluster(const Cluster& cluster);
 

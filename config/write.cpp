@@ -96,6 +96,10 @@ http_port = {}
 )",
                    replica.id, crypto::to_base64(replica.public_key.bytes), replica.advertise, replica.listen,
                    replica.peer_port, replica.client_port, replica.http_port);
+    if (!replica.http_listen.empty()) {
+        fmt::format_to(out, "http_listen = \"{}\"  # /metrics and /health; other addresses need TLS and a login\n",
+                       replica.http_listen);
+    }
     if (!replica.name.empty()) {
         fmt::format_to(out, "name = \"{}\"\n", replica.name);
     }
