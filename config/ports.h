@@ -9,6 +9,10 @@
 
 namespace loyal::config {
 
+// From a replica's peer port, unless all three are picked from those that are free.
+inline constexpr std::uint16_t client_port_offset = 100;
+inline constexpr std::uint16_t http_port_offset = 200;
+
 // One free TCP port for each of `addresses` (literal IPv4 or IPv6), no two alike. All stay bound until the last one is
 // found. Nothing keeps them free afterwards; they are taken from outside the range from which the system serves
 // outgoing connections, so that only another listener can get in between.

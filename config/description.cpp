@@ -1,0 +1,213 @@
+#include "config/description.h"
+
+#include <fmt/format.h>
+
+#include <toml++/toml.h>
+#include <algorithm>
+#include <set>
+
+#include "base/files.h"
+#include "config/ports.h"
+#include "config/validate.h"
+#include "crypto/canonical.h"
+#include "crypto/identity.h"
+
+namespace loyal::config {
+namespace {
+
+// A key that a description names, and the field in which it signs.
+struct Signatory {
+    std::string_view key_field, signature_field;
+    crypto::PublicKey key;
+};
+
+std::vector<Signatory> signatories_of(const Description& description) {
+    std::vector<Signatory> all{{"public_key", "signature", description.key}};
+    if (description.admin_key) {
+        all.push_back({"admin_key", "admin_signature", *description.admin_key});
+    }
+    if (description.previous_key) {
+        all.push_back({"previous_key", "previous_signature", *description.previous_key});
+    }
+    return all;
+}
+
+// There is no cluster yet, so its id is zero.
+Bytes description_bytes(const Description& description) {
+    const consensus::Address at = description.address.value_or(consensus::Address());
+    crypto::CanonicalWriter out;
+    out.sized(view_of(description.name)).raw(description.key.bytes);
+    out.sized(view_of(at.host)).numbers(at.peer_port, at.client_port, at.http_port);
+    for (const auto& key : {description.admin_key, description.previous_key}) {
+        out.sized(key ? ByteView(key->bytes) : ByteView());
+    }
+    out.raw(description.nonce);
+    return consensus::signed_bytes({}, consensus::SignDomain::description, out.view());
+}
+
+Result<void> check_dialled_host(const std::string& host) {
+    if (!is_valid_host(host) || host.find('%') != std::string::npos || host == "0.0.0.0" || host == "::" ||
+        (host.find(':') != std::string::npos && !is_address(host))) {
+        return invalid(fmt::format(
+            "\"{}\" is nothing that others can dial; give a host name or an address, without port and brackets", host));
+    }
+    return {};
+}
+
+Result<void> check_description(const Description& description) {
+    if (!crypto::is_valid_key_name(description.name)) {
+        return invalid(
+            "a name is 1 to 64 letters, digits, dots, dashes and underscores, and begins with a letter or "
+            "a digit");
+    }
+    if (const auto& at = description.address) {
+        TRY(check_dialled_host(at->host));
+        if (std::set<std::uint16_t>{0, at->peer_port, at->client_port, at->http_port}.size() != 4) {
+            return invalid("a replica needs three different ports");
+        }
+    }
+    std::set<crypto::PublicKey> keys;
+    for (const Signatory& signatory : signatories_of(description)) {
+        if (!crypto::is_valid_public_key(signatory.key) || !keys.insert(signatory.key).second) {
+            return invalid(fmt::format("{}: not an Ed25519 public key of its own", signatory.key_field));
+        }
+    }
+    return {};
+}
+
+// Takes each field out of the table as it is read: what is left in the end is unknown.
+class DescriptionReader {
+ public:
+    explicit DescriptionReader(toml::table table) : table_(std::move(table)) {}
+
+    [[nodiscard]] Result<Description> read() {
+        Description description;
+        description.name = TRY(take<std::string>("name"));
+        description.key = TRY(key("public_key"));
+        description.nonce = TRY(bytes<16>("nonce"));
+        if (table_.contains("host")) {
+            consensus::Address& at = description.address.emplace();
+            at.host = TRY(take<std::string>("host"));
+            at.peer_port = TRY(port("peer_port"));
+            at.client_port = TRY(port("client_port"));
+            at.http_port = TRY(port("http_port"));
+        }
+        if (table_.contains("admin_key")) {
+            description.admin_key = TRY(key("admin_key"));
+        }
+        if (table_.contains("previous_key")) {
+            description.previous_key = TRY(key("previous_key"));
+        }
+        for (const Signatory& signatory : signatories_of(description)) {
+            const crypto::Signature signature{TRY(bytes<64>(signatory.signature_field))};
+            if (!crypto::Ed25519Verifier().verify(signatory.key, description_bytes(description), signature)) {
+                return invalid(fmt::format("it is not what its {} has signed", signatory.key_field));
+            }
+        }
+        if (!table_.empty()) {
+            return invalid(fmt::format("line {}: no such field", table_.cbegin()->second.source().begin.line));
+        }
+        TRY(check_description(description));
+        return description;
+    }
+
+ private:
+    template <class T>
+    [[nodiscard]] Result<T> take(std::string_view field) {
+        const std::optional<T> value = table_[field].value_exact<T>();
+        if (!value) {
+            return invalid(fmt::format("{}: the field is {}", field, table_.contains(field) ? "damaged" : "missing"));
+        }
+        table_.erase(field);
+        return *value;
+    }
+
+    template <std::size_t size>
+    [[nodiscard]] Result<std::array<std::uint8_t, size>> bytes(std::string_view field) {
+        const auto decoded = crypto::from_base64(TRY(take<std::string>(field)));
+        if (!decoded || decoded->size() != size) {
+            return invalid(fmt::format("{}: expected {} bytes in base64", field, size));
+        }
+        std::array<std::uint8_t, size> out{};
+        std::copy(decoded->begin(), decoded->end(), out.begin());
+        return out;
+    }
+
+    [[nodiscard]] Result<crypto::PublicKey> key(std::string_view field) {
+        return bytes<32>(field).map([](const auto& read) { return crypto::PublicKey{read}; });
+    }
+
+    [[nodiscard]] Result<std::uint16_t> port(std::string_view field) {
+        const std::int64_t number = TRY(take<std::int64_t>(field));
+        if (number < 1 || number > UINT16_MAX) {
+            return invalid(fmt::format("{}: {} is not a port", field, number));
+        }
+        return static_cast<std::uint16_t>(number);
+    }
+
+    toml::table table_;
+};
+
+}  // namespace
+
+Result<std::string> sign_description(const Description& description, std::span<const crypto::Signer* const> signers) {
+    TRY(check_description(description));
+    std::string text = fmt::format(
+        "# The public description of a LoyalKV {}. It holds no secret, and is signed: it cannot be edited.\n"
+        "name = \"{}\"\n",
+        description.is_client() ? "client" : "replica", description.name);
+    if (const auto& at = description.address) {
+        text += fmt::format("host = \"{}\"\npeer_port = {}\nclient_port = {}\nhttp_port = {}\n", at->host,
+                            at->peer_port, at->client_port, at->http_port);
+    }
+    text += fmt::format("nonce = \"{}\"\n", crypto::to_base64(description.nonce));
+    for (const Signatory& signatory : signatories_of(description)) {
+        const auto signer = std::find_if(signers.begin(), signers.end(),
+                                         [&](const auto* each) { return each->public_key() == signatory.key; });
+        if (signer == signers.end()) {
+            return fail(Errc::internal, fmt::format("nobody signs for {}", signatory.key_field));
+        }
+        text += fmt::format("{} = \"{}\"\n{} = \"{}\"\n", signatory.key_field, crypto::to_base64(signatory.key.bytes),
+                            signatory.signature_field,
+                            crypto::to_base64((*signer)->sign(description_bytes(description)).bytes));
+    }
+    return text;
+}
+
+Result<Description> parse_description(std::string_view text) {
+    if (text.size() > description_bytes_max) {
+        return invalid(fmt::format("larger than {} bytes", description_bytes_max));
+    }
+    try {
+        return DescriptionReader(toml::parse(text)).read();
+    } catch (const toml::parse_error& error) {  // its text would quote the file, which may be a secret key
+        return invalid(fmt::format("line {}: not TOML", error.source().begin.line));
+    }
+}
+
+Result<Description> load_description(const std::filesystem::path& path) {
+    Bytes text(description_bytes_max);
+    text.resize(TRY(read_file(path, text, Secrecy::open_to_all)));
+    auto description = parse_description(text_of(text));
+    if (!description) {
+        return invalid(fmt::format("{}: {}; take the public description as `loyal key` wrote it", path.string(),
+                                   description.error().message));
+    }
+    return description;
+}
+
+Result<consensus::Address> address_at(const std::string& host, std::uint16_t base_port) {
+    TRY(check_dialled_host(host));
+    if (base_port == 0) {
+        const auto ports = TRY(find_free_ports(std::vector<std::string>(3, listen_of(host))));
+        return consensus::Address{host, ports[0], ports[1], ports[2]};
+    }
+    if (base_port > UINT16_MAX - http_port_offset) {
+        return invalid(fmt::format("--base-port: {} leaves no room for the other two ports; give at most {}", base_port,
+                                   UINT16_MAX - http_port_offset));
+    }
+    return consensus::Address{host, base_port, static_cast<std::uint16_t>(base_port + client_port_offset),
+                              static_cast<std::uint16_t>(base_port + http_port_offset)};
+}
+
+}  // namespace loyal::config
