@@ -10,3 +10,11 @@ loyal_library(loyal_scout SOURCES epoch_scout.cpp PUBLIC loyal_config PRIVATE Bo
 
 # loyal_processes: replicas as processes of this machine.
 loyal_library(loyal_processes SOURCES processes.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
+
+if(LOYAL_PROGRAMS)
+    # loyal_local: a replica's local file.
+    loyal_library(loyal_local SOURCES local.cpp PUBLIC loyal_config PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
+
+    # loyal_tls: a server's certificate and key, from files.
+    loyal_library(loyal_tls SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL)
+endif()

@@ -1,20 +1,11 @@
-#include <fmt/format.h>
-
-#include <toml++/toml.h>
-#include <algorithm>
-#include <charconv>
-#include <initializer_list>
 #include <memory>
-#include <optional>
-#include <set>
-#include <utility>
+#include <numeric>
 
 #include "base/files.h"
 #include "base/limits.h"
-#include "config/cluster.h"
 #include "config/epochs.h"
+#include "config/fields.h"
 #include "config/validate.h"
-#include "crypto/identity.h"
 
 namespace loyal::config {
 namespace {
@@ -24,244 +15,133 @@ using consensus::FaultModel;
 constexpr std::size_t file_bytes_max = 1U << 20;
 constexpr std::string_view file_name = "cluster.toml";
 
-std::string quoted_names(std::initializer_list<std::string_view> names) {
-    return fmt::format("{}", fmt::join(names, ", "));
-}
-
-// The fields of one table. The first thing that is wrong is kept in `error`; after that every field reads as its
-// default, so that a caller may take all fields and look at the error once.
-class Fields {
+class ClusterParser {
  public:
-    using Names = std::initializer_list<std::string_view>;
-
-    // `where` is "[cluster]". Whatever is not among `known` is an error.
-    Fields(const toml::table& table, std::string where, std::optional<Error>& error, Names known)
-        : table_(table), where_(std::move(where)), error_(error) {
-        for (const auto& [key, node] : table_) {
-            if (std::find(known.begin(), known.end(), key.str()) == known.end()) {
-                refuse(&node, key.str(), "no such field; " + where_ + " has " + quoted_names(known));
-            }
+    ClusterParser(std::string_view text, const std::filesystem::path& file) {
+        cluster_.directory = file.parent_path();
+        if (text.size() > file_bytes_max) {
+            problems_.add({0, fmt::format("larger than {} bytes", file_bytes_max)});
+        } else if (root_ = problems_.parse(text); root_) {
+            parse(*root_);
         }
     }
 
-    [[nodiscard]] std::string text(std::string_view key, const std::optional<std::string>& absent = {}) {
-        const auto* node = find(key, absent.has_value());
-        if (node == nullptr) {
-            return absent.value_or("");
-        }
-        const auto value = node->value_exact<std::string>();
-        if (!value) {
-            refuse(node, key, "expected a text in quotation marks");
-        }
-        return value.value_or("");
+    [[nodiscard]] const Problems& problems() const { return problems_; }
+    [[nodiscard]] Cluster take() { return std::move(cluster_); }
+
+    // Entry: there is one.
+    [[nodiscard]] std::string first_problem() const {
+        const Problem& first = problems_.all().front();
+        return first.line == 0 ? first.text : fmt::format("line {}{} {}", first.line, root_ ? ':' : ',', first.text);
     }
 
-    template <class T>
-    [[nodiscard]] T number(std::string_view key, std::uint64_t min, std::uint64_t max, std::optional<T> absent = {}) {
-        const toml::node* node = find(key, absent.has_value());
-        if (node == nullptr) {
-            return absent.value_or(T{});
-        }
-        const auto value = node->value_exact<std::int64_t>();
-        if (!value) {
-            refuse(node, key, "expected a whole number");
-            return {};
-        }
-        if (*value < 0 || static_cast<std::uint64_t>(*value) < min || static_cast<std::uint64_t>(*value) > max) {
-            refuse(node, key, fmt::format("{} is out of range; give {} to {}", *value, min, max));
-            return {};
-        }
-        return static_cast<T>(*value);
-    }
+ private:
+    using Tables = std::vector<const toml::table*>;
 
-    // A number with or without a fraction.
-    [[nodiscard]] double real(std::string_view key, double min, double max, double absent) {
-        const toml::node* node = find(key, true);
-        if (node == nullptr) {
-            return absent;
-        }
-        const auto value = node->is_number() ? node->value<double>() : std::nullopt;
-        if (!value) {
-            refuse(node, key, "expected a number");
-            return absent;
-        }
-        if (!(*value >= min && *value <= max)) {
-            refuse(node, key, fmt::format("{} is out of range; give {} to {}", *value, min, max));
-            return absent;
-        }
-        return *value;
-    }
-
-    [[nodiscard]] bool flag(std::string_view key, bool absent) {
-        const auto* node = find(key, true);
-        if (node == nullptr) {
-            return absent;
-        }
-        const auto value = node->value_exact<bool>();
-        if (!value) {
-            refuse(node, key, "expected true or false");
-        }
-        return value.value_or(absent);
-    }
-
-    // One of a few words; its index.
-    [[nodiscard]] std::size_t choice(std::string_view key, Names words, const std::optional<std::string>& absent = {}) {
-        const auto word = text(key, absent);
-        const auto* found = std::find(words.begin(), words.end(), word);
-        if (found == words.end()) {
-            refuse(table_.get(key), key, fmt::format("\"{}\" is none of {}", word, quoted_names(words)));
-            return 0;
-        }
-        return static_cast<std::size_t>(found - words.begin());
-    }
-
-    template <std::size_t size>
-    void base64(std::string_view key, std::array<std::uint8_t, size>& out) {
-        const auto bytes = crypto::from_base64(text(key));
-        if (!bytes || bytes->size() != size) {
-            refuse(table_.get(key), key, fmt::format("expected {} bytes in base64", size));
+    void parse(const toml::table& root) {
+        const Fields known(root, "the file", problems_,
+                           {"cluster", "limits", "timers", "replica", "client", "members"});
+        if (root.get("cluster") == nullptr) {
+            problems_.add({0, "[cluster]: the table is missing; is this a cluster.toml?"});
             return;
         }
-        std::copy(bytes->begin(), bytes->end(), out.begin());
+        const toml::table& head = problems_.section(root, "cluster");
+        read_cluster(head);
+        read_limits(problems_.section(root, "limits"));
+        read_timers(problems_.section(root, "timers"));
+        Fields members(problems_.section(root, "members"), "[members]", problems_, {"handovers"});
+        const std::string handovers = members.text("handovers", "");
+        replicas_ = tables(root, "replica", limits::replicas_max);
+        for (const toml::table* table : replicas_) {
+            read_replica(*table);
+        }
+        clients_ = tables(root, "client", limits::clients_max);
+        for (const toml::table* table : clients_) {
+            read_client(*table);
+        }
+        if (declared_replicas_ != replicas_.size() && !problems_.has(root, "replica")) {
+            problems_.add(head, "replicas", head.get("replicas"),
+                          fmt::format("[cluster] replicas: says {}, but there are {} [[replica]] tables; both must "
+                                      "tell the same n",
+                                      declared_replicas_, replicas_.size()));
+        }
+        sort_replicas();
+        for (Finding& finding : findings_about(cluster_)) {
+            place(root, std::move(finding));
+        }
+        check_id(root, head);
+        if (!handovers.empty() && problems_.all().empty()) {
+            follow(members, handovers);
+        }
     }
 
-    // 64 hexadecimal digits; zero when it is absent.
-    void digest(std::string_view key, crypto::Digest& out) {
-        const std::string hex = text(key, "");
-        if (hex.empty()) {
-            return;
-        }
-        for (std::size_t i = 0; i < out.bytes.size() && 2 * i + 1 < hex.size(); ++i) {
-            (void)std::from_chars(hex.data() + 2 * i, hex.data() + 2 * i + 2, out.bytes[i], 16);
-        }
-        if (out.hex() != hex) {
-            refuse(table_.get(key), key, "expected the 64 hexadecimal digits that restore wrote");
+    void follow(Fields& members, std::string handovers) {
+        std::erase_if(handovers, [](char c) { return c == '\n' || c == '\r'; });
+        auto changed = crypto::from_base64(handovers).and_then(
+            [this](const Bytes& encoded) { return with_handovers(cluster_, encoded, {.all = true}); });
+        if (changed) {
+            cluster_ = std::move(*changed);
+        } else {
+            members.refuse("handovers", changed.error().message + "; take the file as `loyal members export` wrote it");
         }
     }
 
-    [[nodiscard]] std::uint8_t rights(std::string_view key) {
-        const auto* node = find(key, false);
+    [[nodiscard]] Tables tables(const toml::table& root, std::string_view name, std::size_t count_max) {
+        const auto* node = root.get(name);
         const auto* list = node == nullptr ? nullptr : node->as_array();
-        if (list == nullptr) {
-            refuse(node, key, "expected a list such as [\"read\", \"write\"]");
-            return 0;
-        }
-        std::uint8_t all = 0;
-        for (const auto& item : *list) {
-            const auto name = item.value_exact<std::string>();
-            const auto right = parse_rights(name.value_or(""));
-            if (!right || name->size() == 1) {
-                refuse(&item, key, "a right is \"read\", \"write\" or \"admin\"");
-                return 0;
+        Tables all;
+        if (node != nullptr && (list == nullptr || !list->is_homogeneous<toml::table>())) {
+            problems_.add(root, name, node, fmt::format("{}: expected tables, [[{}]]", name, name));
+        } else if (list != nullptr && list->size() > count_max) {
+            problems_.add(root, name, node,
+                          fmt::format("[[{}]]: {} are too many; at most {}", name, list->size(), count_max));
+        } else if (list != nullptr) {
+            for (const auto& each : *list) {
+                all.push_back(each.as_table());
             }
-            all = static_cast<std::uint8_t>(all | *right);
         }
         return all;
     }
 
-    void refuse(const toml::node* node, std::string_view key, const std::string& why) {
-        if (error_) {
-            return;
-        }
-        const auto line = node == nullptr ? 0 : node->source().begin.line;
-        const auto place = line == 0 ? std::string() : fmt::format("line {}: ", line);
-        error_ = Error{Errc::invalid_argument, fmt::format("{}{} {}: {}", place, where_, key, why)};
-    }
-
- private:
-    [[nodiscard]] const toml::node* find(std::string_view key, bool optional) {
-        const auto* node = table_.get(key);
-        if (node == nullptr && !optional) {
-            refuse(&table_, key, "the field is missing");
-        }
-        return node;
-    }
-
-    const toml::table& table_;
-    std::string where_;
-    std::optional<Error>& error_;
-};
-
-class ClusterParser {
- public:
-    [[nodiscard]] Result<Cluster> parse(const toml::table& root, const std::filesystem::path& directory) {
-        cluster_.directory = directory;
-        check_sections(root);
-        read_cluster(section(root, "cluster"));
-        read_limits(section(root, "limits"));
-        read_timers(section(root, "timers"));
-        const std::string handovers =
-            Fields(section(root, "members"), "[members]", error_, {"handovers"}).text("handovers", "");
-        for_each(root, "replica", limits::replicas_max, [this](const toml::table& table) { read_replica(table); });
-        for_each(root, "client", limits::clients_max, [this](const toml::table& table) { read_client(table); });
-        if (!error_ && declared_replicas_ != cluster_.replicas.size()) {
-            error_ = Error{Errc::invalid_argument,
-                           fmt::format("[cluster] replicas: says {}, but there are {} [[replica]] tables; both must "
-                                       "tell the same n",
-                                       declared_replicas_, cluster_.replicas.size())};
-        }
-        if (error_) {
-            return tl::unexpected(*error_);
-        }
-        std::stable_sort(cluster_.replicas.begin(), cluster_.replicas.end(),
-                         [](const auto& a, const auto& b) { return a.id < b.id; });
-        TRY(check_cluster(cluster_));
-        TRY(check_id());
-        return handovers.empty() ? std::move(cluster_) : follow(handovers);
-    }
-
- private:
-    [[nodiscard]] Result<Cluster> follow(std::string handovers) const {
-        std::erase_if(handovers, [](char c) { return c == '\n' || c == '\r'; });
-        auto changed = crypto::from_base64(handovers).and_then(
-            [this](const Bytes& encoded) { return with_handovers(cluster_, encoded, {.all = true}); });
-        return changed ? changed
-                       : fail(Errc::invalid_argument, "[members] handovers: " + changed.error().message +
-                                                          "; take the file as `loyal members export` wrote it");
-    }
-
-    void check_sections(const toml::table& root) {
-        const Fields fields(root, "the file", error_, {"cluster", "limits", "timers", "replica", "client", "members"});
-        if (!error_ && root.get("cluster") == nullptr) {
-            error_ = Error{Errc::invalid_argument, "[cluster]: the table is missing; is this a cluster.toml?"};
+    void sort_replicas() {
+        std::vector<std::size_t> order(replicas_.size());
+        std::iota(order.begin(), order.end(), 0);
+        const std::vector<ReplicaEntry> entries = cluster_.replicas;
+        const Tables in_file = replicas_;
+        std::stable_sort(order.begin(), order.end(), [&](auto a, auto b) { return entries[a].id < entries[b].id; });
+        for (std::size_t i = 0; i < order.size(); ++i) {
+            cluster_.replicas[i] = entries[order[i]];
+            replicas_[i] = in_file[order[i]];
         }
     }
 
-    // Absent tables read as empty ones.
-    [[nodiscard]] const toml::table& section(const toml::table& root, std::string_view name) {
-        static const toml::table empty;
-        const auto* node = root.get(name);
-        if (node != nullptr && !node->is_table() && !error_) {
-            error_ = Error{Errc::invalid_argument, fmt::format("{}: expected a table, [{}]", name, name)};
-        }
-        return node != nullptr && node->is_table() ? *node->as_table() : empty;
+    [[nodiscard]] bool is_wrong(const Tables& all, std::initializer_list<std::string_view> keys) const {
+        return std::any_of(all.begin(), all.end(), [&](const toml::table* table) {
+            return std::any_of(keys.begin(), keys.end(), [&](auto key) { return problems_.has(*table, key); });
+        });
     }
 
-    template <class Read>
-    void for_each(const toml::table& root, std::string_view name, std::size_t count_max, Read read) {
-        const auto* node = root.get(name);
-        const auto* list = node == nullptr ? nullptr : node->as_array();
-        if (node != nullptr && (list == nullptr || !list->is_homogeneous<toml::table>()) && !error_) {
-            error_ = Error{Errc::invalid_argument, fmt::format("{}: expected tables, [[{}]]", name, name)};
-        }
-        if (list != nullptr && list->size() > count_max && !error_) {
-            error_ = Error{Errc::invalid_argument,
-                           fmt::format("[[{}]]: {} are too many; at most {}", name, list->size(), count_max)};
-        }
-        for (std::size_t i = 0; list != nullptr && i < list->size() && !error_; ++i) {
-            read(*list->get_as<toml::table>(i));
+    void place(const toml::table& root, Finding finding) {
+        const bool is_listed = finding.table == "replica" || finding.table == "client";
+        const toml::table& table = finding.table.empty() ? root
+                                   : is_listed ? *(finding.table == "replica" ? replicas_ : clients_)[finding.index]
+                                               : problems_.section(root, finding.table);
+        const bool follows = (finding.field == "id" && is_wrong(replicas_, {"id"})) ||
+                             (finding.field == "replicas" && problems_.has(root, "replica"));
+        if (!follows) {
+            problems_.add(table, finding.field, table.get(finding.field), std::move(finding.text));
         }
     }
 
     void read_cluster(const toml::table& table) {
-        Fields fields(table, "[cluster]", error_,
+        Fields fields(table, "[cluster]", problems_,
                       {"id", "instance", "protocol_version", "hash", "signature", "fault_model", "crash_mode",
                        "replicas", "epoch", "experiments", "genesis_state", "genesis_cluster", "approvals"});
         declared_id_ = fields.text("id");
         cluster_.instance = fields.text("instance");
         const ProtocolRules rules;
         if (fields.number<std::uint16_t>("protocol_version", 0, 65535) != rules.protocol_version) {
-            fields.refuse(table.get("protocol_version"), "protocol_version",
+            fields.refuse("protocol_version",
                           fmt::format("this program speaks version {}; use the release that made the cluster",
                                       rules.protocol_version));
         }
@@ -281,12 +161,12 @@ class ClusterParser {
             fields.refuse(&table, "genesis_state", "belongs together with genesis_cluster; restore writes both");
         }
         if (!is_valid_instance(cluster_.instance)) {
-            fields.refuse(table.get("instance"), "instance", "expected the 32 hexadecimal digits that init wrote");
+            fields.refuse("instance", "expected the 32 hexadecimal digits that init wrote");
         }
     }
 
     void read_limits(const toml::table& table) {
-        Fields fields(table, "[limits]", error_,
+        Fields fields(table, "[limits]", problems_,
                       {"window", "log_quota_bytes", "checkpoint_interval", "history_revisions"});
         cluster_.window = fields.number("window", 1, limits::window_max, std::optional(limits::window_default));
         cluster_.checkpoint_interval = fields.number("checkpoint_interval", 0, limits::checkpoint_interval_max,
@@ -300,7 +180,7 @@ class ClusterParser {
 
     void read_timers(const toml::table& table) {
         Fields fields(
-            table, "[timers]", error_,
+            table, "[timers]", problems_,
             {"heartbeat_ms", "order_latency_ms", "progress_min_ms", "progress_max_ms", "precision_ms",
              "message_delay_ms", "detector", "phi_threshold", "tenure_ms", "tenure_blocks", "recovery_rotation_ms"});
         const auto read = [&fields](std::string_view key, std::uint64_t& timer) {
@@ -322,11 +202,16 @@ class ClusterParser {
     }
 
     void read_replica(const toml::table& table) {
-        Fields fields(table, fmt::format("[[replica]] (number {} in the file)", cluster_.replicas.size() + 1), error_,
+        Fields fields(table, fmt::format("[[replica]] (number {} in the file)", cluster_.replicas.size() + 1),
+                      problems_,
                       {"id", "public_key", "advertise", "listen", "peer_port", "client_port", "http_port", "fault",
                        "name", "http_listen"});
         ReplicaEntry replica;
-        replica.id = fields.number<std::uint16_t>("id", 0, declared_replicas_ > 0 ? declared_replicas_ - 1 : 0);
+        replica.id =
+            fields.number<std::uint16_t>("id", 0, (declared_replicas_ > 0 ? declared_replicas_ : replicas_.size()) - 1);
+        if (problems_.has(table, "id")) {
+            replica.id = static_cast<std::uint16_t>(cluster_.replicas.size());  // to name it by
+        }
         fields.base64("public_key", replica.public_key.bytes);
         replica.advertise = fields.text("advertise");
         replica.listen = fields.text("listen", replica.advertise);
@@ -337,13 +222,13 @@ class ClusterParser {
         replica.fault = fields.text("fault", "");
         replica.name = fields.text("name", "");
         if (!replica.name.empty() && !crypto::is_valid_key_name(replica.name)) {
-            fields.refuse(table.get("name"), "name", "expected up to 64 letters, digits, dots, dashes and underscores");
+            fields.refuse("name", "expected up to 64 letters, digits, dots, dashes and underscores");
         }
         cluster_.replicas.push_back(std::move(replica));
     }
 
     void read_client(const toml::table& table) {
-        Fields fields(table, fmt::format("[[client]] (number {} in the file)", cluster_.clients.size() + 1), error_,
+        Fields fields(table, fmt::format("[[client]] (number {} in the file)", cluster_.clients.size() + 1), problems_,
                       {"name", "public_key", "rights"});
         ClientEntry client;
         client.name = fields.text("name");
@@ -352,68 +237,74 @@ class ClusterParser {
         cluster_.clients.push_back(std::move(client));
     }
 
-    [[nodiscard]] Result<void> check_id() {
-        cluster_.cluster_id = compute_cluster_id(cluster_);
-        if (cluster_.cluster_id.hex() != declared_id_) {
-            return fail(Errc::invalid_argument,
-                        "[cluster] id: does not belong to the other fields; the instance, fault model, replicas' and "
-                        "clients' ids, keys, names and rights cannot be edited after init: take the file as init wrote "
-                        "it, or make a new cluster");
+    // Where a part of the id is wrong by itself, that is what to mend.
+    void check_id(const toml::table& root, const toml::table& head) {
+        const bool follows =
+            is_wrong({&root}, {"replica", "client"}) || is_wrong(replicas_, {"id", "public_key"}) ||
+            is_wrong(clients_, {"name", "public_key", "rights"}) ||
+            is_wrong({&head}, {"instance", "fault_model", "replicas", "approvals", "genesis_state", "genesis_cluster"});
+        if (!follows && compute_cluster_id(cluster_).hex() != declared_id_) {
+            problems_.add(head, "id", head.get("id"),
+                          "[cluster] id: does not belong to the other fields; the instance, fault model, replicas' and "
+                          "clients' ids, keys, names and rights cannot be edited after init: take the file as init "
+                          "wrote it, or make a new cluster");
         }
-        return {};
+        cluster_.cluster_id = Fields::digest_of_hex(declared_id_);
     }
 
     Cluster cluster_;
-    std::optional<Error> error_;
+    Problems problems_;
+    std::optional<toml::table> root_;
+    Tables replicas_, clients_;  // as the cluster's
     std::string declared_id_;
     std::size_t declared_replicas_ = 0;
 };
 
-Result<Cluster> parse_table(std::string_view text, const std::filesystem::path& directory) {
-    try {
-        const toml::table root = toml::parse(text);
-        return ClusterParser().parse(root, directory);
-    } catch (const toml::parse_error& error) {
-        return fail(Errc::invalid_argument, fmt::format("line {}, column {}: not TOML: {}", error.source().begin.line,
-                                                        error.source().begin.column, error.description()));
-    } catch (const std::exception& error) {
-        return fail(Errc::invalid_argument, error.what());
+Result<std::filesystem::path> cluster_file_at(const std::filesystem::path& path) {
+    std::error_code error;
+    const std::filesystem::path file = std::filesystem::absolute(path, error).lexically_normal();
+    if (error) {
+        return fail(Errc::io, "cannot find the current folder: " + error.message());
     }
+    return std::filesystem::is_directory(file, error) ? file / file_name : file;
+}
+
+Result<std::string> read_cluster_file(const std::filesystem::path& file) {
+    const auto buffer = std::make_unique_for_overwrite<std::uint8_t[]>(file_bytes_max);  // clearing it takes longer
+    const auto size = read_file(file, {buffer.get(), file_bytes_max}, Secrecy::open_to_all);
+    if (!size && size.error().code == Errc::not_found) {
+        return fail(Errc::not_found, "there is no cluster at " + file.string() +
+                                         "; name one with --cluster, or create it: loyal cluster init " +
+                                         file.parent_path().string());
+    }
+    return size.map([&](std::size_t bytes) { return string_of({buffer.get(), bytes}); });
 }
 
 }  // namespace
 
 Result<Cluster> parse_cluster(std::string_view text, const std::filesystem::path& path) {
-    if (text.size() > file_bytes_max) {
-        return fail(Errc::invalid_argument, fmt::format("{}: larger than {} bytes", path.string(), file_bytes_max));
+    ClusterParser parser(text, path);
+    if (!parser.problems().all().empty()) {
+        return invalid(path.string() + ": " + parser.first_problem());
     }
-    auto cluster = parse_table(text, path.parent_path());
-    if (!cluster) {
-        return fail(cluster.error().code, path.string() + ": " + cluster.error().message);
-    }
-    return cluster;
+    return parser.take();
 }
 
 Result<Cluster> load_cluster(const std::filesystem::path& path) {
-    std::error_code error;
-    std::filesystem::path file = std::filesystem::absolute(path, error).lexically_normal();
-    if (error) {
-        return fail(Errc::io, "cannot find the current folder: " + error.message());
-    }
-    if (std::filesystem::is_directory(file, error)) {
-        file /= file_name;
-    }
-    const auto buffer = std::make_unique_for_overwrite<std::uint8_t[]>(file_bytes_max);  // clearing it takes longer
-    const auto size = read_file(file, {buffer.get(), file_bytes_max}, Secrecy::open_to_all);
-    if (!size) {
-        if (size.error().code == Errc::not_found) {
-            return fail(Errc::not_found, "there is no cluster at " + file.string() +
-                                             "; name one with --cluster, or create it: loyal cluster init " +
-                                             file.parent_path().string());
-        }
-        return tl::unexpected(size.error());
-    }
-    return parse_cluster(text_of({buffer.get(), *size}), file).map(with_cached_epochs);
+    const std::filesystem::path file = TRY(cluster_file_at(path));
+    const std::string text = TRY(read_cluster_file(file));
+    return parse_cluster(text, file).map(with_cached_epochs);
+}
+
+ExaminedCluster examine_cluster(std::string_view text, const std::filesystem::path& file) {
+    ClusterParser parser(text, file);
+    return {file, parser.problems().by_line(), parser.take()};
+}
+
+ExaminedCluster examine_cluster(const std::filesystem::path& path) {
+    const Result<std::filesystem::path> file = cluster_file_at(path);
+    const Result<std::string> text = file.and_then(read_cluster_file);
+    return text ? examine_cluster(*text, *file) : ExaminedCluster{file.value_or(path), {{0, text.error().message}}, {}};
 }
 
 }  // namespace loyal::config

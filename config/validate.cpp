@@ -19,43 +19,46 @@ namespace {
 using consensus::FaultModel;
 using consensus::Quorum;
 
-Result<void> check_ids(const Cluster& cluster) {
+using Findings = std::vector<Finding>;
+
+void find_in_ids(const Cluster& cluster, Findings& found) {
+    const std::size_t n = cluster.replicas.size();
     std::set<std::uint16_t> seen;
-    for (const auto& replica : cluster.replicas) {
-        if (!seen.insert(replica.id).second) {
-            return invalid(fmt::format("[[replica]] id: {} is used twice; give every replica an id of its own, 0 to {}",
-                                       replica.id, cluster.replicas.size() - 1));
+    for (std::size_t i = 0; i < n; ++i) {
+        if (const std::uint16_t id = cluster.replicas[i].id; !seen.insert(id).second) {
+            found.push_back(
+                {"replica", i, "id",
+                 fmt::format("[[replica]] id: {} is used twice; give every replica an id of its own, 0 to {}", id,
+                             n - 1)});
         }
     }
-    if (*seen.rbegin() + std::size_t{1} != cluster.replicas.size()) {
-        return invalid(fmt::format("[[replica]] id: {} is out of place; {} replicas have the ids 0 to {}",
-                                   *seen.rbegin(), cluster.replicas.size(), cluster.replicas.size() - 1));
+    if (n > 0 && *seen.rbegin() >= n) {
+        found.push_back({"replica", n - 1, "id",
+                         fmt::format("[[replica]] id: {} is out of place; {} replicas have the ids 0 to {}",
+                                     *seen.rbegin(), n, n - 1)});
     }
-    return {};
 }
 
-Result<void> check_keys(const Cluster& cluster) {
+void find_in_keys(const Cluster& cluster, Findings& found) {
     std::map<crypto::PublicKey, std::string> owners;
-    const auto add = [&owners](const crypto::PublicKey& key, std::string owner) -> Result<void> {
+    const auto add = [&](std::string_view table, std::size_t i, const crypto::PublicKey& key, const std::string& who) {
+        const std::string owner = fmt::format("[[{}]] {}", table, who);
         if (!crypto::is_valid_public_key(key)) {
-            return invalid(owner + " public_key: not an Ed25519 public key; copy it from the key file");
+            found.push_back(
+                {table, i, "public_key", owner + " public_key: not an Ed25519 public key; copy it from the key file"});
+        } else if (const auto [place, added] = owners.emplace(key, owner); !added) {
+            found.push_back({table, i, "public_key",
+                             fmt::format("{} public_key: the same key as that of {}; every replica and client needs a "
+                                         "key of its own",
+                                         owner, place->second)});
         }
-        const auto [place, added] = owners.emplace(key, owner);
-        if (!added) {
-            return invalid(
-                fmt::format("{} public_key: the same key as that of {}; every replica and client needs a "
-                            "key of its own",
-                            owner, place->second));
-        }
-        return {};
     };
-    for (const auto& replica : cluster.replicas) {
-        TRY(add(replica.public_key, fmt::format("[[replica]] {}", replica.id)));
+    for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
+        add("replica", i, cluster.replicas[i].public_key, std::to_string(cluster.replicas[i].id));
     }
-    for (const auto& client : cluster.clients) {
-        TRY(add(client.public_key, fmt::format("[[client]] {}", client.name)));
+    for (std::size_t i = 0; i < cluster.clients.size(); ++i) {
+        add("client", i, cluster.clients[i].public_key, cluster.clients[i].name);
     }
-    return {};
 }
 
 // Two names of one machine cannot be told from two machines; equal ones can.
@@ -66,106 +69,97 @@ std::string machine_of(const ReplicaEntry& replica) {
     return name == "localhost" || name == "::1" ? "127.0.0.1" : name;
 }
 
-Result<void> check_ports(const Cluster& cluster) {
+Finding about_replica(const Cluster& cluster, std::size_t i, std::string_view field, const std::string& why) {
+    return {"replica", i, field, fmt::format("[[replica]] {} {}: {}", cluster.replicas[i].id, field, why)};
+}
+
+Finding about_setting(std::string_view table, std::string_view field, const std::string& why) {
+    return {table, 0, field, fmt::format("[{}] {}: {}", table, field, why)};
+}
+
+void find_in_ports(const Cluster& cluster, Findings& found) {
     std::map<std::pair<std::string, std::uint16_t>, std::string> owners;
-    for (const auto& replica : cluster.replicas) {
+    for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
+        const ReplicaEntry& replica = cluster.replicas[i];
         const std::pair<const char*, std::uint16_t> ports[] = {
             {"peer_port", replica.peer_port}, {"client_port", replica.client_port}, {"http_port", replica.http_port}};
         for (const auto& [field, port] : ports) {
-            const auto owner = fmt::format("[[replica]] {} {}", replica.id, field);
+            const auto [place, added] = owners.emplace(std::pair(machine_of(replica), port),
+                                                       fmt::format("[[replica]] {} {}", replica.id, field));
             if (port == 0) {
-                return invalid(owner + ": 0 is not a port; give one from 1 to 65535");
-            }
-            const auto [place, added] = owners.emplace(std::pair(machine_of(replica), port), owner);
-            if (!added) {
-                return invalid(fmt::format("{}: port {} of host {} is already that of {}; give each its own", owner,
-                                           port, replica.advertise, place->second));
+                found.push_back(about_replica(cluster, i, field, "0 is not a port; give one from 1 to 65535"));
+            } else if (!added && !replica.advertise.empty()) {
+                found.push_back(about_replica(cluster, i, field,
+                                              fmt::format("port {} of host {} is already that of {}; give each its own",
+                                                          port, replica.advertise, place->second)));
             }
         }
     }
-    return {};
 }
 
-Result<void> check_hosts(const Cluster& cluster) {
-    for (const auto& replica : cluster.replicas) {
-        for (const auto& [field, host] :
-             {std::pair("advertise", &replica.advertise), std::pair("listen", &replica.listen),
-              std::pair("http_listen", replica.http_listen.empty() ? &replica.listen : &replica.http_listen)}) {
-            if (!is_valid_host(*host)) {
-                return invalid(
-                    fmt::format("[[replica]] {} {}: \"{}\" is no host name or address; write it without "
-                                "port and brackets",
-                                replica.id, field, *host));
+void find_in_hosts(const Cluster& cluster, Findings& found) {
+    for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
+        const ReplicaEntry& replica = cluster.replicas[i];
+        const auto check = [&](std::string_view field, const std::string& host, bool is_given) {
+            if (is_given && !is_valid_host(host)) {
+                found.push_back(about_replica(cluster, i, field, no_host(host)));
             }
-        }
+        };
+        check("advertise", replica.advertise, true);
+        check("listen", replica.listen, replica.listen != replica.advertise);
+        check("http_listen", replica.http_listen, !replica.http_listen.empty());
         if (replica.advertise == "0.0.0.0" || replica.advertise == "::") {
-            return invalid(fmt::format("[[replica]] {} advertise: nobody can dial {}; name the host as others reach it",
-                                       replica.id, replica.advertise));
+            found.push_back(
+                about_replica(cluster, i, "advertise",
+                              "nobody can dial " + replica.advertise + "; name the host as others reach it"));
         }
     }
-    return {};
 }
 
 // What the line means, the replica finds out when it starts; here it is only a line that the file can hold.
-Result<void> check_faults(const Cluster& cluster) {
-    for (const auto& replica : cluster.replicas) {
-        const bool plain = std::all_of(replica.fault.begin(), replica.fault.end(),
+void find_in_faults(const Cluster& cluster, Findings& found) {
+    for (std::size_t i = 0; i < cluster.replicas.size(); ++i) {
+        const std::string& fault = cluster.replicas[i].fault;
+        const bool plain = std::all_of(fault.begin(), fault.end(),
                                        [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; });
-        if (!plain || replica.fault.size() > limits::control_command_bytes_max) {
-            return invalid(fmt::format("[[replica]] {} fault: not a fault line; write one such as \"byzantine silent\"",
-                                       replica.id));
-        }
-        if (!replica.fault.empty() && !cluster.experiments) {
-            return invalid(
-                fmt::format("[[replica]] {} fault: this cluster does not allow experiments; take the field away, or "
-                            "set experiments = true in [cluster]",
-                            replica.id));
+        if (!plain || fault.size() > limits::control_command_bytes_max) {
+            found.push_back(
+                about_replica(cluster, i, "fault", "not a fault line; write one such as \"byzantine silent\""));
+        } else if (!fault.empty() && !cluster.experiments) {
+            found.push_back(about_replica(cluster, i, "fault",
+                                          "this cluster does not allow experiments; take the field away, or set "
+                                          "experiments = true in [cluster]"));
         }
     }
-    return {};
 }
 
-Result<void> check_clients(const Cluster& cluster) {
+void find_in_clients(const Cluster& cluster, Findings& found) {
     if (cluster.clients.empty()) {
-        return invalid("[[client]]: there is none; a cluster without clients can never be written");
+        found.push_back({"", 0, "client", "[[client]]: there is none; a cluster without clients can never be written"});
     }
     std::set<std::string> names;
-    for (const auto& client : cluster.clients) {
+    for (std::size_t i = 0; i < cluster.clients.size(); ++i) {
+        const ClientEntry& client = cluster.clients[i];
         if (!crypto::is_valid_key_name(client.name)) {
-            return invalid(
-                fmt::format("[[client]] name: \"{}\" is not allowed; use 1 to {} letters, digits, dots, "
-                            "dashes and underscores, beginning with a letter or digit",
-                            client.name, limits::client_name_bytes_max));
-        }
-        if (!names.insert(client.name).second) {
-            return invalid(fmt::format("[[client]] name: {} is used twice", client.name));
+            found.push_back({"client", i, "name",
+                             fmt::format("[[client]] name: \"{}\" is not allowed; use 1 to {} letters, digits, dots, "
+                                         "dashes and underscores, beginning with a letter or digit",
+                                         client.name, limits::client_name_bytes_max)});
+        } else if (!names.insert(client.name).second) {
+            found.push_back({"client", i, "name", fmt::format("[[client]] name: {} is used twice", client.name)});
         }
         if (names_of_rights(client.rights).empty()) {
-            return invalid(fmt::format("[[client]] {} rights: none; give some of read, write and admin", client.name));
+            found.push_back(
+                {"client", i, "rights",
+                 fmt::format("[[client]] {} rights: none; give some of read, write and admin", client.name)});
         }
     }
-    return {};
 }
 
-Result<void> check_detector(const Timers& timers) {
-    if (!(timers.phi_threshold >= phi_threshold_min && timers.phi_threshold <= phi_threshold_max)) {
-        return invalid(fmt::format("[timers] phi_threshold: {} is out of range; give {} to {}", timers.phi_threshold,
-                                   phi_threshold_min, phi_threshold_max));
-    }
-    if (timers.tenure_ms > tenure_ms_max || timers.tenure_blocks > tenure_blocks_max) {
-        return invalid(fmt::format("[timers] tenure_ms, tenure_blocks: out of range; give at most {} and {}",
-                                   tenure_ms_max, tenure_blocks_max));
-    }
-    if (timers.tenure_ms != 0 && timers.tenure_ms < timers.progress_min_ms) {
-        return invalid(
-            fmt::format("[timers] tenure_ms: {} is less than progress_min_ms, which is {}; give more, or 0 "
-                        "for primaries that stay until they are deposed",
-                        timers.tenure_ms, timers.progress_min_ms));
-    }
-    return {};
-}
-
-Result<void> check_timers(const Timers& timers) {
+void find_in_timers(const Timers& timers, Findings& found) {
+    const auto add = [&found](std::string_view field, const std::string& why) {
+        found.push_back(about_setting("timers", field, why));
+    };
     const std::pair<const char*, std::uint64_t> all[] = {{"heartbeat_ms", timers.heartbeat_ms},
                                                          {"order_latency_ms", timers.order_latency_ms},
                                                          {"progress_min_ms", timers.progress_min_ms},
@@ -175,68 +169,83 @@ Result<void> check_timers(const Timers& timers) {
                                                          {"recovery_rotation_ms", timers.recovery_rotation_ms}};
     for (const auto& [field, value] : all) {
         if (value == 0 || value > timer_ms_max) {
-            return invalid(fmt::format("[timers] {}: {} is out of range; give 1 to {}", field, value, timer_ms_max));
+            add(field, fmt::format("{} is out of range; give 1 to {}", value, timer_ms_max));
         }
     }
     if (timers.progress_min_ms > timers.progress_max_ms) {
-        return invalid(fmt::format("[timers] progress_min_ms: {} is more than progress_max_ms, which is {}",
-                                   timers.progress_min_ms, timers.progress_max_ms));
+        add("progress_min_ms", fmt::format("{} is more than progress_max_ms, which is {}", timers.progress_min_ms,
+                                           timers.progress_max_ms));
     }
     if (timers.heartbeat_ms > timers.progress_min_ms) {
-        return invalid(
-            fmt::format("[timers] heartbeat_ms: {} is more than progress_min_ms, which is {}; a primary "
-                        "would be deposed between two of its heartbeats",
-                        timers.heartbeat_ms, timers.progress_min_ms));
+        add("heartbeat_ms", fmt::format("{} is more than progress_min_ms, which is {}; a primary would be deposed "
+                                        "between two of its heartbeats",
+                                        timers.heartbeat_ms, timers.progress_min_ms));
     }
     if (timers.order_latency_ms > timers.progress_max_ms) {
-        return invalid(fmt::format("[timers] order_latency_ms: {} is more than progress_max_ms, which is {}",
-                                   timers.order_latency_ms, timers.progress_max_ms));
+        add("order_latency_ms", fmt::format("{} is more than progress_max_ms, which is {}", timers.order_latency_ms,
+                                            timers.progress_max_ms));
     }
-    return check_detector(timers);
+    if (!(timers.phi_threshold >= phi_threshold_min && timers.phi_threshold <= phi_threshold_max)) {
+        add("phi_threshold", fmt::format("{} is out of range; give {} to {}", timers.phi_threshold, phi_threshold_min,
+                                         phi_threshold_max));
+    }
+    if (timers.tenure_ms > tenure_ms_max || timers.tenure_blocks > tenure_blocks_max) {
+        add("tenure_ms, tenure_blocks",
+            fmt::format("out of range; give at most {} and {}", tenure_ms_max, tenure_blocks_max));
+    }
+    if (timers.tenure_ms != 0 && timers.tenure_ms < timers.progress_min_ms) {
+        add("tenure_ms", fmt::format("{} is less than progress_min_ms, which is {}; give more, or 0 for primaries "
+                                     "that stay until they are deposed",
+                                     timers.tenure_ms, timers.progress_min_ms));
+    }
 }
 
 // Expects a checkpoint_interval in its range.
-Result<void> check_log_quota(const Cluster& cluster) {
+void find_in_log_quota(const Cluster& cluster, Findings& found) {
     const std::uint64_t interval = cluster.checkpoint_interval;
     const std::uint64_t least = log_quota_bytes_min(interval), quota = log_quota_of(cluster);
     if (least > limits::lmdb_map_bytes) {
-        return invalid(
-            fmt::format("[limits] checkpoint_interval: {} is too large: the log may need {} bytes until it can be cut; "
-                        "give at most {}",
-                        interval, least, checkpoint_interval_allowed(limits::lmdb_map_bytes)));
-    }
-    if (quota < least) {
+        found.push_back(
+            about_setting("limits", "checkpoint_interval",
+                          fmt::format("{} is too large: the log may need {} bytes until it can be cut; give at most {}",
+                                      interval, least, checkpoint_interval_allowed(limits::lmdb_map_bytes))));
+    } else if (quota < least) {
         const std::uint64_t allowed = checkpoint_interval_allowed(quota);
-        return invalid(fmt::format(
-            "[limits] log_quota_bytes: {} is too small: until the log can be cut it may have to hold two "
-            "checkpoint_intervals of the largest blocks; give at least {}, or 0{}",
-            quota, least,
-            allowed < 4 * cluster.window ? "" : fmt::format(", or a checkpoint_interval of at most {}", allowed)));
+        found.push_back(about_setting(
+            "limits", "log_quota_bytes",
+            fmt::format(
+                "{} is too small: until the log can be cut it may have to hold two checkpoint_intervals of "
+                "the largest blocks; give at least {}, or 0{}",
+                quota, least,
+                allowed < 4 * cluster.window ? "" : fmt::format(", or a checkpoint_interval of at most {}", allowed))));
     }
-    return {};
 }
 
-Result<void> check_limits(const Cluster& cluster) {
+void find_in_limits(const Cluster& cluster, Findings& found) {
+    const auto add = [&found](std::string_view field, const std::string& why) {
+        found.push_back(about_setting("limits", field, why));
+    };
     if (cluster.window == 0 || cluster.window > limits::window_max) {
-        return invalid(
-            fmt::format("[limits] window: {} is out of range; give 1 to {}", cluster.window, limits::window_max));
+        add("window", fmt::format("{} is out of range; give 1 to {}", cluster.window, limits::window_max));
     }
-    if (cluster.checkpoint_interval < 4 * cluster.window ||
-        cluster.checkpoint_interval > limits::checkpoint_interval_max) {
-        return invalid(fmt::format("[limits] checkpoint_interval: {} is out of range; give {} (4 times window) to {}",
-                                   cluster.checkpoint_interval, 4 * cluster.window, limits::checkpoint_interval_max));
+    const bool interval_fits = cluster.checkpoint_interval >= 4 * cluster.window &&
+                               cluster.checkpoint_interval <= limits::checkpoint_interval_max;
+    if (!interval_fits) {
+        add("checkpoint_interval",
+            fmt::format("{} is out of range; give {} (4 times window) to {}", cluster.checkpoint_interval,
+                        4 * cluster.window, limits::checkpoint_interval_max));
     }
     if (cluster.history_revisions < limits::history_revisions_min ||
         cluster.history_revisions > limits::history_revisions_max) {
-        return invalid(fmt::format("[limits] history_revisions: {} is out of range; give {} to {}",
-                                   cluster.history_revisions, limits::history_revisions_min,
-                                   limits::history_revisions_max));
+        add("history_revisions", fmt::format("{} is out of range; give {} to {}", cluster.history_revisions,
+                                             limits::history_revisions_min, limits::history_revisions_max));
     }
-    TRY(check_log_quota(cluster));
+    if (interval_fits) {
+        find_in_log_quota(cluster, found);
+    }
     if (cluster.fault_model == FaultModel::byzantine && cluster.crash_mode == CrashMode::stop) {
-        return invalid("[cluster] crash_mode: \"stop\" belongs to fault_model = \"crash\"");
+        found.push_back(about_setting("cluster", "crash_mode", "\"stop\" belongs to fault_model = \"crash\""));
     }
-    return {};
 }
 
 }  // namespace
@@ -297,16 +306,26 @@ std::string http_listen_of(const std::string& listen) {
     return is_loopback(listen) ? "" : "127.0.0.1";
 }
 
+std::string no_host(const std::string& host) {
+    return fmt::format("\"{}\" is no host name or address; write it without port and brackets", host);
+}
+
+std::vector<Finding> findings_about(const Cluster& cluster) {
+    Findings found;
+    if (const auto enough = check_replica_count(cluster.fault_model, cluster.replicas.size()); !enough) {
+        found.push_back({"cluster", 0, "replicas", enough.error().message});
+    }
+    for (const auto find :
+         {find_in_ids, find_in_hosts, find_in_faults, find_in_ports, find_in_clients, find_in_keys, find_in_limits}) {
+        find(cluster, found);
+    }
+    find_in_timers(cluster.timers, found);
+    return found;
+}
+
 Result<void> check_cluster(const Cluster& cluster) {
-    TRY(check_replica_count(cluster.fault_model, cluster.replicas.size()));
-    TRY(check_ids(cluster));
-    TRY(check_hosts(cluster));
-    TRY(check_faults(cluster));
-    TRY(check_ports(cluster));
-    TRY(check_clients(cluster));
-    TRY(check_keys(cluster));
-    TRY(check_limits(cluster));
-    return check_timers(cluster.timers);
+    const Findings found = findings_about(cluster);
+    return found.empty() ? Result<void>() : invalid(found.front().text);
 }
 
 }  // namespace loyal::config

@@ -30,7 +30,18 @@ inline constexpr std::uint64_t tenure_blocks_max = 1'000'000'000;
 [[nodiscard]] std::string listen_of(const std::string& host);
 // The http_listen of a new replica: loopback. Empty where `listen` is that already, for release 0.1 refuses the field.
 [[nodiscard]] std::string http_listen_of(const std::string& listen);
+// Why is_valid_host says no.
+[[nodiscard]] std::string no_host(const std::string& host);
+
+struct Finding {
+    std::string_view table;  // empty: the file's top
+    std::size_t index = 0;   // among the replicas or clients
+    std::string_view field;
+    std::string text;
+};
 // Everything that concerns more than one field, but not the cluster id. Expects replicas in order of id.
+[[nodiscard]] std::vector<Finding> findings_about(const Cluster& cluster);
+// The first of them.
 [[nodiscard]] Result<void> check_cluster(const Cluster& cluster);
 
 }  // namespace loyal::config

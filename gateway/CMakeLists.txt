@@ -6,7 +6,7 @@ loyal_proto(etcd_proto gateway/etcd/etcd.proto protobuf::libprotobuf)
 loyal_library(loyal_gateway_transport
     SOURCES transport/connection.cpp transport/grpc.cpp transport/http.cpp transport/json_messages.cpp transport/server.cpp
     PUBLIC loyal_base protobuf::libprotobuf
-    PRIVATE Boost::headers OpenSSL::SSL PkgConfig::nghttp2 nlohmann_json::nlohmann_json spdlog::spdlog)
+    PRIVATE loyal_tls Boost::headers OpenSSL::SSL PkgConfig::nghttp2 nlohmann_json::nlohmann_json spdlog::spdlog)
 
 # loyal_gateway: etcd's methods, by the client library.
 loyal_library(loyal_gateway

@@ -84,7 +84,8 @@ FORBIDDEN = (
     # State is made of blocks, not of the rules by which they were agreed on.
     (r"kvstore/", r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|governance)\.h)"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
-    (r"(?!gateway/transport/|tests/)", r"nghttp2/|openssl/|boost/asio/ssl"),
+    (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
+    (r"(?!gateway/transport/|config/tls\.cpp|replica/links/http_server\.cpp|tests/)", r"openssl/|boost/asio/ssl"),
     (r"config/", "|".join((PROTOBUF, ARGUMENTS))),
     # Time comes in as a number, so that the simulator can run them.
     (r"replica/node/", "|".join((NETWORK, THREADS, CHANCE))),

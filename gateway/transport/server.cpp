@@ -8,6 +8,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 
+#include "config/tls.h"
 #include "gateway/transport/connection.h"
 
 namespace loyal::gateway {
@@ -52,29 +53,13 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* size, con
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
-Started<asio::ssl::context> tls_of(const ServerOptions& options) {
-    asio::ssl::context tls(asio::ssl::context::tls_server);
-    error_code error;
-    const auto unfit = [&](const std::string& file, const char* what) {
-        return no_server(FatalCode::key,
-                         fmt::format("{} cannot be read as {} in PEM: {}", file, what, error.message()));
-    };
-    if (tls.use_certificate_chain_file(options.certificate, error)) {
-        return unfit(options.certificate, "a certificate");
-    }
-    if (tls.use_private_key_file(options.key, asio::ssl::context::pem, error) ||
-        SSL_CTX_check_private_key(tls.native_handle()) != 1) {
-        return unfit(options.key, "the certificate's key");
-    }
-    if (tls.load_verify_file(options.client_authority, error)) {
-        return unfit(options.client_authority, "an authority's certificate");
-    }
-    tls.set_verify_mode(asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert);
-    static constexpr unsigned char sessions[] = "loyal-gateway";  // without it no session with a certificate is resumed
-    SSL_CTX_set_session_id_context(tls.native_handle(), sessions, sizeof(sessions));
-    SSL_CTX_set_min_proto_version(tls.native_handle(), TLS1_2_VERSION);
-    SSL_CTX_set_alpn_select_cb(tls.native_handle(), choose_protocol, nullptr);
-    return tls;
+Result<asio::ssl::context> tls_of(const ServerOptions& options) {
+    config::TlsContext tls;
+    TRY(tls.use_certificate(options.certificate));
+    TRY(tls.use_key(options.key));
+    TRY(tls.verify_clients(options.client_authority, config::TlsContext::ClientCertificate::required));
+    SSL_CTX_set_alpn_select_cb(tls.get(), choose_protocol, nullptr);
+    return asio::ssl::context(tls.release());
 }
 
 }  // namespace
@@ -126,7 +111,11 @@ Server::~Server() = default;
 tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
     const tcp::endpoint at = TRY(endpoint_of(options.listen));
     if (!options.certificate.empty()) {
-        loop_->tls = TRY(tls_of(options));
+        auto tls = tls_of(options);
+        if (!tls) {
+            return no_server(FatalCode::key, tls.error().message);
+        }
+        loop_->tls = std::move(*tls);
     } else if (!at.address().is_loopback()) {
         return no_server(FatalCode::config, "--listen " + options.listen +
                                                 " is beyond loopback, and whoever reaches the gateway acts with its "
