@@ -18,8 +18,8 @@ loyal_library(loyal_replica
         links/client_links.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_transport.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
-        workers/verify_pool.cpp
-    PUBLIC loyal_node loyal_control loyal_config loyal_crypto Boost::headers Threads::Threads
+        workers/verify_pool.cpp host.cpp replica_epochs.cpp links/epoch_watch.cpp
+    PUBLIC loyal_node loyal_control loyal_config loyal_scout loyal_crypto Boost::headers Threads::Threads
     PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 
 add_executable(loyald main.cpp)

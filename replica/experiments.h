@@ -15,10 +15,10 @@
 namespace loyal::replica {
 
 struct Experiments {
-    Experiments(boost::asio::io_context& loop, std::size_t replicas, consensus::ReplicaId self,
+    Experiments(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
                 std::shared_ptr<DiskFaults> disk_faults, std::function<void(const LinkEnd&, SharedBytes)> leave,
                 std::function<void()> flush)
-        : links(loop, replicas, self, self.value, std::move(leave), std::move(flush)),
+        : links(loop, std::move(numbers), self, self.value, std::move(leave), std::move(flush)),
           disk(std::move(disk_faults)),
           trace(self),
           crash_timer(loop),

@@ -29,6 +29,16 @@ void halted(const Report& report, Reasons& reasons) {
     }
 }
 
+void no_member(const Report& report, Reasons& reasons) {
+    if (report.guest == "newcomer") {
+        reasons.push_back({"newcomer", Hinders::part, "this replica is no member yet",
+                           "`loyal members` shows whether a change names it, and what that waits for"});
+    } else if (!report.guest.empty()) {
+        reasons.push_back({"leaver", Hinders::part, "this replica is no member any more",
+                           "it ends by itself once a quorum of the members needs it no more"});
+    }
+}
+
 void state_lost(const Report& report, Reasons& reasons) {
     if (!report.core.state_lost.empty()) {
         reasons.push_back(
@@ -79,6 +89,20 @@ void settings_differ(const Report& report, Reasons& reasons) {
     }
 }
 
+void change_waits(const Report& report, Reasons& reasons) {
+    constexpr std::uint64_t change_patience_ms = 3'600'000;
+    if (!report.change || report.change->pending_ms < change_patience_ms) {
+        return;
+    }
+    std::string text = "change " + report.change->id.substr(0, 4) + " has waited for " +
+                       std::to_string(report.change->pending_ms / 60'000) + " minutes";
+    for (const std::uint16_t number : report.change->waits_for) {
+        text += (number == report.change->waits_for.front() ? "; not ready: " : " ") + std::to_string(number);
+    }
+    text += report.change->problem.empty() ? "" : "; " + report.change->problem;
+    reasons.push_back({"change", Hinders::nothing, text, "see `loyal members`; withdraw it if it is not wanted"});
+}
+
 bool takes_part(const Reasons& reasons) {
     return std::none_of(reasons.begin(), reasons.end(),
                         [](const Reason& reason) { return reason.hinders == Hinders::part; });
@@ -92,8 +116,8 @@ bool is_apart(const Report& report) {
 std::string others_text(const Report& report, const char* what, bool (*is_true)(const PeerWord&)) {
     std::string text;
     for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
-        if (i != report.id && is_true(report.peers.words[i])) {
-            text += (text.empty() ? std::string("; ") + what : "") + " " + std::to_string(i);
+        if (!report.is_self(i) && is_true(report.peers.words[i])) {
+            text += (text.empty() ? std::string("; ") + what : "") + " " + report.label_of(i);
         }
     }
     return text;
@@ -101,6 +125,9 @@ std::string others_text(const Report& report, const char* what, bool (*is_true)(
 
 // Who takes no part, or has no links to a quorum, knows why it works in none.
 void no_quorum(const Report& report, Reasons& reasons) {
+    if (!report.guest.empty()) {
+        return;
+    }
     const std::size_t refused = refused_peers(report);
     const std::size_t linked = report.peer_links + 1 - std::min(report.peer_links, refused);
     if (linked < report.quorum) {
@@ -160,7 +187,7 @@ void slow_disk(const Report& report, Reasons& reasons) {
 void slow_peers(const Report& report, Reasons& reasons) {
     for (std::size_t i = 0; i < report.pace.slow_peers.size(); ++i) {
         if (report.pace.slow_peers[i]) {
-            const std::string peer = std::to_string(i);
+            const std::string peer = report.label_of(i);
             const std::uint64_t late_ms = report.pace.vote_late_ms[i].value_or(Pace::late_vote_ms);
             reasons.push_back(
                 {"slow_peer", Hinders::nothing,
@@ -186,9 +213,9 @@ void busy_processor(const Report& report, Reasons& reasons) {
     }
 }
 
-constexpr void (*checks[])(const Report&, Reasons&) = {halted,        state_lost,     votes_lost,      far_behind,
-                                                       no_quorum,     writes_refused, settings_differ, stands_still,
-                                                       not_executing, slow_disk,      slow_peers,      busy_processor};
+constexpr void (*checks[])(const Report&, Reasons&) = {
+    halted,         no_member,       change_waits, state_lost,    votes_lost, far_behind, no_quorum,
+    writes_refused, settings_differ, stands_still, not_executing, slow_disk,  slow_peers, busy_processor};
 
 // ---- What was reported to Alarms
 
@@ -251,7 +278,7 @@ std::optional<std::vector<std::size_t>> works_with(const Report& report) {
     std::vector<std::size_t> replicas;
     for (std::size_t i = 0; i < report.replicas && !is_apart(report); ++i) {
         if ((report.peers.circle & consensus::bit_of(i)) != 0) {
-            replicas.push_back(i);
+            replicas.push_back(report.number_of(i));
         }
     }
     return replicas;

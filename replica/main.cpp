@@ -16,6 +16,7 @@
 
 #include "base/daemon.h"
 #include "base/fast_paths.h"
+#include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
 #include "replica/replica.h"
 
@@ -23,14 +24,13 @@ namespace {
 
 using loyal::fatal;
 using loyal::FatalCode;
+using loyal::replica::Host;
 
 [[maybe_unused]] constexpr long memory_kept_ms = 2'000;
 
 struct Arguments {
     std::string config = ".";
-    int id = -1;
-    std::string key;
-    std::string data;
+    loyal::replica::HostOptions host;
     bool init = false;
     std::string fault;
     std::string start_after;
@@ -40,10 +40,17 @@ struct Arguments {
 
 void define(CLI::App& app, Arguments& arguments) {
     app.add_option("--config", arguments.config, "cluster.toml, or its folder")->required();
-    app.add_option("--id", arguments.id, "number of this replica in the file")->required();
-    app.add_option("--key", arguments.key, "key file (default: keys/replica-N.key beside cluster.toml)");
-    app.add_option("--data", arguments.data, "data folder (default: data/replica-N beside cluster.toml)");
-    app.add_flag("--init", arguments.init, "create the data folder of a replica that never ran, and exit");
+    app.add_option("--id", arguments.host.id, "number of this replica; not needed with --key, which says who it is");
+    app.add_option("--key", arguments.host.key, "key file (default: keys/replica-N.key beside cluster.toml)");
+    app.add_option("--data", arguments.host.data, "data folder (default: data/replica-N beside cluster.toml)");
+    CLI::Option* join = app.add_option(
+        "--join", arguments.host.join,
+        "description of a replica that is not in cluster.toml (loyal key new): it copies the state once a change "
+        "names it, and then takes part. Right for every later start, too");
+    app.add_option("--listen", arguments.host.listen,
+                   "address to bind (default: `listen` in cluster.toml; else its own address, or all for a host name)");
+    app.add_flag("--init", arguments.init, "create the data folder of a replica that never ran, and exit")
+        ->excludes(join);
     app.add_option("--fault", arguments.fault,
                    "experiments: misbehave from the start, as in \"byzantine silent\" (see `loyal fault set --help`)");
     app.add_option("--start-after", arguments.start_after,
@@ -54,12 +61,16 @@ void define(CLI::App& app, Arguments& arguments) {
     app.footer("Example: loyald --config loyal-cluster/cluster.toml --id 0");
 }
 
+void log_as(const std::string& replica) {
+    spdlog::set_pattern(loyal::log_pattern("replica=" + replica));
+}
+
 void start_logging(const Arguments& arguments) {
     auto logger = spdlog::stderr_logger_mt("loyald");
-    logger->set_pattern(loyal::log_pattern("replica=" + std::to_string(arguments.id)));
     logger->set_level(spdlog::level::from_str(arguments.log_level));
     logger->flush_on(spdlog::level::info);
     spdlog::set_default_logger(std::move(logger));
+    log_as(arguments.host.id ? std::to_string(*arguments.host.id) : "?");
 }
 
 // Memory that is free for a moment is needed again at the next block: to give it back and have it cleared anew costs
@@ -78,10 +89,6 @@ loyal::config::Cluster load(const Arguments& arguments) {
     if (!cluster) {
         fatal(FatalCode::config, cluster.error().message);
     }
-    if (arguments.id < 0 || static_cast<std::size_t>(arguments.id) >= cluster->replicas.size()) {
-        fatal(FatalCode::config, "--id " + std::to_string(arguments.id) + " is no replica of " + arguments.config +
-                                     ": it names the replicas 0 to " + std::to_string(cluster->replicas.size() - 1));
-    }
     for (const auto& [option, value] :
          {std::pair("--fault", &arguments.fault), std::pair("--start-after", &arguments.start_after)}) {
         if (!value->empty() && *value != "none" && !cluster->experiments) {
@@ -93,38 +100,33 @@ loyal::config::Cluster load(const Arguments& arguments) {
     return std::move(*cluster);
 }
 
-loyal::crypto::Identity load_key(const Arguments& arguments, const loyal::config::Cluster& cluster, std::uint16_t id) {
-    const std::filesystem::path path =
-        arguments.key.empty() ? cluster.replica_key_path(id) : std::filesystem::path(arguments.key);
-    auto key = loyal::crypto::read_key_file(path);
-    if (!key) {
-        fatal(FatalCode::key, key.error().message);
+template <class T>
+T or_fatal(loyal::replica::StartResult<T> result) {
+    if (!result) {
+        fatal(result.error().code, result.error().message);
     }
-    if (key->identity.public_key() != cluster.replicas[id].public_key) {
-        fatal(FatalCode::key, "the key in " + path.string() + " is not the one that " + arguments.config +
-                                  " names for replica " + std::to_string(id) + "; give the right --key or --id");
+    if constexpr (!std::is_void_v<T>) {
+        return std::move(*result);
     }
-    return std::move(key->identity);
 }
 
 // Of the command line, else one that outlives restarts, else of the cluster file; and where it is from.
-std::pair<std::string, std::string> choose_fault(const Arguments& arguments, const loyal::config::Cluster& cluster,
-                                                 std::uint16_t id, const std::filesystem::path& data) {
+std::pair<std::string, std::string> choose_fault(const Arguments& arguments, const Host& host) {
     if (!arguments.fault.empty()) {
         return {arguments.fault, "--fault"};
     }
-    if (!cluster.experiments) {
+    if (!host.cluster().experiments) {
         return {"none", ""};
     }
-    const auto kept = loyal::replica::kept_fault(data);
+    const auto kept = loyal::replica::kept_fault(host.data());
     if (!kept) {
         fatal(FatalCode::config, kept.error().message);
     }
     if (!kept->empty()) {
-        return {*kept, (data / "fault").string()};
+        return {*kept, (host.data() / "fault").string()};
     }
-    const std::string& own = cluster.replicas[id].fault;
-    return {own.empty() ? "none" : own, "[[replica]] " + std::to_string(id) + " fault in " + arguments.config};
+    const std::string own = host.entry().fault;
+    return {own.empty() ? "none" : own, "[[replica]] " + host.label() + " fault in " + arguments.config};
 }
 
 // Down, as a machine without power: nothing is opened yet, and SIGTERM ends the process as it ends any.
@@ -141,39 +143,67 @@ void stay_down(const Arguments& arguments) {
     std::this_thread::sleep_for(std::chrono::milliseconds(*down_ms));
 }
 
+[[noreturn]] void end(const Host& host, FatalCode code, const std::string& why) {
+    loyal::replica::mark_stopped(host.data());
+    fatal(code, why);
+}
+
+// One Replica for each epoch.
+void serve(const Arguments& arguments, Host& host, loyal::replica::OpenedData& data) {
+    auto [fault, source] = choose_fault(arguments, host);
+    loyal::replica::hold_signals(true);
+    for (;;) {
+        if (host.is_long_gone()) {
+            end(host, FatalCode::retired, host.retire());
+        }
+        log_as(host.label());
+        auto replica =
+            std::make_unique<loyal::replica::Replica>(loyal::replica::ReplicaOptions{fault, arguments.all}, host, data);
+        if (const auto begun = replica->begin_first_fault(); !begun && !source.empty()) {
+            end(host, FatalCode::config, source + ": " + begun.error().message);
+        } else if (!begun) {
+            spdlog::warn("event=fault_ended why=\"{}\"", begun.error().message);
+        }
+        if (const auto listening = replica->listen(); !listening) {
+            end(host, FatalCode::port_in_use, listening.error().message);
+        }
+        loyal::replica::Ending ending = replica->run();
+        replica.reset();
+        if (ending.retired) {
+            end(host, FatalCode::retired, host.retire());
+        }
+        if (!ending.next) {
+            return loyal::replica::mark_stopped(host.data());
+        }
+        fault = ending.fault;
+        source.clear();
+        host.enter(std::move(*ending.next));
+        or_fatal(loyal::replica::reopen_data_folder(host.cluster(), data, ending.state_is_whole));
+    }
+}
+
 int run(const Arguments& arguments) {
     if (const auto known = loyal::leave_out_fast_paths(); !known) {
         fatal(FatalCode::config, known.error().message);
     }
-    loyal::config::Cluster cluster = load(arguments);
+    Host host = or_fatal(Host::find(load(arguments), arguments.host));
+    log_as(host.label());
     stay_down(arguments);
-    const auto id = static_cast<std::uint16_t>(arguments.id);
-    const std::filesystem::path data =
-        arguments.data.empty() ? cluster.data_path(id) : std::filesystem::path(arguments.data);
-    loyal::crypto::Identity identity = load_key(arguments, cluster, id);
+    std::error_code error;
+    const bool is_new = !std::filesystem::exists(host.data(), error) || std::filesystem::is_empty(host.data(), error);
+    if (arguments.init || (host.joins() && is_new)) {
+        or_fatal(loyal::replica::create_data_folder(host.birth(), host.data()));
+    }
     if (arguments.init) {
-        if (const auto made = loyal::replica::create_data_folder(cluster, id, data); !made) {
-            fatal(made.error().code, made.error().message);
-        }
-        std::printf("created %s for replica %u; start it without --init\n", data.c_str(), static_cast<unsigned>(id));
+        std::printf("created %s for replica %s; start it without --init\n", host.data().c_str(), host.label().c_str());
         return 0;
     }
-    auto opened = loyal::replica::open_data_folder(cluster, id, data);
-    if (!opened) {
-        fatal(opened.error().code, opened.error().message);
+    auto data = or_fatal(loyal::replica::open_data_folder(host.cluster(), host.birth(), host.data()));
+    if (const auto kept = host.keep(host.cluster().membership()); !kept) {
+        end(host, loyal::replica::fatal_code_of(kept.error().code), kept.error().message);
     }
-    const auto [fault, source] = choose_fault(arguments, cluster, id, data);
-    loyal::replica::Replica replica({std::move(cluster), id, fault, arguments.all}, std::move(identity),
-                                    std::move(*opened));
-    if (const auto begun = replica.begin_first_fault(); !begun) {
-        loyal::replica::mark_stopped(data);  // it never served
-        fatal(FatalCode::config, source + ": " + begun.error().message);
-    }
-    if (const auto listening = replica.listen(); !listening) {
-        loyal::replica::mark_stopped(data);  // it never served
-        fatal(FatalCode::port_in_use, listening.error().message);
-    }
-    replica.run();
+    host.enter(host.cluster());
+    serve(arguments, host, data);
     return 0;
 }
 

@@ -18,6 +18,8 @@ using prometheus::MetricType;
 
 class Page {
  public:
+    explicit Page(const Report& report) : report_(report) {}
+
     void gauge(const char* name, const char* help, double value) { family(name, help, MetricType::Gauge, value); }
     template <class T>
     void gauge(const char* name, const char* help, T value) {
@@ -44,7 +46,7 @@ class Page {
         for (std::size_t i = 0; i < peers; ++i) {
             if (const std::optional<double> known = value(i)) {
                 ClientMetric metric;
-                metric.label.push_back({"peer", std::to_string(i)});
+                metric.label.push_back({"peer", report_.label_of(i)});
                 (type == MetricType::Counter ? metric.counter.value : metric.gauge.value) = *known;
                 family.metric.push_back(std::move(metric));
             }
@@ -70,6 +72,16 @@ class Page {
         metric.label.push_back({label, value});
         metric.gauge.value = 1;
         family.metric.push_back(std::move(metric));
+        families_.push_back(std::move(family));
+    }
+    void members(const char* name, const char* help, const std::vector<std::uint16_t>& numbers) {
+        MetricFamily family{name, help, MetricType::Gauge, {}};
+        for (const std::uint16_t number : numbers) {
+            ClientMetric metric;
+            metric.label.push_back({"member", std::to_string(number)});
+            metric.gauge.value = 1;
+            family.metric.push_back(std::move(metric));
+        }
         families_.push_back(std::move(family));
     }
     void reasons(const std::vector<Reason>& all) {
@@ -127,6 +139,7 @@ class Page {
         families_.push_back({name, help, type, {std::move(metric)}});
     }
 
+    const Report& report_;
     std::vector<MetricFamily> families_;
 };
 
@@ -153,6 +166,18 @@ void add_protocol(Page& page, const Report& report) {
                  report.node.guard_refusals);
     page.counter("loyal_accusations_total", "Proofs of a peer's misbehaviour.", report.accusations);
     page.evidence(report.accusations_by);
+}
+
+void add_members(Page& page, const Report& report) {
+    const ChangeReport change = report.change.value_or(ChangeReport());
+    page.gauge("loyal_epoch", "Changes of members, keys or settings that this replica has gone through.", report.epoch);
+    page.gauge("loyal_members", "Replicas of that epoch.", report.replicas);
+    page.gauge("loyal_change_pending_seconds", "For how long a change has been proposed; 0: none is.",
+               static_cast<double>(change.pending_ms) / 1'000);
+    page.members("loyal_change_waits_for", "1 for each member of an approved change that is not ready.",
+                 change.waits_for);
+    page.gauge("loyal_old_client_links", "Links of clients whose release cannot follow a change of members.",
+               report.old_clients);
 }
 
 void add_state(Page& page, const Report& report) {
@@ -195,7 +220,7 @@ void add_detector(Page& page, const Report& report) {
     const std::vector<consensus::PeerSuspicion>& peers = report.core.suspicion;
     const auto of_peer = [&](auto value) {
         return [&peers, &report, value](std::size_t i) -> std::optional<double> {
-            return i == report.id ? std::nullopt : std::optional<double>(value(peers[i]));
+            return report.is_self(i) ? std::nullopt : std::optional<double>(value(peers[i]));
         };
     };
     page.by_peer("loyal_suspicion_phi", "Suspicion of a peer by its heartbeats (phi accrual).", MetricType::Gauge,
@@ -204,7 +229,7 @@ void add_detector(Page& page, const Report& report) {
                  peers.size(), of_peer([](const consensus::PeerSuspicion& peer) { return peer.interval_ms / 1'000; }));
     page.by_peer("loyal_order_latency_seconds", "Order latency (p90) of a peer's last tenure as primary.",
                  MetricType::Gauge, peers.size(), [&](std::size_t i) -> std::optional<double> {
-                     return i != report.id && peers[i].order_latency_ms
+                     return !report.is_self(i) && peers[i].order_latency_ms
                                 ? std::optional<double>(*peers[i].order_latency_ms / 1'000)
                                 : std::nullopt;
                  });
@@ -241,8 +266,8 @@ void add_clock(Page& page, const Report& report) {
                  of_peer([&](const PeerClock& peer) { return seconds_of(peer.round_trip_us); }));
     page.by_peer("loyal_peer_clock_jumps_total", "Jumps of a peer's clock.", MetricType::Counter,
                  clock.peer_jumps.size(), [&](std::size_t i) -> std::optional<double> {
-                     return i == report.id ? std::nullopt
-                                           : std::optional<double>(static_cast<double>(clock.peer_jumps[i]));
+                     return report.is_self(i) ? std::nullopt
+                                              : std::optional<double>(static_cast<double>(clock.peer_jumps[i]));
                  });
     page.counter("loyal_clock_jumps_total", "Jumps of this replica's clock.", clock.own_jumps);
     page.counter("loyal_clock_steps_total", "Steps of the wall clock, which this replica's clock follows slowly.",
@@ -348,8 +373,9 @@ void add_health(Page& page, const Report& report) {
 }  // namespace
 
 std::string metrics_text(const Report& report) {
-    Page page;
+    Page page(report);
     add_protocol(page, report);
+    add_members(page, report);
     add_state(page, report);
     add_detector(page, report);
     add_clock(page, report);

@@ -29,10 +29,11 @@ std::vector<std::string> rules_left_out() {
     return rules;
 }
 
-NodeOptions node_options(const ReplicaOptions& options) {
-    const config::Timers& timers = options.cluster.timers;
+NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId self, const crypto::Digest& folder) {
+    const config::Timers& timers = cluster.timers;
     NodeOptions result;
-    result.core.self = consensus::ReplicaId(options.id);
+    result.folder = folder;
+    result.core.self = self;
     result.core.heartbeat_ms = timers.heartbeat_ms;
     result.core.order_latency_ms = timers.order_latency_ms;
     result.core.progress_min_ms = timers.progress_min_ms;
@@ -48,9 +49,11 @@ NodeOptions node_options(const ReplicaOptions& options) {
     if (!takes(FastPath::lean_results)) {
         result.core.execution_rules = consensus::execution_rules_lean_results - 1;
     }
-    result.settings = {{"window", options.cluster.window},
-                       {"checkpoint_interval", options.cluster.checkpoint_interval},
-                       {"history_revisions", options.cluster.history_revisions}};
+    // The file's: later epochs have their own, but whoever executes the first blocks or finds a checkpoint needs these.
+    const config::Cluster& founded = cluster.founded();
+    result.settings = {{"window", founded.window},
+                       {"checkpoint_interval", founded.checkpoint_interval},
+                       {"history_revisions", founded.history_revisions}};
     result.timers = {{"heartbeat_ms", timers.heartbeat_ms},
                      {"precision_ms", timers.precision_ms},
                      {"message_delay_ms", timers.message_delay_ms},
@@ -69,21 +72,40 @@ void note_hangups(asio::signal_set& hangups) {
     });
 }
 
+std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
+    std::vector<std::uint16_t> numbers;
+    for (const config::ReplicaEntry& member : cluster.replicas) {
+        numbers.push_back(member.id);
+    }
+    return numbers;
+}
+
 // Below the map, which LMDB cannot grow.
 constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
 
 }  // namespace
 
-Replica::Replica(ReplicaOptions options, crypto::Identity identity, OpenedData data)
+void hold_signals(bool held) {
+    sigset_t signals;
+    ::sigemptyset(&signals);
+    for (const int signal : {SIGTERM, SIGINT, SIGHUP}) {
+        ::sigaddset(&signals, signal);
+    }
+    ::pthread_sigmask(held ? SIG_BLOCK : SIG_UNBLOCK, &signals, nullptr);
+}
+
+Replica::Replica(ReplicaOptions options, Host& host, OpenedData& data)
     : options_(std::move(options)),
-      identity_(std::move(identity)),
-      data_(std::move(data)),
-      self_(options_.id),
-      membership_(options_.cluster.membership()),
+      host_(host),
+      cluster_(host.cluster()),
+      identity_(host.key()),
+      data_(data),
+      own_(host.entry()),
+      membership_(cluster_.membership()),
+      self_(place_in(membership_, identity_.public_key(), data_.recovered.voting)),
       verifier_(membership_, signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
-      started_(std::chrono::steady_clock::now()),
-      peers_(loop_, options_.cluster, self_, identity_, signatures_,
+      peers_(loop_, cluster_, self_, identity_, signatures_,
              PeerEvents{[this](consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
                             on_peer_frames(from, link, std::move(frames));
                         },
@@ -92,23 +114,28 @@ Replica::Replica(ReplicaOptions options, crypto::Identity identity, OpenedData d
                         },
                         [this](const std::string& address, const std::string& why) { on_peer_refused(address, why); },
                         [this](consensus::ReplicaId from) { node_.peer_transfers(from); }}),
-      clients_(loop_, options_.cluster, self_, identity_, signatures_,
+      clients_(loop_, cluster_, identity_, signatures_,
                ClientEvents{[this](Link& link, const consensus::ClientId& client) { on_client_up(link, client); },
                             [this](Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
                                 on_client_frames(link, client, std::move(frames));
                             },
                             [this](LinkId link) { on_client_down(link); }}),
       http_(loop_, [this](const std::string& path) { return http_answer(path); }),
+      epochs_(loop_, membership_, identity_.public_key(), own_.peer_port,
+              [this](ByteView handovers) { take_handovers(handovers); }),
       first_fault_(first_model()),
-      node_(node_options(options_), verifier_, identity_, data_.recovered, *this),
-      disk_watch_({config::log_quota_of(options_.cluster), state_quota_bytes}),
+      node_(node_options(cluster_, self_, data_.nonce), verifier_, identity_, data_.recovered, *this),
+      disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    progress_.at = started_;
+    const auto tell = [this](ByteView question, const std::string& from) { return epochs_.answer(question, from); };
+    peers_.answer_strangers(tell);
+    clients_.answer_strangers(tell);
+    progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.stance().committed.height;
-    if (options_.cluster.experiments) {
+    if (cluster_.experiments) {
         experiments_ = std::make_unique<Experiments>(
-            loop_, options_.cluster.replicas.size(), self_, data_.disk_faults,
+            loop_, numbers_of(cluster_), self_, data_.disk_faults,
             [this](const LinkEnd& to, SharedBytes frame) {
                 if (const auto* peer = std::get_if<consensus::ReplicaId>(&to)) {
                     peers_.send(*peer, std::move(frame));
@@ -126,28 +153,30 @@ Replica::Replica(ReplicaOptions options, crypto::Identity identity, OpenedData d
 }
 
 Result<void> Replica::listen() {
-    TRY(peers_.listen());
-    TRY(clients_.listen());
-    const config::ReplicaEntry& own = options_.cluster.replicas[options_.id];
-    return http_.listen(own.listen, own.http_port);
+    close_other_ports();
+    TRY(peers_.listen(own_, &host_.ports));
+    TRY(clients_.listen(own_, &host_.ports));
+    return http_.listen(own_.http_listen.empty() ? own_.listen : own_.http_listen, own_.http_port);
 }
 
-void Replica::run() {
+Ending Replica::run() {
     asio::signal_set hangups(loop_, SIGHUP);
     note_hangups(hangups);
     signals_.add(SIGTERM);
     signals_.add(SIGINT);
     signals_.async_wait([this](const boost::system::error_code& error, int signal) {
         if (!error) {
+            ending_.next.reset();  // the next process finds it in the data folder
             begin_stop(signal == SIGINT ? "SIGINT" : "SIGTERM");
         }
     });
+    hold_signals(false);
     spdlog::info(
         "event=start replica={} replicas={} quorum={} executed={} committed={} entered={} crashed_before={} "
-        "executed_again={} opened_in_ms={}",
-        options_.id, membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
+        "executed_again={} opened_in_ms={} epoch={}",
+        own_.id, membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
         data_.recovered.committed.height.value, data_.recovered.voting.entered.value, data_.crashed_before,
-        data_.executed_again, data_.opened_in_ms);
+        data_.executed_again, data_.opened_in_ms, membership_.epoch().value);
     for (const std::string& warning : data_.warnings) {
         spdlog::warn("event=recovery text=\"{}\"", warning);
     }
@@ -164,30 +193,35 @@ void Replica::run() {
     next_tick_ = std::chrono::steady_clock::now() + tick();
     arm_tick();
     run_loop();
+    hold_signals(true);
+    loop_.restart();
+    loop_.poll();  // a signal that came at the last moment
+    if (!ending_.next) {
+        host_.ports.clear();
+    }
+    ending_.state_is_whole = workers_.executor && node_.stance().state_lost.empty();
     workers_.stop();
     keep_clock();
     workers_.background.clock_record().write();
-    mark_stopped(data_.path);
-    spdlog::info("event=stopped executed={}", node_.executed_height().value);
+    spdlog::info("event={} executed={}", ending_.next ? "epoch_ended" : "stopped", node_.executed_height().value);
+    return std::move(ending_);
 }
 
 void Replica::begin_stop(const std::string& why) {
     if (std::exchange(stopping_, true)) {
         return;
     }
-    spdlog::info("event=stopping why={}", why);
+    if (!ending_.next) {
+        spdlog::info("event=stopping why={}", why);
+    }
     flush();
     http_.stop();
     clients_.stop();
     peers_.stop();
     tick_timer_.cancel();
-    signals_.cancel();
+    epochs_.stop();
     // Whatever those closed sockets have to say is said first.
     asio::post(loop_, [this] { asio::post(loop_, [this] { loop_.stop(); }); });
-}
-
-void Replica::stop() {
-    asio::post(loop_, [this] { begin_stop("stop"); });
 }
 
 }  // namespace loyal::replica

@@ -1,7 +1,7 @@
-// Replica: a running `loyald`: Node, sockets, threads and disk together (docs/ARCHITECTURE.md). The event loop's thread
-// owns the node, the timers and the sockets; a small pool decodes and checks signatures; one thread commits the log;
-// one executes; one writes the state; one serves lagging peers (workers.h). They exchange values through queues; the
-// loop stops reading clients first and peers second when a queue grows too long.
+// Replica: a running `loyald` in one epoch: Node, sockets, threads and disk together (docs/ARCHITECTURE.md). The event
+// loop's thread owns the node, the timers and the sockets; a small pool decodes and checks signatures; one thread
+// commits the log; one executes; one writes the state; one serves lagging peers (workers.h). They exchange values
+// through queues; the loop stops reading clients first and peers second when a queue grows too long.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -30,7 +30,9 @@
 #include "replica/evidence_book.h"
 #include "replica/experiments.h"
 #include "replica/faulty_clock.h"
+#include "replica/host.h"
 #include "replica/links/client_links.h"
+#include "replica/links/epoch_watch.h"
 #include "replica/links/http_server.h"
 #include "replica/links/peer_transport.h"
 #include "replica/links/refusal_news.h"
@@ -44,17 +46,27 @@
 namespace loyal::replica {
 
 struct ReplicaOptions {
-    config::Cluster cluster;
-    std::uint16_t id = 0;
     // In force from the start, a line as in faults/fault.h (parse_fault); needs cluster.experiments.
     std::string fault = "none";
     // Of this process, the program's name first: crash-recovery starts it again with them. May be empty otherwise.
     std::vector<std::string> arguments = {};
 };
 
+// Why Replica::run() returned; none of these: it was told to stop.
+struct Ending {
+    std::optional<config::Cluster> next;  // in a later epoch, whose handovers are durable
+    bool retired = false;                 // it left, and is needed no more
+    bool state_is_whole = false;
+    std::string fault = "none";  // the lies or crashes in force
+};
+
+// SIGTERM, SIGINT and SIGHUP wait while no Replica runs. Threads that are started meanwhile never get them.
+void hold_signals(bool held);
+
 class Replica final : private NodePort {
  public:
-    Replica(ReplicaOptions options, crypto::Identity identity, OpenedData data);
+    // `host` and `data` outlive it.
+    Replica(ReplicaOptions options, Host& host, OpenedData& data);
     ~Replica() override = default;
     Replica(const Replica&) = delete;
     Replica& operator=(const Replica&) = delete;
@@ -63,10 +75,8 @@ class Replica final : private NodePort {
     [[nodiscard]] Result<void> listen();
     // Puts the fault of the options in force; before run(). Errc::invalid_argument says what is wrong with the line.
     [[nodiscard]] Result<void> begin_first_fault();
-    // Serves until SIGTERM, SIGINT or stop(); then everything that was decided is on disk.
-    void run();
-    // From any thread.
-    void stop();
+    // Serves until SIGTERM or SIGINT, or the end of its epoch; then everything that was decided is on disk.
+    [[nodiscard]] Ending run();
 
  private:
     // What the event loop may do itself in a batch, without a worker: waking one takes longer than a short message.
@@ -103,6 +113,15 @@ class Replica final : private NodePort {
         consensus::Height committed;
         std::optional<std::chrono::steady_clock::time_point> committed_at;  // in this run
         std::chrono::steady_clock::time_point clocks_compared_at, settings_compared_at, pace_taken_at;
+    };
+
+    // The change of members that is approved.
+    struct Change {
+        crypto::Digest id;                                 // zero: there is none
+        std::vector<config::ReplicaEntry> elsewhere = {};  // numbers that get another address
+        bool listens = false;                              // where it is to
+        std::string problem = {};                          // why it does not
+        std::chrono::steady_clock::time_point next_look = {};
     };
 
     // ---- NodePort: the node's effects (replica_outputs.cpp)
@@ -176,6 +195,17 @@ class Replica final : private NodePort {
     void flush();
     void relieve_pressure();
 
+    // ---- Changes of members (replica_epochs.cpp)
+    void end_epoch_if_over();
+    void take_handovers(ByteView handovers);
+    void watch_members();
+    void prepare_links(const consensus::Proposal* change);
+    [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);
+    void close_other_ports();
+    [[nodiscard]] const config::ReplicaEntry* silent_address() const;
+    [[nodiscard]] std::optional<ChangeReport> change_report() const;
+    [[nodiscard]] std::uint16_t number_of(consensus::ReplicaId place) const;
+
     // ---- Operators (replica_report.cpp)
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
@@ -216,16 +246,18 @@ class Replica final : private NodePort {
     void begin_stop(const std::string& why);
 
     ReplicaOptions options_;
-    crypto::Identity identity_;
-    OpenedData data_;
-    const consensus::ReplicaId self_;
+    Host& host_;
+    const config::Cluster& cluster_;
+    const crypto::Identity& identity_;
+    OpenedData& data_;
+    const config::ReplicaEntry own_;
     const consensus::Membership membership_;
+    const consensus::ReplicaId self_;  // its place
     CountedVerifier signatures_;
     const consensus::MessageVerifier verifier_;
     FaultyClock clock_;
     ClockSteps clock_steps_;
     std::optional<ClockRecord> clock_kept_;  // as the data folder has it, or soon will, if it is of this process
-    const std::chrono::steady_clock::time_point started_;
 
     boost::asio::io_context loop_{1};
     boost::asio::signal_set signals_{loop_};
@@ -233,10 +265,13 @@ class Replica final : private NodePort {
     std::chrono::steady_clock::time_point next_tick_;
     std::chrono::steady_clock::time_point next_look_;
     bool stopping_ = false;
+    Ending ending_;
 
     PeerTransport peers_;
     ClientLinks clients_;
     HttpServer http_;
+    EpochWatch epochs_;
+    Change change_;
     std::map<LinkId, consensus::ClientId> client_of_;
     std::set<consensus::ReplicaId> peers_up_;
     RefusalNews peers_unreachable_, callers_refused_, settings_refused_;

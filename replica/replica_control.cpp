@@ -55,20 +55,21 @@ Result<void> Replica::add_accomplices(const faults::Fault& fault, faults::FaultC
         }
         for (const std::string_view word : between_commas(behaviour.argument)) {
             const auto id = static_cast<std::size_t>(std::strtoul(std::string(word).c_str(), nullptr, 10));
-            if (id >= options_.cluster.replicas.size() || id == options_.id) {
+            const config::ReplicaEntry* accomplice = cluster_.replica(static_cast<std::uint16_t>(id));
+            if (accomplice == nullptr || id == own_.id) {
                 continue;  // the behaviour itself says what is wrong with it
             }
-            const std::filesystem::path path = options_.cluster.replica_key_path(static_cast<std::uint16_t>(id));
+            const std::filesystem::path path = cluster_.replica_key_path(static_cast<std::uint16_t>(id));
             Result<crypto::KeyFile> key = crypto::read_key_file(path);
             if (!key) {
                 return refuse_order(behaviour.name + " needs the key of replica " + std::to_string(id) + ": " +
                                     key.error().message);
             }
-            if (key->identity.public_key() != options_.cluster.replicas[id].public_key) {
+            if (key->identity.public_key() != accomplice->public_key) {
                 return refuse_order(behaviour.name + ": " + path.string() + " is not the key of replica " +
                                     std::to_string(id));
             }
-            context.accomplices[consensus::ReplicaId(static_cast<std::uint16_t>(id))] =
+            context.accomplices[membership_.place_of(accomplice->public_key)] =
                 std::make_shared<crypto::Identity>(std::move(key->identity));
         }
     }
@@ -76,15 +77,12 @@ Result<void> Replica::add_accomplices(const faults::Fault& fault, faults::FaultC
 }
 
 Result<std::unique_ptr<faults::FaultModel>> Replica::make_model(const faults::Fault& fault) const {
-    faults::FaultContext context{membership_,
-                                 self_,
-                                 identity_,
-                                 options_.id,
-                                 {},
-                                 options_.cluster.timers.progress_min_ms,
-                                 options_.cluster.timers.heartbeat_ms,
-                                 {}};
-    for (const config::ClientEntry& client : options_.cluster.clients) {
+    if (self_.value >= membership_.replicas.size()) {
+        return nullptr;  // a guest has no voice to lie with
+    }
+    faults::FaultContext context{
+        membership_, self_, identity_, own_.id, {}, cluster_.timers.progress_min_ms, cluster_.timers.heartbeat_ms, {}};
+    for (const config::ClientEntry& client : cluster_.clients) {
         context.client_names[client.name] = config::client_id_of(client.public_key);
     }
     TRY(add_accomplices(fault, context));
@@ -122,8 +120,7 @@ Result<void> Replica::check_crash(const faults::Fault& fault) const {
     if (crash == nullptr || crash->kind != faults::Crash::Kind::recovery) {
         return {};
     }
-    if (options_.cluster.fault_model == consensus::FaultModel::crash &&
-        options_.cluster.crash_mode == config::CrashMode::stop) {
+    if (cluster_.fault_model == consensus::FaultModel::crash && cluster_.crash_mode == config::CrashMode::stop) {
         return refuse_order(
             "crash-recovery is impossible here: under crash_mode = \"stop\" a replica that crashed may not return; use "
             "crash-stop, or a cluster with --crash-mode recovery");
@@ -149,6 +146,7 @@ Result<std::string> Replica::set_behaviour(const faults::Fault& fault) {
 
 void Replica::put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
     node_.set_fault(std::move(model));
+    ending_.fault = to_string(fault);
     experiments_->crash_timer.cancel();
     experiments_->crash.reset();
     spdlog::warn("event=fault_set fault=\"{}\"", to_string(fault));
@@ -235,8 +233,8 @@ Result<std::string> Replica::obey(const faults::Crash& told) {
 }
 
 Result<std::string> Replica::obey(const faults::Links& links) {
-    if (std::find(links.to.begin(), links.to.end(), options_.id) != links.to.end()) {
-        return refuse_order("replica " + std::to_string(options_.id) + " has no link to itself");
+    if (std::find(links.to.begin(), links.to.end(), own_.id) != links.to.end()) {
+        return refuse_order("replica " + std::to_string(own_.id) + " has no link to itself");
     }
     experiments_->links.set(links);
     const std::string now = experiments_->links.in_force();
@@ -279,7 +277,7 @@ Result<std::string> Replica::obey(const faults::Disk& fault) {
 // Half of the bits in the log, half in the state.
 Result<std::string> Replica::rot(std::uint64_t bits) {
     // Other bits each time, and the same ones in a repetition of the experiment.
-    const std::uint64_t seed = (std::uint64_t{options_.id} << 32U) + experiments_->rotten_bits;
+    const std::uint64_t seed = (std::uint64_t{own_.id} << 32U) + experiments_->rotten_bits;
     if (!data_.state.store) {
         return fail(Errc::unavailable, "the state of this replica is being recovered; ask again later");
     }
@@ -315,7 +313,7 @@ void Replica::answer_control(LinkId link, const consensus::ClientId& client, con
         return;
     }
     const Result<faults::ControlCommand> command =
-        faults::parse_control(request.command, options_.cluster.replicas.size());
+        faults::parse_control(request.command, membership_.roster().unused_number);
     if (!command) {
         refuse_with(wire::RefusalCode::invalid, command.error().message);
         return;

@@ -35,23 +35,32 @@ bool take_one(std::size_t& left) {
 
 // Changes are worth a line, and each reason for which a peer cannot be reached, but not each attempt.
 void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail) {
+    if (stopping_) {
+        return;
+    }
     if (up) {
         peers_up_.insert(peer);
-        spdlog::info("event=peer_up peer={} address={}", peer.value, detail);
+        spdlog::info("event=peer_up peer={} address={}", number_of(peer), detail);
         peers_unreachable_.well(std::to_string(peer.value));
         callers_refused_.well(detail.substr(0, detail.rfind(':')));
         node_.peer_up(peer);
     } else if (peers_up_.erase(peer) > 0) {
         node_.peer_down(peer);
-        spdlog::info("event=peer_down peer={} why=\"{}\"", peer.value, detail);
+        spdlog::info("event=peer_down peer={} why=\"{}\"", number_of(peer), detail);
+        if (peer.value < cluster_.replicas.size()) {  // it may have gone on to the next epoch
+            epochs_.ask({cluster_.replicas[peer.value].advertise, cluster_.replicas[peer.value].peer_port});
+        }
     } else if (peers_unreachable_.is_new(std::to_string(peer.value), detail, RefusalNews::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why=\"{}\"", peer.value, detail);
+        spdlog::info("event=peer_unreachable peer={} why=\"{}\"", number_of(peer), detail);
     }
 }
 
 void Replica::on_peer_refused(const std::string& address, const std::string& why) {
     if (callers_refused_.is_new(address, why, RefusalNews::Clock::now())) {
-        spdlog::warn("event=peer_refused address={} why=\"{}\"", address, why);
+        // Not everybody goes through a change of members at the same moment.
+        const bool is_usual = why.starts_with("wrong epoch") || node_.standing().change() != nullptr;
+        spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why=\"{}\"",
+                    address, why);
     }
 }
 
@@ -195,6 +204,9 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult r
     }
     link->handled(result.frame_bytes);
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
+        if (node_.standing().is_guest()) {
+            return;  // G9, G10: it answers no operation
+        }
         stage_times_.checked((*envelope)->digest, result.arrived, result.begun);
         node_.client_envelope(result.link, std::move(*envelope));
     } else if (auto* request = std::get_if<wire::ClientMessage>(&result.outcome)) {
@@ -207,6 +219,11 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult r
 }
 
 void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request) {
+    const bool is_operators =
+        std::holds_alternative<wire::StatusRequest>(request) || std::holds_alternative<wire::Control>(request);
+    if (node_.standing().is_guest() && !is_operators) {
+        return;
+    }
     if (auto* read_request = std::get_if<wire::Read>(&request)) {
         node_.client_read(link, client, std::move(*read_request));
     } else if (auto* watch = std::get_if<wire::Watch>(&request)) {
@@ -235,7 +252,7 @@ void Replica::on_executor_result(ExecutorResult result) {
             clients_.set_clients(block->clients);
         }
         if (node_.standing().is_clocks_time(*block)) {
-            clock_steps_.moved(clock_.merge(block->hlc.wall_ms(), options_.cluster.timers.precision_ms));
+            clock_steps_.moved(clock_.merge(block->hlc.wall_ms(), cluster_.timers.precision_ms));
         }
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
@@ -315,6 +332,7 @@ void Replica::on_tick() {
         watch_progress();
         rest_if_quiet();
         clients_.bound_memory();
+        watch_members();
     }
     relieve_pressure();
     flush();
@@ -377,6 +395,7 @@ void Replica::end_batch() {
     ending_batch_ = false;
     flush();
     write_here();
+    end_epoch_if_over();
 }
 
 void Replica::write_here() {

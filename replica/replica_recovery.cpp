@@ -14,12 +14,12 @@ namespace loyal::replica {
 
 KeeperOptions Replica::keeper_options() const {
     KeeperOptions result;
-    result.setup = state_setup(options_.cluster, data_.path, data_.disk_faults);
+    result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
-    result.replicas = membership_.replicas.size();
+    result.replicas = membership_.first_newcomer();
     result.context = membership_.context;
     result.quorum = membership_.quorum();
-    result.genesis_state = options_.cluster.genesis_state;
+    result.genesis_state = cluster_.genesis_state;
     return result;
 }
 
@@ -95,8 +95,7 @@ void Replica::watch_state() {
 }
 
 void Replica::release_log() {
-    const bool roomy =
-        !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(options_.cluster) / 2;
+    const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
     const consensus::Height below = recovery_.log_release.below(consensus::Height(workers_.executor->durable_height()),
                                                                 roomy, monotonic_us() / 1'000);
     if (below > recovery_.log_released) {

@@ -49,11 +49,11 @@ void Replica::watch_progress() {
 void Replica::watch_settings() {
     const std::vector<PeerWord> peers = node_.peers_view().words;
     for (std::size_t i = 0; i < peers.size(); ++i) {
-        const std::string peer = std::to_string(i), &why = peers[i].refused;
+        const std::string peer = std::to_string(cluster_.replicas[i].id), &why = peers[i].refused;
         if (why.empty() && !peers[i].silent) {
             settings_refused_.well(peer);
         } else if (!why.empty() && settings_refused_.is_new(peer, why, RefusalNews::Clock::now())) {
-            spdlog::warn("event=peer_refused peer={} why=\"{}: make cluster.toml equal\"", i, why);
+            spdlog::warn("event=peer_refused peer={} why=\"{}: make cluster.toml equal\"", peer, why);
         }
     }
 }
@@ -83,7 +83,7 @@ void Replica::watch_clock() {
         "the cluster's time is " + std::to_string(ahead_us / 1'000'000) +
             " s ahead of this machine's clock, as after clocks that were ahead have been put right: writes go "
             "on, with timestamps that are ahead until the clocks have caught up");
-    const std::string precision = std::to_string(options_.cluster.timers.precision_ms) + " ms";
+    const std::string precision = std::to_string(cluster_.timers.precision_ms) + " ms";
     alarms_.raise("clock", is_clock_off(),
                   "this replica's clock differs from the others' by more than half of precision_ms (" + precision +
                       "): check its time service, then start this replica again");
@@ -95,7 +95,7 @@ void Replica::watch_clock() {
 // At all of PRECISION, this replica's word is refused (rule H2). Where no majority agrees, w others that are with this
 // machine's wall clock are enough: one of them is right.
 bool Replica::is_clock_off() const {
-    const std::int64_t off_us = static_cast<std::int64_t>(options_.cluster.timers.precision_ms) * 1'000 / 2;
+    const std::int64_t off_us = static_cast<std::int64_t>(cluster_.timers.precision_ms) * 1'000 / 2;
     const ClockView view = node_.clock_view();
     if (view.verdict != ClockVerdict::scattered) {
         return view.outside_by_us > off_us;
@@ -127,7 +127,14 @@ void Replica::keep_clock() {
 
 Report Replica::report() const {
     Report r;
-    r.id = options_.id;
+    r.id = number_of(self_);
+    for (const config::ReplicaEntry& member : cluster_.replicas) {
+        r.numbers.push_back(member.id);
+    }
+    r.epoch = membership_.epoch().value;
+    r.guest = node_.standing().has_left() ? "leaver" : node_.standing().is_guest() ? "newcomer" : "";
+    r.change = change_report();
+    r.old_clients = node_.old_clients();
     r.core = node_.status();
     r.node = node_.counters();
     r.executed = node_.executed_height().value;
@@ -137,7 +144,7 @@ Report Replica::report() const {
     }
     r.durable_executed = workers_.executor ? workers_.executor->durable_height() : 0;
     r.fault = faults_in_force();
-    r.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - started_).count();
+    r.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - host_.started).count();
     r.replicas = membership_.replicas.size();
     r.quorum = membership_.quorum().q;
 

@@ -38,11 +38,11 @@ Json clock_json(const Report& report) {
     json["peers"] = Json::object();
     for (std::size_t i = 0; i < clock.peers.size(); ++i) {
         if (const auto& peer = clock.peers[i]) {
-            json["peers"][std::to_string(i)] = {{"offset_ms", ms_of(peer->offset_us)},
-                                                {"uncertainty_ms", ms_of(peer->uncertainty_us)},
-                                                {"round_trip_ms", ms_of(peer->round_trip_us)},
-                                                {"age_ms", peer->age_ms},
-                                                {"jumps", clock.peer_jumps.at(i)}};
+            json["peers"][report.label_of(i)] = {{"offset_ms", ms_of(peer->offset_us)},
+                                                 {"uncertainty_ms", ms_of(peer->uncertainty_us)},
+                                                 {"round_trip_ms", ms_of(peer->round_trip_us)},
+                                                 {"age_ms", peer->age_ms},
+                                                 {"jumps", clock.peer_jumps.at(i)}};
         }
     }
     return json;
@@ -51,8 +51,8 @@ Json clock_json(const Report& report) {
 Json suspicion_json(const Report& report) {
     Json json = Json::object();
     for (std::size_t i = 0; i < report.core.suspicion.size(); ++i) {
-        if (i != report.id) {
-            json[std::to_string(i)] = rounded(report.core.suspicion[i].phi);
+        if (!report.is_self(i)) {
+            json[report.label_of(i)] = rounded(report.core.suspicion[i].phi);
         }
     }
     return json;
@@ -67,8 +67,8 @@ Json detector_json(const Report& report) {
     json["peers"] = Json::object();
     for (std::size_t i = 0; i < report.core.suspicion.size(); ++i) {
         const consensus::PeerSuspicion& peer = report.core.suspicion[i];
-        if (i != report.id) {
-            json["peers"][std::to_string(i)] = {
+        if (!report.is_self(i)) {
+            json["peers"][report.label_of(i)] = {
                 {"heartbeat_interval_ms", rounded(peer.interval_ms)},
                 {"order_latency_ms", peer.order_latency_ms ? rounded(*peer.order_latency_ms) : Json()},
                 {"deposed", peer.deposed}};
@@ -100,6 +100,16 @@ Json recent_digests_json(const Report& report) {
         digests[std::to_string(height)] = digest;
     }
     return digests;
+}
+
+Json change_json(const Report& report) {
+    if (!report.change) {
+        return {};
+    }
+    return {{"id", report.change->id},
+            {"pending_s", report.change->pending_ms / 1'000},
+            {"waits_for", report.change->waits_for},
+            {"problem", report.change->problem.empty() ? Json() : Json(report.change->problem)}};
 }
 
 // Since start: what this replica sent to others, signed, checked, synced and executed.
@@ -167,6 +177,9 @@ std::string role_of(const Report& report) {
     if (report.core.halted) {
         return "halted";
     }
+    if (!report.guest.empty()) {
+        return report.guest;
+    }
     if (!report.core.state_lost.empty()) {
         return report.core.state_lost.starts_with("diverged") ? "diverged" : "recovering";
     }
@@ -215,6 +228,9 @@ std::string status_json(const Report& report) {
     json["accusations"] = report.accusations;
     json["watches"] = report.watches;
     json["transfer"] = transfer_json(report);
+    json["epoch"] = report.epoch;
+    json["change"] = change_json(report);
+    json["old_clients"] = report.old_clients;
     return json.dump();
 }
 

@@ -16,8 +16,28 @@
 
 namespace loyal::replica {
 
+// A change of members that is proposed, and not in force.
+struct ChangeReport {
+    std::string id;
+    std::uint64_t pending_ms = 0;
+    std::vector<std::uint16_t> waits_for;  // once it is approved: its members that are not ready
+    std::string problem;                   // that this replica knows of
+};
+
 struct Report {
-    std::uint16_t id = 0;
+    // Lists of peers go by places, people by numbers.
+    [[nodiscard]] std::size_t number_of(std::size_t place) const {
+        return place < numbers.size() ? numbers[place] : place;
+    }
+    [[nodiscard]] std::string label_of(std::size_t place) const { return std::to_string(number_of(place)); }
+    [[nodiscard]] bool is_self(std::size_t place) const { return number_of(place) == id && guest.empty(); }
+
+    std::uint16_t id = 0;                // its number
+    std::vector<std::uint16_t> numbers;  // of the members, by place
+    std::uint32_t epoch = 0;
+    std::string guest;  // "newcomer" or "leaver"; empty: it is a member
+    std::optional<ChangeReport> change;
+    std::size_t old_clients = 0;  // links of releases that cannot follow a change
     consensus::Status core;
     NodeCounters node;
     std::uint64_t executed = 0;

@@ -74,14 +74,22 @@ Result<void> check_probability(const std::string& argument) {
 }
 
 Result<std::set<ReplicaId>> ids_of(const FaultContext& context, const std::string& argument) {
-    auto ids = TRY(parse_ids(argument));
-    const std::size_t n = context.membership.replicas.size();
-    for (const ReplicaId id : ids) {
-        if (id.value >= n) {
-            return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) + " among " +
-                                                    std::to_string(n) + ", the last is " + std::to_string(n - 1));
+    const consensus::Membership& members = context.membership;
+    const ReplicaId end(static_cast<std::uint16_t>(members.replicas.size()));
+    const std::set<ReplicaId> numbers = TRY(parse_ids(argument));
+    std::set<ReplicaId> ids;
+    for (const ReplicaId id : numbers) {
+        ReplicaId place;
+        while (place < end && members.number_of(place) != id.value) {
+            place = place.next();
         }
-        if (id == context.self) {
+        ids.insert(place);
+        if (place == end) {
+            return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) + " among " +
+                                                    std::to_string(end.value) + ", the last is " +
+                                                    std::to_string(members.number_of(end.minus(1))));
+        }
+        if (place == context.self) {
             return fail(Errc::invalid_argument,
                         "replica " + std::to_string(id.value) + " is the traitor itself; name others");
         }

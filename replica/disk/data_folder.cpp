@@ -7,6 +7,7 @@
 
 #include "base/fast_paths.h"
 #include "base/files.h"
+#include "crypto/random.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/store_check.h"
@@ -24,6 +25,11 @@ tl::unexpected<StartError> refuse(FatalCode code, std::string message) {
 }
 tl::unexpected<StartError> refuse(const Error& error) {
     return refuse(fatal_code_of(error.code), error.message);
+}
+
+std::uint64_t ms_after(std::chrono::steady_clock::time_point begun) {
+    const auto took = std::chrono::steady_clock::now() - begun;
+    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
 }
 
 // So that the folder has one above it, and what is put beside it does not land in it: "data", "data/".
@@ -66,7 +72,7 @@ StartResult<void> move_aside(const fs::path& path, const char* suffix) {
 
 // A folder for a replica that has been before. It appears whole, with the mark that says so: a crash on the way leaves
 // no folder, and never one that looks like a new replica's.
-StartResult<void> make_anew(const config::Cluster& cluster, std::uint16_t id, const fs::path& path) {
+StartResult<void> make_anew(const config::Birth& birth, const fs::path& path) {
     fs::path fresh = path;
     fresh += ".new";
     std::error_code error;
@@ -74,7 +80,7 @@ StartResult<void> make_anew(const config::Cluster& cluster, std::uint16_t id, co
     if (const Result<void> made = make_folders(path.parent_path()); !made) {
         return refuse(made.error());
     }
-    if (const Result<void> born = config::write_birth(fresh, {cluster.cluster_id, id}); !born) {
+    if (const Result<void> born = config::write_birth(fresh, birth); !born) {
         return refuse(born.error());
     }
     if (auto marked = set_mark(fresh, "opened"); !marked) {
@@ -95,9 +101,9 @@ StartResult<void> make_anew(const config::Cluster& cluster, std::uint16_t id, co
     return {};
 }
 
-StartResult<void> check_identity(const config::Cluster& cluster, std::uint16_t id, const fs::path& path,
+StartResult<void> check_identity(const config::Cluster& cluster, const config::Birth& expected, const fs::path& path,
                                  std::vector<std::string>& warnings) {
-    const Result<void> birth = config::check_birth(path, {cluster.cluster_id, id});
+    const Result<void> birth = config::check_birth(path, expected);
     if (birth) {
         return {};
     }
@@ -115,7 +121,17 @@ StartResult<void> check_identity(const config::Cluster& cluster, std::uint16_t i
     warnings.push_back(birth.error().message +
                        "; the folder is made anew, and the replica recovers from its peers: until then it takes no "
                        "part (a replica that never ran anywhere is begun with --init instead)");
-    return make_anew(cluster, id, path);
+    return make_anew(expected, path);
+}
+
+// One that is lost or damaged costs no more than a recovery, so a disk without room for it stops nothing.
+crypto::Digest nonce_of(const fs::path& path) {
+    crypto::Digest nonce;
+    if (read_file(path / "nonce", nonce.bytes, Secrecy::open_to_all) == nonce.bytes.size() && !nonce.is_zero()) {
+        return nonce;
+    }
+    crypto::fill_random(nonce.bytes);
+    return replace_file(path / "nonce", nonce.view(), 0600) ? nonce : crypto::Digest();
 }
 
 StartResult<void> check_marks(const config::Cluster& cluster, const fs::path& path, bool& crashed_before) {
@@ -347,6 +363,16 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     return {};
 }
 
+// Without the handovers that led to it nobody knows where its checkpoints are. It is good again once they are back.
+void doubt_state_of_later_epoch(const config::Cluster& cluster, OpenedData& data) {
+    if (data.state.machine && data.state.machine->governance()->epoch() > cluster.membership().epoch()) {
+        data.recovered.state_lost =
+            "fell behind: the handovers that led to its epoch are lost, and asked of the others";
+        data.state.machine.reset();
+        data.state.checkpoints.reset();
+    }
+}
+
 StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
     if (cluster.experiments) {
         data.disk_faults = std::make_shared<DiskFaults>();
@@ -364,6 +390,7 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
     if (auto opened = open_state(state_setup(cluster, data.path, data.disk_faults), data); !opened) {
         return opened;
     }
+    doubt_state_of_later_epoch(cluster, data);
     const std::string lost = data.recovered.state_lost;
     if (data.state.machine && data.state.machine->executed().value > 0) {
         const auto found = data.log->recover(data.state.machine->executed_block());
@@ -398,7 +425,7 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
 
 }  // namespace
 
-StartResult<void> create_data_folder(const config::Cluster& cluster, std::uint16_t id, const fs::path& given) {
+StartResult<void> create_data_folder(const config::Birth& birth, const fs::path& given) {
     const fs::path path = whole_path(given);
     std::error_code error;
     if (fs::exists(path, error) && !fs::is_empty(path, error)) {
@@ -414,17 +441,18 @@ StartResult<void> create_data_folder(const config::Cluster& cluster, std::uint16
             return refuse(made.error());
         }
     }
-    if (const Result<void> born = config::write_birth(path, {cluster.cluster_id, id}); !born) {
+    if (const Result<void> born = config::write_birth(path, birth); !born) {
         return refuse(born.error());
     }
     return {};
 }
 
-StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, std::uint16_t id, const fs::path& given) {
+StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
+                                         const fs::path& given) {
     const fs::path path = whole_path(given);
     const auto begun = std::chrono::steady_clock::now();
     std::vector<std::string> warnings;
-    TRY(check_identity(cluster, id, path, warnings));
+    TRY(check_identity(cluster, birth, path, warnings));
     auto lock = kvstore::DataLock::acquire(path);
     if (!lock) {
         return refuse(lock.error().code == Errc::conflict ? FatalCode::data_in_use : fatal_code_of(lock.error().code),
@@ -435,12 +463,37 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, std::ui
     TRY(check_marks(cluster, path, data.crashed_before));
     DiskReserve(path).leave_room_to_start();
     TRY(recover(cluster, data));
+    data.nonce = nonce_of(path);
     for (const char* mark : {"opened", "running"}) {
         TRY(set_mark(path, mark));
     }
-    const auto took = std::chrono::steady_clock::now() - begun;
-    data.opened_in_ms = static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
+    data.opened_in_ms = ms_after(begun);
     return data;
+}
+
+StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data, bool state_is_whole) {
+    const auto begun = std::chrono::steady_clock::now();
+    data.warnings.clear();
+    data.recovered = {};
+    data.crashed_before = false;
+    data.state.machine.reset();
+    data.log->set_checkpoints(cluster.membership().grid());
+    const auto resume = [&]() -> Result<void> {
+        TRY(open_machine(state_setup(cluster, data.path, data.disk_faults), data.state));
+        data.executed_again = TRY(execute_again(*data.state.machine, *data.log));
+        data.recovered = TRY(recover_with(data.state, *data.log));
+        data.recovered.votes_lost.clear();  // of this process' start; whether that still holds the voting state says
+        return {};
+    };
+    if (!state_is_whole || !resume()) {
+        data.state.checkpoints.reset();
+        data.state.machine.reset();
+        data.state.store.reset();
+        data.log.reset();
+        TRY(recover(cluster, data));
+    }
+    data.opened_in_ms = ms_after(begun);
+    return {};
 }
 
 void mark_stopped(const fs::path& path) {

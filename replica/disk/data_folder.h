@@ -6,6 +6,8 @@
 //   running   there while a process serves; what is left of a crash. Under crash_mode = stop a replica that crashed may
 //             not return
 //
+// and `nonce`, random bytes that tell this folder from any other of the same key (PROTOCOL.md G8).
+//
 // Only --init makes a folder for a new replica. Whatever is lost later, the folder or the log in it, is made anew here
 // for a replica that may have forgotten votes: AMNESIAC (PROTOCOL.md A1), durably, before it says a word. A state that
 // is lost, damaged or under construction is fetched from the other replicas while the process runs
@@ -46,6 +48,7 @@ struct OpenedData {
     const kvstore::LogRecords* log_records = nullptr;  // below `log`, which owns them
     OpenState state = {};                              // without a machine when recovered.state_lost is not empty
     consensus::Recovered recovered = {};
+    crypto::Digest nonce = {};    // zero: there is no room for one
     bool crashed_before = false;  // the last process did not stop in order
     std::uint64_t opened_in_ms = 0;
     std::uint64_t executed_again = 0;        // blocks above the state on disk
@@ -53,11 +56,14 @@ struct OpenedData {
 };
 
 // `--init`: makes the folder (0700) and its birth record. An error when it is there already.
-[[nodiscard]] StartResult<void> create_data_folder(const config::Cluster& cluster, std::uint16_t id,
-                                                   const std::filesystem::path& path);
+[[nodiscard]] StartResult<void> create_data_folder(const config::Birth& birth, const std::filesystem::path& path);
 // What was lost is made anew, except under crash_mode = stop (FatalCode::data_missing).
-[[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, std::uint16_t id,
+[[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
                                                        const std::filesystem::path& path);
+// For the next epoch, after every thread that used it has ended in order. With `state_is_whole` log and store stay
+// open, which takes no time that grows with them.
+[[nodiscard]] StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data,
+                                                   bool state_is_whole);
 // An orderly stop: removes the mark `running`.
 void mark_stopped(const std::filesystem::path& path);
 

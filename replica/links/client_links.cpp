@@ -36,16 +36,14 @@ std::shared_ptr<const kvstore::ClientDirectory> clients_of(const config::Cluster
 
 }  // namespace
 
-ClientLinks::ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, consensus::ReplicaId self,
-                         const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, ClientEvents events,
-                         ClientLinksOptions options)
+ClientLinks::ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, const crypto::Signer& signer,
+                         const crypto::SignatureVerifier& verifier, ClientEvents events, ClientLinksOptions options)
     : LinkSet(loop, link_options(cluster, signer, verifier, options)),
-      own_(cluster.replicas.at(self.value)),
       events_(std::move(events)),
       clients_(clients_of(cluster)) {}
 
-Result<void> ClientLinks::listen() {
-    return LinkSet::listen("clients", own_.listen, own_.client_port);
+Result<void> ClientLinks::listen(const config::ReplicaEntry& own, KeptPorts* kept) {
+    return LinkSet::listen("clients", own.listen, own.client_port, kept);
 }
 
 bool ClientLinks::admits(const crypto::LinkPeer& caller) const {

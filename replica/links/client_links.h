@@ -35,12 +35,11 @@ struct ClientLinksOptions {
 class ClientLinks final : public LinkSet {
  public:
     // `cluster`, `signer` and `verifier` outlive it.
-    ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, consensus::ReplicaId self,
-                const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, ClientEvents events,
-                ClientLinksOptions options = {});
+    ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, const crypto::Signer& signer,
+                const crypto::SignatureVerifier& verifier, ClientEvents events, ClientLinksOptions options = {});
 
     // Errc::conflict: the port is taken or the address is not of this machine.
-    [[nodiscard]] Result<void> listen();
+    [[nodiscard]] Result<void> listen(const config::ReplicaEntry& own, KeptPorts* kept = nullptr);
     // Queued; dropped when the link is gone.
     void send(std::uint64_t link, SharedBytes frame);
     // A message that did not decode or verify: after three the link is closed and its client refused for a while.
@@ -59,7 +58,6 @@ class ClientLinks final : public LinkSet {
     void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
     void link_down(Link& link, const std::string& why) override;
 
-    const config::ReplicaEntry& own_;
     ClientEvents events_;
     std::shared_ptr<const kvstore::ClientDirectory> clients_;
     std::map<std::uint64_t, consensus::ClientId> client_of_;  // by link

@@ -22,22 +22,27 @@ Json json_of(Json to, const faults::LinkFault& fault, const LinkFaultCounters& c
 
 }  // namespace
 
-FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::size_t replicas, consensus::ReplicaId self,
+FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
                          std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave,
                          std::function<void()> flush)
-    : self_(self), seed_(seed), leave_(std::move(leave)), flush_(std::move(flush)), timer_(loop) {
-    for (std::size_t id = 0; id < replicas; ++id) {
+    : numbers_(std::move(numbers)),
+      self_(self),
+      seed_(seed),
+      leave_(std::move(leave)),
+      flush_(std::move(flush)),
+      timer_(loop) {
+    for (std::size_t id = 0; id < numbers_.size(); ++id) {
         peers_.emplace_back(seed + id * 0x10001);
     }
 }
 
 void FaultyLinks::send(consensus::ReplicaId to, SharedBytes frame) {
-    LinkFaults& link = peers_.at(to.value);
-    if (link.in_force().none() && held_.empty()) {
+    const bool is_guest = to.value >= peers_.size();
+    if (is_guest || (peers_[to.value].in_force().none() && held_.empty())) {
         leave_(to, std::move(frame));
         return;
     }
-    pass(link, to, std::move(frame));
+    pass(peers_[to.value], to, std::move(frame));
 }
 
 void FaultyLinks::send(ClientLinkId to, SharedBytes frame) {
@@ -114,7 +119,8 @@ void FaultyLinks::set(const faults::Links& links) {
         return;
     }
     for (std::size_t id = 0; id < peers_.size(); ++id) {
-        const bool named = links.to.empty() || std::find(links.to.begin(), links.to.end(), id) != links.to.end();
+        const bool named =
+            links.to.empty() || std::find(links.to.begin(), links.to.end(), numbers_[id]) != links.to.end();
         if (named && id != self_.value) {
             peers_[id].set(links.fault);
         }
@@ -140,10 +146,10 @@ std::string FaultyLinks::in_force() const {
         faults::Links alike{{}, false, peers_[id].in_force()};
         for (std::size_t other = 0; other < peers_.size(); ++other) {
             if (peers_[other].in_force() == alike.fault) {
-                alike.to.push_back(static_cast<std::uint16_t>(other));
+                alike.to.push_back(numbers_[other]);
             }
         }
-        if (alike.to.front() == id) {
+        if (alike.to.front() == numbers_[id]) {
             add(alike);
         }
     }
@@ -155,11 +161,14 @@ std::string FaultyLinks::json() const {
     Json links = Json::array();
     for (std::size_t id = 0; id < peers_.size(); ++id) {
         if (id != self_.value) {
-            links.push_back(json_of(id, peers_[id].in_force(), peers_[id].counters()));
+            links.push_back(json_of(numbers_[id], peers_[id].in_force(), peers_[id].counters()));
         }
     }
     links.push_back(json_of("clients", client_fault_, client_counters_));
-    return Json{{"from", self_.value}, {"links", std::move(links)}, {"held_bytes", held_bytes_}}.dump();
+    return Json{{"from", self_.value < numbers_.size() ? numbers_[self_.value] : self_.value},
+                {"links", std::move(links)},
+                {"held_bytes", held_bytes_}}
+        .dump();
 }
 
 }  // namespace loyal::replica

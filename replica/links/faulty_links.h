@@ -29,8 +29,10 @@ class FaultyLinks {
  public:
     // `leave` hands a frame to its socket; `flush` writes what was handed over; both are called from the loop, `leave`
     // also inside send(). The frames that a timer lets go are flushed here.
-    FaultyLinks(boost::asio::io_context& loop, std::size_t replicas, consensus::ReplicaId self, std::uint64_t seed,
-                std::function<void(const LinkEnd&, SharedBytes)> leave, std::function<void()> flush);
+    // `numbers`: of the members, by place; orders and texts name those.
+    FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
+                std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave,
+                std::function<void()> flush);
 
     void send(consensus::ReplicaId to, SharedBytes frame);
     void send(ClientLinkId to, SharedBytes frame);
@@ -66,6 +68,7 @@ class FaultyLinks {
     void arm();
     [[nodiscard]] bool is_cut(const LinkEnd& to) const;
 
+    std::vector<std::uint16_t> numbers_;
     consensus::ReplicaId self_;
     std::uint64_t seed_;
     std::function<void(const LinkEnd&, SharedBytes)> leave_;

@@ -12,11 +12,18 @@ namespace loyal::replica {
 LinkSet::LinkSet(boost::asio::io_context& loop, LinkSetOptions options)
     : loop_(loop), options_(std::move(options)), next_id_(options_.first_id) {}
 
-Result<void> LinkSet::listen(const std::string& what, const std::string& address, std::uint16_t port) {
-    listener_ =
-        TRY(Listener::open(loop_, what, address, port, [this](Link::Socket socket) { accepted(std::move(socket)); }));
-    listener_->start();
+Result<void> LinkSet::listen(const std::string& what, const std::string& address, std::uint16_t port, KeptPorts* kept) {
+    const auto take = [this](Link::Socket socket) { accepted(std::move(socket)); };
+    auto listener = TRY(Listener::open(loop_, what, address, port, take, kept));
+    listener->start();
+    listeners_.push_back(std::move(listener));
     return {};
+}
+
+void LinkSet::stop_listening_elsewhere() {
+    for (; listeners_.size() > 1; listeners_.pop_back()) {
+        listeners_.back()->stop();
+    }
 }
 
 void LinkSet::accepted(Link::Socket socket) {
@@ -31,7 +38,15 @@ void LinkSet::accepted(Link::Socket socket) {
         }
         return links_.size() < options_.links_max && !banned(caller.key) && admits(caller);
     };
-    begin(std::move(socket), wire::SecureChannel::responder(options_.identity, may_connect));
+    auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
+    if (tell_) {
+        boost::system::error_code gone;
+        channel.answer_strangers([this, id = next_id_, from = socket.remote_endpoint(gone).address()](ByteView asked) {
+            only_asked_.insert(id);
+            return tell_(asked, from.to_string());
+        });
+    }
+    begin(std::move(socket), std::move(channel));
 }
 
 std::uint64_t LinkSet::call(Link::Socket socket, const crypto::LinkPeer& callee) {
@@ -60,6 +75,9 @@ void LinkSet::on_up(Link& link) {
 
 void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
     if (handshakes_.erase(link.id()) > 0) {
+        if (only_asked_.erase(link.id()) > 0) {
+            return;
+        }
         ++stats_.refused;
         handshake_failed(link, kept_out_.erase(link.id()) > 0 ? "kept out after bad messages" : why);
         return;
@@ -123,8 +141,8 @@ void LinkSet::pause_all(bool paused) {
 
 void LinkSet::stop() {
     stopped_ = true;
-    if (listener_) {
-        listener_->stop();
+    for (const auto& listener : listeners_) {
+        listener->stop();
     }
     for (const Links* all : {&links_, &handshakes_}) {
         for (const auto& [id, link] : *all) {
@@ -134,7 +152,7 @@ void LinkSet::stop() {
 }
 
 std::uint16_t LinkSet::port() const {
-    return listener_ ? listener_->port() : std::uint16_t{0};
+    return listeners_.empty() ? std::uint16_t{0} : listeners_.front()->port();
 }
 
 }  // namespace loyal::replica

@@ -14,6 +14,7 @@
 
 #include "base/result.h"
 #include "crypto/signature.h"
+#include "replica/links/kept_ports.h"
 #include "replica/links/link.h"
 #include "replica/links/peer_bans.h"
 
@@ -42,6 +43,11 @@ class LinkSet {
     void bound_memory();
     // Stops reading from all links, also from those that come up meanwhile, or goes on.
     void pause_all(bool paused);
+    // G11: `tell` makes the answer to whoever asks for handovers.
+    using Tell = std::function<Bytes(ByteView question, const std::string& from_host)>;
+    void answer_strangers(Tell tell) { tell_ = std::move(tell); }
+    // At all addresses but the first.
+    void stop_listening_elsewhere();
     void stop();
 
     [[nodiscard]] const LinkStats& stats() const { return stats_; }
@@ -59,7 +65,8 @@ class LinkSet {
     virtual void handshake_failed(const Link& /*link*/, const std::string& /*why*/) {}
 
     // `what` is for the error. Errc::conflict: the port is taken or the address is not of this machine.
-    [[nodiscard]] Result<void> listen(const std::string& what, const std::string& address, std::uint16_t port);
+    [[nodiscard]] Result<void> listen(const std::string& what, const std::string& address, std::uint16_t port,
+                                      KeptPorts* kept);
     // Begins the handshake over a connection that this side opened. Returns the link's id.
     std::uint64_t call(Link::Socket socket, const crypto::LinkPeer& callee);
     // Queued, bounded; dropped when there is no link.
@@ -84,9 +91,10 @@ class LinkSet {
     LinkSetOptions options_;
     Links handshakes_;  // under way
     Links links_;
-    std::set<std::uint64_t> kept_out_;  // of the handshakes
+    std::set<std::uint64_t> kept_out_, only_asked_;  // of the handshakes
+    Tell tell_;
     std::vector<std::shared_ptr<Link>> to_flush_;
-    std::shared_ptr<Listener> listener_;
+    std::vector<std::shared_ptr<Listener>> listeners_;
     PeerBans bans_;
     LinkStats stats_;
     std::uint64_t next_id_;

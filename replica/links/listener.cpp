@@ -1,5 +1,8 @@
 #include "replica/links/listener.h"
 
+#include <fcntl.h>
+#include <sys/socket.h>
+
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/v6_only.hpp>
 #include <utility>
@@ -24,6 +27,17 @@ void open_for(tcp::acceptor& acceptor, tcp::endpoint& endpoint, boost::system::e
     }
 }
 
+int copy_of(int descriptor) {
+    return ::fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+}
+
+tcp protocol_of(int socket) {
+    int family = AF_INET;
+    socklen_t size = sizeof family;
+    (void)::getsockopt(socket, SOL_SOCKET, SO_DOMAIN, &family, &size);
+    return family == AF_INET6 ? tcp::v6() : tcp::v4();
+}
+
 }  // namespace
 
 Listener::Listener(asio::io_context& loop, std::function<void(Socket)> accepted)
@@ -31,8 +45,17 @@ Listener::Listener(asio::io_context& loop, std::function<void(Socket)> accepted)
 
 Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const std::string& what,
                                                  const std::string& address, std::uint16_t port,
-                                                 std::function<void(Socket)> accepted) {
+                                                 std::function<void(Socket)> accepted, KeptPorts* kept) {
     boost::system::error_code error;
+    std::shared_ptr<Listener> listener(new Listener(loop, std::move(accepted)));
+    if (kept != nullptr && kept->contains({address, port})) {
+        const int socket = kept->at({address, port}).get();
+        listener->acceptor_.assign(protocol_of(socket), copy_of(socket), error);
+        if (!error) {
+            return listener;
+        }
+        kept->erase({address, port});
+    }
     tcp::resolver resolver(loop);
     const auto found = resolver.resolve(address, std::to_string(port), tcp::resolver::passive, error);
     const std::string where = what + " on " + address + " port " + std::to_string(port);
@@ -40,7 +63,6 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
         return fail(Errc::conflict, "cannot listen for " + where + ": " + error.message() +
                                         "; `listen` in cluster.toml must name an address of this machine");
     }
-    std::shared_ptr<Listener> listener(new Listener(loop, std::move(accepted)));
     tcp::endpoint endpoint = found.begin()->endpoint();
     tcp::acceptor& acceptor = listener->acceptor_;
     open_for(acceptor, endpoint, error);
@@ -56,6 +78,9 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
     if (error) {
         return fail(Errc::conflict, "cannot listen for " + where + ": " + error.message() +
                                         "; stop what uses the port, or give this replica another one in cluster.toml");
+    }
+    if (kept != nullptr) {
+        (*kept)[{address, port}] = FileHandle(copy_of(acceptor.native_handle()));
     }
     return listener;
 }
@@ -82,7 +107,10 @@ void Listener::start() {
 void Listener::stop() {
     stopped_ = true;
     boost::system::error_code ignored;
-    acceptor_.close(ignored);
+    // Closing one of two descriptors of a socket would leave it in the loop's epoll set.
+    if (acceptor_.is_open()) {
+        const FileHandle closed(acceptor_.release(ignored));
+    }
     pause_.cancel();
 }
 

@@ -5,6 +5,7 @@
 #include <boost/asio/io_context.hpp>
 #include <utility>
 
+#include "config/epochs.h"
 #include "wire/codec.h"
 
 namespace loyal::replica {
@@ -19,7 +20,8 @@ constexpr std::size_t peer_handshakes_max = 64;
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,
                             const crypto::SignatureVerifier& verifier, const PeerTransportOptions& options) {
     LinkSetOptions result;
-    result.identity = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::replica, &signer, &verifier};
+    result.identity = {cluster.cluster_id, cluster.epoch + cluster.membership().epoch().value,
+                       crypto::LinkRole::replica, &signer, &verifier};
     result.limits.outbound_bytes_max = options.outbound_bytes_max;
     result.limits.drop_oldest = true;
     result.limits.unhandled_bytes_max = limits::peer_inbound_bytes_max;
@@ -42,31 +44,87 @@ PeerTransport::PeerTransport(asio::io_context& loop, const config::Cluster& clus
       self_(self),
       events_(std::move(events)),
       options_(options) {
-    for (const config::ReplicaEntry& entry : cluster.replicas) {
-        ids_[entry.public_key] = ReplicaId(entry.id);
+    const consensus::Membership membership = cluster.membership();
+    for (const crypto::PublicKey& key : membership.leavers) {
+        guests_.push_back(config::entry_of(cluster, *membership.roster(membership.epoch().minus(1)).member(key)));
+    }
+    first_newcomer_ = membership.first_newcomer();
+    for (ReplicaId id; id.value < consensus::places_max; id = id.next()) {
         peers_.emplace_back(loop);
+        if (const config::ReplicaEntry* entry = entry_of(id)) {
+            ids_[entry->public_key] = id;
+        }
     }
 }
 
-Result<void> PeerTransport::listen() {
-    const config::ReplicaEntry& own = cluster_.replicas[self_.value];
-    return LinkSet::listen("peers", own.listen, own.peer_port);
+Result<void> PeerTransport::listen(const config::ReplicaEntry& own, KeptPorts* kept) {
+    return LinkSet::listen("peers", own.listen, own.peer_port, kept);
+}
+
+const config::ReplicaEntry* PeerTransport::entry_of(ReplicaId peer) const {
+    const std::size_t members = cluster_.replicas.size();
+    if (peer.value < members) {
+        return &cluster_.replicas[peer.value];
+    }
+    return peer.value - members < guests_.size() ? &guests_[peer.value - members] : nullptr;
 }
 
 const crypto::PublicKey& PeerTransport::key_of(ReplicaId id) const {
-    return cluster_.replicas.at(id.value).public_key;
+    return entry_of(id)->public_key;
+}
+
+bool PeerTransport::dials(ReplicaId from, ReplicaId to) const {
+    const auto is_member = [this](ReplicaId id) { return id.value < cluster_.replicas.size(); };
+    const auto has_left = [&](ReplicaId id) { return !is_member(id) && id.value < first_newcomer_; };
+    return is_member(from) ? from < to && !has_left(to) : has_left(from) && is_member(to);
+}
+
+void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newcomers) {
+    if (self_.value >= cluster_.replicas.size()) {
+        return;
+    }
+    const ReplicaId first(static_cast<std::uint16_t>(first_newcomer_));
+    for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
+        Peer& peer = peers_[id.value];
+        ++peer.tenant;
+        peer.dialled = 0;
+        peer.backoff = {};
+        give_up(peer);
+        if (Link* link = std::exchange(peer.link, nullptr)) {
+            link->close("its change is over");
+            events_.state(id, false, "its change is over");
+        }
+    }
+    std::erase_if(ids_, [first](const auto& each) { return each.second >= first; });
+    guests_.resize(first_newcomer_ - cluster_.replicas.size());
+    guests_.insert(guests_.end(), newcomers.begin(), newcomers.end());
+    for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
+        // A key that has just left is no newcomer: it will never say READY.
+        if (ids_.try_emplace(key_of(id), id).second) {
+            dial(id);
+        }
+    }
+}
+
+void PeerTransport::give_up(Peer& peer) {
+    boost::system::error_code ignored;
+    peer.timer.cancel();
+    peer.resolver.cancel();
+    peer.connecting.close(ignored);
 }
 
 bool PeerTransport::admits(const crypto::LinkPeer& caller) const {
     const auto found = ids_.find(caller.key);
-    return caller.role == crypto::LinkRole::replica && found != ids_.end() && found->second < self_;
+    return caller.role == crypto::LinkRole::replica && found != ids_.end() && dials(found->second, self_);
 }
 
 // ---- Dialling
 
 void PeerTransport::dial_all() {
-    for (std::size_t i = self_.value + std::size_t{1}; i < peers_.size(); ++i) {
-        dial(ReplicaId(static_cast<std::uint16_t>(i)));
+    for (ReplicaId id; id.value < cluster_.replicas.size(); id = id.next()) {
+        if (dials(self_, id)) {
+            dial(id);
+        }
     }
 }
 
@@ -80,22 +138,29 @@ void PeerTransport::dial(ReplicaId id) {
             peer.connecting.close(ignored);
         }
     });
-    const config::ReplicaEntry& entry = cluster_.replicas[id.value];
-    peer.resolver.async_resolve(
-        entry.advertise, std::to_string(entry.peer_port),
-        [this, id](const boost::system::error_code& error, const tcp::resolver::results_type& found) {
-            if (error || stopped()) {
-                dial_later(id, "cannot resolve its address: " + error.message());
-            } else {
-                connect(id, found);
-            }
-        });
+    const config::ReplicaEntry& entry = *entry_of(id);
+    peer.resolver.async_resolve(entry.advertise, std::to_string(entry.peer_port),
+                                [this, id, tenant = peer.tenant](const boost::system::error_code& error,
+                                                                 const tcp::resolver::results_type& found) {
+                                    if (tenant != peers_[id.value].tenant) {
+                                        return;
+                                    }
+                                    if (error || stopped()) {
+                                        dial_later(id, "cannot resolve its address: " + error.message());
+                                    } else {
+                                        connect(id, found);
+                                    }
+                                });
 }
 
 void PeerTransport::connect(ReplicaId id, const tcp::resolver::results_type& where) {
     Peer& peer = peers_[id.value];
     asio::async_connect(
-        peer.connecting, where, [this, id, &peer](const boost::system::error_code& error, const tcp::endpoint&) {
+        peer.connecting, where,
+        [this, id, &peer, tenant = peer.tenant](const boost::system::error_code& error, const tcp::endpoint&) {
+            if (tenant != peer.tenant) {
+                return;
+            }
             if (error || stopped()) {
                 dial_later(id, error == asio::error::operation_aborted ? "no answer in time" : error.message());
                 return;
@@ -118,8 +183,8 @@ void PeerTransport::dial_later(ReplicaId id, const std::string& why) {
         wait = std::max(wait, options_.backoff_max);
     }
     peer.timer.expires_after(wait);
-    peer.timer.async_wait([this, id](const boost::system::error_code& error) {
-        if (error || stopped()) {
+    peer.timer.async_wait([this, id, tenant = peer.tenant](const boost::system::error_code& error) {
+        if (error || stopped() || tenant != peers_[id.value].tenant) {
             return;
         }
         if (banned(key_of(id))) {
@@ -133,7 +198,11 @@ void PeerTransport::dial_later(ReplicaId id, const std::string& why) {
 // ---- Links
 
 void PeerTransport::link_up(Link& link) {
-    const ReplicaId id = ids_.at(link.peer_key());
+    const auto known = ids_.find(link.peer_key());
+    if (known == ids_.end()) {
+        return link.close("its change is over");
+    }
+    const ReplicaId id = known->second;
     Peer& peer = peers_[id.value];
     if (peer.link != nullptr) {
         peer.link->close("replaced by a newer link");
@@ -154,13 +223,13 @@ void PeerTransport::frame_grows(Link& link) {
 }
 
 void PeerTransport::link_down(Link& link, const std::string& why) {
-    const ReplicaId id = ids_.at(link.peer_key());
-    Peer& peer = peers_[id.value];
-    if (peer.link != &link) {
+    const auto known = ids_.find(link.peer_key());
+    if (known == ids_.end() || link_of(known->second) != &link) {
         return;  // replaced
     }
-    peer.link = nullptr;
-    if (self_ < id) {
+    const ReplicaId id = known->second;
+    peers_[id.value].link = nullptr;
+    if (dials(self_, id)) {
         dial_later(id, why);
     } else {
         events_.state(id, false, why);
@@ -188,22 +257,33 @@ void PeerTransport::send(ReplicaId to, SharedBytes frame) {
 }
 
 void PeerTransport::strike(ReplicaId from, const std::string& why) {
-    LinkSet::strike(key_of(from), link_of(from), why);
+    if (entry_of(from) != nullptr) {
+        LinkSet::strike(key_of(from), link_of(from), why);
+    }
 }
 
 void PeerTransport::stop() {
     LinkSet::stop();
     for (Peer& peer : peers_) {
-        boost::system::error_code ignored;
-        peer.timer.cancel();
-        peer.resolver.cancel();
-        peer.connecting.close(ignored);
+        give_up(peer);
     }
 }
 
 std::size_t PeerTransport::links_up() const {
+    const auto members_end = peers_.begin() + static_cast<std::ptrdiff_t>(cluster_.replicas.size());
     return static_cast<std::size_t>(
-        std::count_if(peers_.begin(), peers_.end(), [](const Peer& peer) { return peer.link != nullptr; }));
+        std::count_if(peers_.begin(), members_end, [](const Peer& peer) { return peer.link != nullptr; }));
+}
+
+std::vector<const config::ReplicaEntry*> PeerTransport::unlinked() const {
+    std::vector<const config::ReplicaEntry*> entries;
+    for (ReplicaId id; entry_of(id) != nullptr; id = id.next()) {
+        const bool has_left = id.value >= cluster_.replicas.size() && id.value < first_newcomer_;
+        if (id != self_ && !has_left && link_of(id) == nullptr) {
+            entries.push_back(entry_of(id));
+        }
+    }
+    return entries;
 }
 
 std::size_t PeerTransport::outbound_bytes() const {

@@ -1,9 +1,11 @@
 // PeerTransport: exactly one encrypted link between each two replicas. Of two replicas the one with the lower id dials;
 // the other accepts, and a newer link of the same key replaces an older one (only the owner of that key can open it,
 // and it does so only when its old link is gone). Lost links are dialled again with exponential backoff and jitter.
-// Threads and lifetime: see LinkSet.
+// Guests (consensus/membership.h) have links with members only: newcomers are dialled, which proves their address, and
+// who left dials. A link is of one epoch. Threads and lifetime: see LinkSet.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -47,8 +49,10 @@ class PeerTransport final : public LinkSet {
                   PeerTransportOptions options = {});
 
     // Errc::conflict: the port is taken or the address is not of this machine.
-    [[nodiscard]] Result<void> listen();
+    [[nodiscard]] Result<void> listen(const config::ReplicaEntry& own, KeptPorts* kept = nullptr);
     void dial_all();
+    // In the order of their places, instead of those before.
+    void set_newcomers(const std::vector<config::ReplicaEntry>& newcomers);
     // Queued, bounded, dropped when there is no link: the protocol sends again.
     void send(consensus::ReplicaId to, SharedBytes frame);
     // A message of `from` that did not decode or verify: after three the link is closed and refused for a while.
@@ -56,7 +60,10 @@ class PeerTransport final : public LinkSet {
     void stop();
 
     [[nodiscard]] Link* link_of(consensus::ReplicaId peer) const { return peers_.at(peer.value).link; }
-    [[nodiscard]] std::size_t links_up() const;
+    [[nodiscard]] std::size_t links_up() const;  // with members
+    // Members and newcomers with whom there should be one.
+    [[nodiscard]] std::vector<const config::ReplicaEntry*> unlinked() const;
+    [[nodiscard]] const config::ReplicaEntry* entry_of(consensus::ReplicaId peer) const;  // null: nobody has that place
     [[nodiscard]] std::size_t outbound_bytes() const;
 
  private:
@@ -69,6 +76,7 @@ class PeerTransport final : public LinkSet {
         Socket connecting;
         boost::asio::steady_timer timer;  // of the attempt under way, or until the next one
         std::chrono::milliseconds backoff{0};
+        std::uint64_t tenant = 0;  // counts those who had this place: what was begun for an earlier one ends
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
@@ -77,6 +85,8 @@ class PeerTransport final : public LinkSet {
     void frame_grows(Link& link) override;
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const std::string& why) override;
+    [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;
+    static void give_up(Peer& peer);
     void dial(consensus::ReplicaId id);
     void connect(consensus::ReplicaId id, const boost::asio::ip::tcp::resolver::results_type& where);
     void dial_later(consensus::ReplicaId id, const std::string& why);
@@ -87,7 +97,9 @@ class PeerTransport final : public LinkSet {
     PeerEvents events_;
     PeerTransportOptions options_;
     std::map<crypto::PublicKey, consensus::ReplicaId> ids_;
-    std::vector<Peer> peers_;
+    std::vector<config::ReplicaEntry> guests_;  // by place, behind the members
+    std::size_t first_newcomer_ = 0;
+    std::deque<Peer> peers_;
     std::mt19937 jitter_{std::random_device{}()};
 };
 

@@ -112,7 +112,8 @@ void Node::on(consensus::ViewEntered& effect) {
     standing_.view = effect.view;
     standing_.primary = effect.leader;
     view_moved_ = true;
-    port_.log("entered view " + std::to_string(effect.view.value) + ", primary " + std::to_string(effect.leader.value));
+    port_.log("entered view " + std::to_string(effect.view.value) + ", primary " +
+              std::to_string(standing_.membership.number_of(effect.leader)));
     clients_.welcome_all();
 }
 

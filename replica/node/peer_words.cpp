@@ -17,7 +17,7 @@ constexpr std::uint64_t silence_ms_min = 2'500;
 constexpr std::uint64_t silence_heartbeats = 40;
 
 // "replica 2 has window 4 and history_revisions 1000, this one has 8 and 100000"; empty: what both tell is equal.
-std::string difference(ReplicaId peer, const std::vector<Setting>& ours, const std::vector<Setting>& theirs) {
+std::string difference(std::uint16_t peer, const std::vector<Setting>& ours, const std::vector<Setting>& theirs) {
     std::string there, here;
     for (const Setting& own : ours) {
         const auto told = std::find_if(theirs.begin(), theirs.end(),
@@ -28,7 +28,7 @@ std::string difference(ReplicaId peer, const std::vector<Setting>& ours, const s
             here += joint + std::to_string(own.value);
         }
     }
-    return there.empty() ? "" : "replica " + std::to_string(peer.value) + " has " + there + ", this one has " + here;
+    return there.empty() ? "" : "replica " + std::to_string(peer) + " has " + there + ", this one has " + here;
 }
 
 // Release 2c1d6a4 tells neither: it counts as before.
@@ -56,8 +56,9 @@ std::vector<Setting> PeerWords::settings() const {
 }
 
 void PeerWords::compare(ReplicaId peer, const std::vector<Setting>& theirs) {
-    peers_[peer.value].refused = difference(peer, standing_.options.settings, theirs);
-    peers_[peer.value].unlike = difference(peer, standing_.options.timers, theirs);
+    const std::uint16_t number = standing_.membership.number_of(peer);
+    peers_[peer.value].refused = difference(number, standing_.options.settings, theirs);
+    peers_[peer.value].unlike = difference(number, standing_.options.timers, theirs);
 }
 
 bool PeerWords::take(ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_ms) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/thread_name.h"
+#include "consensus/membership.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::replica {
@@ -51,7 +52,7 @@ Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, 
       reserve_(data_),
       clock_record_(data_),
       keeper_(options, log, [&events](KeeperEvent event) { events.push(std::move(event)); }) {
-    for (std::size_t i = 0; i < options.replicas; ++i) {
+    for (std::size_t i = 0; i < consensus::places_max; ++i) {
         requests_[consensus::ReplicaId(static_cast<std::uint16_t>(i))] = 0;
     }
     room_.on_wanted([this] { queue_.push(LookForRoom{}); });

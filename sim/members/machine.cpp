@@ -2,11 +2,36 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
 #include "sim/members/changing_world.h"
 
 namespace loyal::sim {
 
 using consensus::ReplicaId;
+
+namespace {
+
+// Lies are drawn by places, and told by numbers.
+faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& membership) {
+    auto* lies = std::get_if<faults::Lies>(&fault);
+    for (std::size_t i = 0; lies != nullptr && i < lies->behaviours.size(); ++i) {
+        faults::Behaviour& lie = lies->behaviours[i];
+        const auto& all = faults::behaviours();
+        const auto info = std::find_if(all.begin(), all.end(), [&](const auto& each) { return each.name == lie.name; });
+        if (info->argument == "IDS") {
+            std::istringstream places(std::exchange(lie.argument, {}));
+            for (ReplicaId place; places >> place.value; places.ignore()) {
+                lie.argument += (lie.argument.empty() ? "" : ",") + std::to_string(membership.number_of(place));
+            }
+        }
+    }
+    return fault;
+}
+
+}  // namespace
 
 Machine::Machine(ChangingWorld& world, std::size_t index, SimSigner first_key, const crypto::Digest& folder)
     : number(index),
@@ -37,7 +62,7 @@ void Machine::start() {
         return;
     }
     if (lies && place.value < membership.replicas.size()) {
-        process.behave(lies(place, membership.replicas.size()));
+        process.behave(with_numbers(lies(place, membership.replicas.size()), membership));
     }
     state_options.checkpoints = membership.grid();
     world_.trace_.event("machine", number, place.value, epoch());

@@ -40,11 +40,11 @@ class DataFolderTest : public ::testing::Test {
  protected:
     [[nodiscard]] fs::path data() const { return folder_ / "replica-0"; }
     void create() {
-        const auto made = create_data_folder(cluster_, 0, data());
+        const auto made = create_data_folder({cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(made) << made.error().message;
     }
     [[nodiscard]] StartError failure(std::uint16_t id = 0) {
-        auto opened = open_data_folder(cluster_, id, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, id}, data());
         return opened ? StartError{FatalCode::internal, "it opened"} : opened.error();
     }
 
@@ -54,7 +54,7 @@ class DataFolderTest : public ::testing::Test {
 
 TEST_F(DataFolderTest, a_new_folder_opens_as_a_new_replica) {
     create();
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.fresh);
     EXPECT_FALSE(opened->crashed_before);
@@ -65,13 +65,13 @@ TEST_F(DataFolderTest, a_path_may_be_relative_and_end_with_a_slash) {
     const fs::path before = fs::current_path();
     fs::current_path(folder_.path());
     for (const char* path : {"data", "more/"}) {
-        const auto made = create_data_folder(cluster_, 0, path);
+        const auto made = create_data_folder({cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(made) << made.error().message;
-        const auto opened = open_data_folder(cluster_, 0, path);
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(opened) << opened.error().message;
     }
     for (const char* path : {"lost", "gone/"}) {  // made anew
-        const auto opened = open_data_folder(cluster_, 0, path);
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(opened) << opened.error().message;
     }
     fs::current_path(before);
@@ -81,7 +81,7 @@ TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_o
     create();
     const std::uint64_t begun_with = cluster_.checkpoint_interval;
     {
-        const auto opened = open_data_folder(cluster_, 0, data());
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         kvstore::CheckpointProgress progress;
         progress.interval = begun_with;
@@ -96,19 +96,19 @@ TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_o
     EXPECT_EQ(error.code, FatalCode::config) << "a supervisor waits for the operator";
     EXPECT_NE(error.message.find("set it back to " + std::to_string(begun_with)), std::string::npos) << error.message;
     cluster_.checkpoint_interval = begun_with;
-    EXPECT_TRUE(open_data_folder(cluster_, 0, data())) << "nothing was lost";
+    EXPECT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data())) << "nothing was lost";
 }
 
 // "Never started as new": it is made anew, for a replica that may have forgotten votes.
 TEST_F(DataFolderTest, a_missing_folder_is_a_lost_disk_and_made_anew_for_an_amnesiac) {
     {
-        auto opened = open_data_folder(cluster_, 0, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_TRUE(opened->recovered.voting.amnesiac);
         EXPECT_FALSE(opened->recovered.fresh);
         EXPECT_FALSE(opened->warnings.empty());
     }
-    auto again = open_data_folder(cluster_, 0, data());
+    auto again = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(again) << again.error().message;
     EXPECT_TRUE(again->recovered.voting.amnesiac) << "and it does not forget that";
 }
@@ -128,7 +128,7 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
     ASSERT_TRUE(write_new_file(data() / "opened", {}, 0600));
     for (const bool room : {false, true, true}) {
         kvstore::write_instead = room ? nullptr : write_without_room_for_a_log;
-        const auto opened = open_data_folder(cluster_, 0, data());
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         kvstore::write_instead = nullptr;
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.voting, voting);
@@ -147,7 +147,7 @@ TEST_F(DataFolderTest, a_log_that_was_being_made_anew_is_still_of_a_replica_that
     kvstore::write_instead = nullptr;
     EXPECT_EQ(error.code, FatalCode::io) << error.message;
     EXPECT_TRUE(fs::exists(data() / "log" / "records.1"));
-    const auto opened = open_data_folder(cluster_, 0, data());
+    const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
@@ -155,18 +155,18 @@ TEST_F(DataFolderTest, a_log_that_was_being_made_anew_is_still_of_a_replica_that
 TEST_F(DataFolderTest, a_folder_that_was_being_made_anew_is_still_of_a_replica_that_was_before) {
     create();
     fs::remove_all(data());
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove_all(data() / "log");  // as if power had failed before the log was opened
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened);
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
 
 TEST_F(DataFolderTest, a_folder_without_a_birth_record_is_kept_aside) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove(data() / "birth");
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened);
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
     EXPECT_TRUE(fs::exists(folder_ / "replica-0.damaged" / "log" / "records.1"));
@@ -175,12 +175,12 @@ TEST_F(DataFolderTest, a_folder_without_a_birth_record_is_kept_aside) {
 TEST_F(DataFolderTest, a_lost_log_makes_an_amnesiac_although_the_birth_record_is_there) {
     create();
     {
-        auto opened = open_data_folder(cluster_, 0, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened);
         EXPECT_FALSE(opened->recovered.voting.amnesiac) << "a new replica has forgotten nothing";
     }
     fs::remove_all(data() / "log");
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_TRUE(opened->recovered.voting.amnesiac);
 }
@@ -193,7 +193,7 @@ TEST_F(DataFolderTest, under_crash_stop_a_lost_disk_stays_lost) {
     EXPECT_EQ(failure().code, FatalCode::data_missing);
     EXPECT_FALSE(fs::exists(data())) << "and nothing is made in its place";
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     mark_stopped(data());
     fs::remove_all(data() / "log");
     EXPECT_EQ(failure().code, FatalCode::data_missing);
@@ -203,10 +203,10 @@ TEST_F(DataFolderTest, under_crash_stop_a_lost_disk_stays_lost) {
 
 TEST_F(DataFolderTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affected) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_EQ(generation_in_force(data()).value(), first_generation);
     fs::remove_all(data() / "state.1");
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_FALSE(opened->recovered.state_lost.empty());
     EXPECT_FALSE(opened->state.machine);
@@ -215,11 +215,11 @@ TEST_F(DataFolderTest, a_state_that_is_gone_is_fetched_and_votes_are_not_affecte
 
 TEST_F(DataFolderTest, the_file_that_names_the_generation_is_believed_only_whole) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "2", "x\n", "-1\n", "0\n", "1\n\n"}) {
         fs::remove(data() / "state");
         ASSERT_TRUE(write_new_file(data() / "state", view_of(text), 0600));
-        auto opened = open_data_folder(cluster_, 0, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_FALSE(opened->recovered.state_lost.empty()) << text;
         EXPECT_EQ(opened->state.generation, 1U) << "what is there is of use to the transfer";
@@ -229,10 +229,10 @@ TEST_F(DataFolderTest, the_file_that_names_the_generation_is_believed_only_whole
 // A process that found its state wrong and ended before it had another one.
 TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is_in_force) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     ASSERT_TRUE(mark_lost(data(), first_generation, "diverged: of another root"));
     for (int starts = 0; starts < 2; ++starts) {
-        auto opened = open_data_folder(cluster_, 0, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.state_lost, "diverged: of another root");
         EXPECT_FALSE(opened->state.machine);
@@ -241,7 +241,7 @@ TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is
     }
     fs::copy(data() / "state.1", data() / "state.2", fs::copy_options::recursive);
     ASSERT_TRUE(put_in_force(data(), 2));
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened) << opened.error().message;
     EXPECT_EQ(opened->recovered.state_lost, "");
     EXPECT_TRUE(opened->state.machine);
@@ -250,11 +250,11 @@ TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is
 
 TEST_F(DataFolderTest, a_mark_that_cannot_be_read_counts) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* text : {"", "x\n", "7 later\n", "1"}) {
         fs::remove(data() / "state.lost");
         ASSERT_TRUE(write_new_file(data() / "state.lost", view_of(text), 0600));
-        auto opened = open_data_folder(cluster_, 0, data());
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_NE(opened->recovered.state_lost, "") << '"' << text << '"';
     }
@@ -262,11 +262,11 @@ TEST_F(DataFolderTest, a_mark_that_cannot_be_read_counts) {
 
 TEST_F(DataFolderTest, a_state_under_construction_stays_and_older_ones_go) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     for (const char* name : {"state.2", "state.3", "state.7"}) {
         fs::create_directory(data() / name);
     }
-    auto opened = open_data_folder(cluster_, 0, data());
+    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(opened);
     EXPECT_TRUE(opened->recovered.state_lost.empty());
     EXPECT_TRUE(fs::exists(data() / "state.2")) << "the next one: an interrupted transfer goes on";
@@ -295,28 +295,28 @@ TEST_F(DataFolderTest, a_folder_of_another_replica_or_cluster_is_refused) {
 
 TEST_F(DataFolderTest, one_process_a_folder) {
     create();
-    auto first = open_data_folder(cluster_, 0, data());
+    auto first = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(first);
     EXPECT_EQ(failure().code, FatalCode::data_in_use);
 }
 
 TEST_F(DataFolderTest, init_does_not_touch_a_folder_that_is_there) {
     create();
-    const auto again = create_data_folder(cluster_, 0, data());
+    const auto again = create_data_folder({cluster_.cluster_id, 0}, data());
     ASSERT_FALSE(again);
     EXPECT_EQ(again.error().code, FatalCode::data_foreign);
 }
 
 TEST_F(DataFolderTest, a_crash_is_seen_at_the_next_start_and_an_orderly_stop_is_none) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     {
-        auto after_crash = open_data_folder(cluster_, 0, data());
+        auto after_crash = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(after_crash);
         EXPECT_TRUE(after_crash->crashed_before);
         mark_stopped(data());
     }
-    auto after_stop = open_data_folder(cluster_, 0, data());
+    auto after_stop = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(after_stop);
     EXPECT_FALSE(after_stop->crashed_before);
 }
@@ -327,9 +327,9 @@ TEST_F(DataFolderTest, under_crash_stop_a_replica_that_crashed_may_not_return) {
     cluster_.crash_mode = config::CrashMode::stop;
     cluster_.cluster_id = config::compute_cluster_id(cluster_);
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     mark_stopped(data());
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data())) << "an orderly stop is no crash";
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data())) << "an orderly stop is no crash";
     EXPECT_EQ(failure().code, FatalCode::crash_stop);
     EXPECT_EQ(failure().code, FatalCode::crash_stop) << "and it stays so";
 }

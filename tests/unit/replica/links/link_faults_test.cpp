@@ -155,7 +155,7 @@ class FaultyLinksTest : public test::LoopTest {
  protected:
     FaultyLinksTest()
         : links_(
-              loop_, 4, consensus::ReplicaId(0), 5,
+              loop_, {0, 1, 2, 3}, consensus::ReplicaId(0), 5,
               [this](const LinkEnd& to, SharedBytes frame) { left_.emplace_back(to, frame->at(0)); },
               [this] { ++flushes_; }) {}
     void set(const std::string& line) {

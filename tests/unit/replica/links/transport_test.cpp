@@ -139,7 +139,7 @@ class TransportTest : public test::LoopTest {
             entry.peer_port = 0;
         }
         callee_ = std::make_unique<Peer>(loop_, cluster_, 3, options);
-        ASSERT_TRUE(callee_->transport.listen());
+        ASSERT_TRUE(callee_->transport.listen(callee_->cluster.replicas[3]));
         port_ = callee_->transport.port();
         for (config::ReplicaEntry& entry : cluster_.replicas) {
             entry.peer_port = port_;
@@ -295,7 +295,7 @@ TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
     EXPECT_EQ(caller_->transport.links_up(), 0U);
     cluster_.replicas[3].peer_port = port_;
     callee_ = std::make_unique<Peer>(loop_, cluster_, 3);
-    ASSERT_TRUE(callee_->transport.listen());
+    ASSERT_TRUE(callee_->transport.listen(callee_->cluster.replicas[3]));
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
 }
 
@@ -519,7 +519,7 @@ class ClientLinksTest : public TransportTest {
         own_.replicas[3].client_port = 0;
         identity_ = std::make_unique<crypto::Identity>(identity_of(4));
         clients_ = std::make_unique<ClientLinks>(
-            loop_, own_, ReplicaId(3), *identity_, verifier_,
+            loop_, own_, *identity_, verifier_,
             ClientEvents{[this](Link& link, const consensus::ClientId& client) { up_.emplace_back(link.id(), client); },
                          [this](Link& link, const consensus::ClientId&, std::vector<Bytes>&& frames) {
                              for (Bytes& one : frames) {
@@ -529,7 +529,7 @@ class ClientLinksTest : public TransportTest {
                          },
                          [this](std::uint64_t link) { down_.push_back(link); }},
             options);
-        ASSERT_TRUE(clients_->listen());
+        ASSERT_TRUE(clients_->listen(own_.replicas[3]));
         port_ = clients_->port();
     }
     std::unique_ptr<Caller> client(std::uint8_t key) { return call(key, crypto::LinkRole::client); }

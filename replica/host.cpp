@@ -1,0 +1,284 @@
+#include "replica/host.h"
+
+#include <fcntl.h>
+#include <spdlog/spdlog.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <utility>
+
+#include "base/files.h"
+#include "config/epochs.h"
+
+namespace loyal::replica {
+namespace {
+
+namespace fs = std::filesystem;
+
+// In the place of an erased key, so that a start finds the reason even where only the key names the data folder.
+constexpr std::string_view erased_note = "loyal-key erased: it is no member of its cluster any more\n";
+constexpr std::size_t erased_bytes = 1024;  // more than a key file has
+
+tl::unexpected<StartError> refuse_start(FatalCode code, std::string message) {
+    return tl::unexpected<StartError>(StartError{code, std::move(message)});
+}
+
+std::string retired_text(const fs::path& key) {
+    return "the key " + key.string() +
+           " is no member of this cluster any more: this replica may be switched off for good, and its data folder "
+           "removed. To take part again it needs a new key (loyal key new) and --join";
+}
+
+fs::path next_to(const fs::path& key) {
+    return key.string() + ".next";
+}
+
+bool is_erased(const fs::path& key) {
+    std::array<std::uint8_t, erased_bytes> text{};
+    return read_file(key, text, Secrecy::open_to_all) && text_of(text).starts_with(erased_note);
+}
+
+FileHandle open_to_erase(const fs::path& key) {
+    return FileHandle(::open(key.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC));
+}
+
+// In place: the secret's blocks are written over, where the file system lets that happen.
+bool erase(const FileHandle& key) {
+    std::string text(erased_note);
+    text.resize(erased_bytes, '\n');
+    return key.valid() && write_all(key.get(), view_of(text)) == 0 && sync_file(key.get(), {});
+}
+
+// Where a cluster's folder has the files of that replica. Who was replaced has those that it had.
+std::string stem_by_id(const config::Cluster& cluster, std::uint16_t id) {
+    const config::ReplicaEntry *now = cluster.replica(id), *founder = cluster.founded().replica(id);
+    std::error_code error;
+    const bool is_here = now != nullptr && fs::exists(cluster.replica_key_path(id), error);
+    return is_here || founder == nullptr ? now->stem() : founder->stem();
+}
+
+StartResult<std::string> stem_of(const config::Cluster& cluster, const HostOptions& options,
+                                 const std::optional<config::Description>& description) {
+    if (description) {
+        return description->name;
+    }
+    if (!options.id) {
+        return options.key.empty()
+                   ? refuse_start(FatalCode::config, "say which replica this is: with --key, --id or --join")
+                   : StartResult<std::string>("");
+    }
+    const auto id = static_cast<std::uint16_t>(*options.id);
+    if (id == *options.id && (cluster.replica(id) != nullptr || cluster.founded().replica(id) != nullptr)) {
+        return stem_by_id(cluster, id);
+    }
+    if (id == *options.id && !options.key.empty() && !options.data.empty()) {
+        return "";  // its folder may know of more members than the file
+    }
+    return refuse_start(FatalCode::config, "--id " + std::to_string(*options.id) + " is no replica of " +
+                                               (cluster.directory / "cluster.toml").string() +
+                                               ": it names the replicas " +
+                                               std::to_string(cluster.replicas.front().id) + " to " +
+                                               std::to_string(cluster.replicas.back().id));
+}
+
+StartResult<std::optional<config::Description>> read_description(const fs::path& path) {
+    if (path.empty()) {
+        return std::nullopt;
+    }
+    auto description = config::load_description(path);
+    if (!description) {
+        return refuse_start(FatalCode::config, "--join: " + description.error().message);
+    }
+    if (description->is_client()) {
+        return refuse_start(FatalCode::config, "--join: " + path.string() + " describes a client, not a replica");
+    }
+    return std::move(*description);
+}
+
+}  // namespace
+
+// ---- Who it is
+
+StartResult<Host> Host::find(const config::Cluster& cluster, const HostOptions& options) {
+    auto description = TRY(read_description(options.join));
+    std::string stem = TRY(stem_of(cluster, options, description));
+    const fs::path key_path = options.key.empty() ? cluster.directory / "keys" / (stem + ".key") : options.key;
+    if (is_erased(key_path)) {
+        return refuse_start(FatalCode::retired, retired_text(key_path));
+    }
+    auto key = crypto::read_key_file(key_path);
+    if (!key) {
+        return refuse_start(FatalCode::key, key.error().message);
+    }
+
+    Host host(cluster, std::move(key->identity));
+    host.key_path_ = key_path;
+    host.description_ = std::move(description);
+    host.listen_ = options.listen;
+    if (stem.empty()) {
+        const auto member = host.last_as(host.key_.public_key());
+        stem = member ? host.entry_as(*member).stem() : key_path.stem().string();
+    }
+    host.data_ = options.data.empty() ? cluster.directory / "data" / stem : options.data;
+    TRY(host.read_epochs());
+    host.take_next_key();
+    TRY(host.check_claims(options));
+    return host;
+}
+
+StartResult<void> Host::read_epochs() {
+    const auto own = config::with_epochs_of(cluster_.founded(), config::epochs_file(data_));
+    if (!own) {
+        // They come from the others again. Until then a replica that has voted in a later epoch has no voice.
+        if (own.error().code == Errc::corrupted) {
+            spdlog::warn("event=recovery text=\"{}\"", own.error().message);
+        }
+        return {};
+    }
+    const consensus::Membership kept = own->membership();
+    kept_ = kept.epoch();
+    auto both = config::with_handovers(cluster_, kept.handovers_from({}), {.all = true});
+    if (!both) {
+        return refuse_start(FatalCode::data_foreign, data_.string() + " and the cluster file disagree: " +
+                                                         both.error().message + "; start with the first cluster.toml");
+    }
+    cluster_ = std::move(*both);
+    return {};
+}
+
+StartResult<void> Host::check_claims(const HostOptions& options) const {
+    const auto member = last_as(key_.public_key());
+    const std::string key = "the key in " + key_path_.string();
+    std::error_code error;
+    if (fs::exists(data_ / "retired", error)) {
+        return refuse_start(FatalCode::retired, retired_text(key_path_));
+    }
+    if (options.id && (member ? member->number != *options.id : !description_)) {
+        return refuse_start(FatalCode::key, key + " is not the one that " +
+                                                (cluster_.directory / "cluster.toml").string() + " names for replica " +
+                                                std::to_string(*options.id) + "; give the right --key or --id");
+    }
+    if (!member && !description_) {
+        return refuse_start(FatalCode::key, key + " is no member that this cluster file or " + data_.string() +
+                                                " knows of. A new replica, and one that came later and has lost its "
+                                                "data folder, is started with --join and its description");
+    }
+    if (!member && description_->key != key_.public_key() &&
+        !(next_key_ && description_->key == next_key_->public_key())) {
+        return refuse_start(FatalCode::key, key + " is not the one that " + options.join.string() + " describes");
+    }
+    if (!member && !description_->address && !last_as(*description_->previous_key)) {
+        return refuse_start(FatalCode::config,
+                            options.join.string() + " names no address, and this cluster file no replica that it " +
+                                "follows: start with a file that `loyal members export` has written");
+    }
+    // No handover names a founder's folder, so a new one would be taken for its first.
+    if (description_ && cluster_.membership().founders->member(key_.public_key()) != nullptr) {
+        return refuse_start(FatalCode::config,
+                            "--join is for replicas that come later, and " + key +
+                                " is in cluster.toml: start it without, the first time after --init");
+    }
+    return {};
+}
+
+std::optional<consensus::Member> Host::last_as(const crypto::PublicKey& key) const {
+    const consensus::Membership membership = cluster_.membership();
+    for (std::uint32_t epoch = membership.epoch().value + 1; epoch-- > 0;) {
+        if (const consensus::Member* member = membership.roster(consensus::Epoch(epoch)).member(key)) {
+            return *member;
+        }
+    }
+    return std::nullopt;
+}
+
+config::ReplicaEntry Host::entry_as(const consensus::Member& member) const {
+    config::ReplicaEntry entry = config::entry_of(cluster_, member);
+    entry.listen = listen_.empty() ? entry.listen : listen_;
+    return entry;
+}
+
+config::ReplicaEntry Host::entry() const {
+    if (const auto member = last_as(key_.public_key())) {
+        return entry_as(*member);
+    }
+    if (!description_->address) {
+        return entry_as(*last_as(*description_->previous_key));
+    }
+    return entry_as(
+        {cluster_.membership().roster().unused_number, description_->name, key_.public_key(), *description_->address});
+}
+
+std::string Host::label() const {
+    const auto member = last_as(key_.public_key());
+    return member ? std::to_string(member->number) : description_->name;
+}
+
+// A folder stays with its replica's number, whatever becomes of the key that it joined with.
+config::Birth Host::birth() const {
+    const auto member = last_as(key_.public_key());
+    const auto found = config::read_birth(data_);
+    if (found && found->joined_with != crypto::PublicKey()) {
+        const auto joined = last_as(found->joined_with);
+        if (member && joined && joined->number == member->number) {
+            return {cluster_.cluster_id, 0, found->joined_with};
+        }
+    }
+    return member && (found || !description_) ? config::Birth{cluster_.cluster_id, member->number}
+                                              : config::Birth{cluster_.cluster_id, 0, key_.public_key()};
+}
+
+// ---- From epoch to epoch
+
+const crypto::Identity* Host::next_key() {
+    auto file = crypto::read_key_file(next_to(key_path_));
+    next_key_.reset();
+    if (file && file->identity.public_key() != key_.public_key()) {
+        next_key_ = std::move(file->identity);
+    }
+    return next_key_ ? &*next_key_ : nullptr;
+}
+
+void Host::take_next_key() {
+    if (next_key() != nullptr && last_as(next_key_->public_key())) {
+        key_ = *std::exchange(next_key_, std::nullopt);
+        key_is_next_ = true;
+    }
+}
+
+Result<void> Host::keep(const consensus::Membership& membership) {
+    if (membership.epoch() > kept_) {
+        TRY(config::write_epochs(config::epochs_file(data_), membership));
+        kept_ = membership.epoch();
+    }
+    return {};
+}
+
+void Host::enter(config::Cluster cluster) {
+    cluster_ = std::move(cluster);
+    take_next_key();
+    if (!std::exchange(key_is_next_, false)) {
+        return;
+    }
+    const FileHandle old = open_to_erase(key_path_);
+    if (std::rename(next_to(key_path_).c_str(), key_path_.c_str()) == 0 && sync_folder_of(key_path_) && erase(old)) {
+        spdlog::info("event=key_replaced file={}", key_path_.string());
+    } else {
+        spdlog::warn("event=key_not_erased text=\"the next key is in force: erase {0}, and give {0}.next its name\"",
+                     key_path_.string());
+    }
+}
+
+bool Host::is_long_gone() const {
+    const consensus::Membership membership = cluster_.membership();
+    return membership.place_of(key_.public_key()).value == membership.first_newcomer() &&
+           membership.was_ever_member(key_.public_key());
+}
+
+std::string Host::retire() {
+    (void)replace_file(data_ / "retired", {}, 0600);  // the key's note and the handovers say the same
+    const bool erased = erase(open_to_erase(key_path_));
+    return retired_text(key_path_) + (erased ? "" : ". The key could not be erased: do that by hand");
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,78 @@
+#include "replica/links/epoch_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace loyal::replica {
+namespace {
+
+constexpr std::chrono::milliseconds first_question_after{200};  // a link needs less
+constexpr std::chrono::milliseconds question_pause_max{1'000};
+constexpr std::uint64_t question_timeout_ms = 3'000;
+
+}  // namespace
+
+EpochWatch::EpochWatch(boost::asio::io_context& loop, const consensus::Membership& membership,
+                       const crypto::PublicKey& key, std::uint16_t peer_port,
+                       std::function<void(ByteView handovers)> offered)
+    : loop_(loop), membership_(membership), key_(key), peer_port_(peer_port), offered_(std::move(offered)) {
+    stranger_.pause = question_pause_max;
+}
+
+void EpochWatch::look(const std::set<Address>& addresses, bool alone) {
+    alone_ = alone;
+    std::erase_if(posts_, [&](const auto& each) { return !addresses.contains(each.first); });
+    for (const Address& address : addresses) {
+        const auto [post, is_new] = posts_.try_emplace(address);
+        if (is_new) {
+            post->second.due = Clock::now() + first_question_after;
+        }
+        send(post->second, address);
+    }
+}
+
+void EpochWatch::ask(const Address& address) {
+    send(posts_[address], address);
+}
+
+void EpochWatch::send(Post& post, const Address& address) {
+    if (post.scout.is_out() || Clock::now() < post.due) {
+        return;
+    }
+    post.due = Clock::now() + post.pause;
+    post.pause = std::min(2 * post.pause, question_pause_max);
+    post.scout.ask(loop_, address.first, address.second,
+                   {membership_.context.cluster_id, membership_.epoch(), peer_port_}, question_timeout_ms,
+                   [this, &post](const Result<config::EpochAnswer>& answer) {
+                       post.key = answer ? std::optional(answer->key) : std::nullopt;
+                       if (answer && !answer->handovers.empty()) {
+                           offered_(answer->handovers);
+                       }
+                   });
+}
+
+std::optional<crypto::PublicKey> EpochWatch::who_is_at(const Address& address) const {
+    const auto post = posts_.find(address);
+    return post == posts_.end() ? std::nullopt : post->second.key;
+}
+
+// Everybody whom this replica knows may be gone. Then one who knows more and asks is asked in return.
+Bytes EpochWatch::answer(ByteView question, const std::string& from_host) {
+    const auto asked = config::decode_epoch_question(question);
+    if (!asked) {
+        return {};
+    }
+    if (alone_ && asked->cluster_id == membership_.context.cluster_id && asked->known > membership_.epoch() &&
+        asked->peer_port != 0) {
+        send(stranger_, {from_host, asked->peer_port});
+    }
+    return config::answer_epoch_question(*asked, membership_, key_);
+}
+
+void EpochWatch::stop() {
+    posts_.clear();
+    stranger_.scout.cancel();
+    alone_ = false;
+}
+
+}  // namespace loyal::replica

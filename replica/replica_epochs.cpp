@@ -1,0 +1,188 @@
+// A running replica and changes of members (PROTOCOL.md G4, G7 to G11): whom it links with besides the members, what
+// has to be there before it says READY, and when its epoch is over.
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "config/epochs.h"
+#include "replica/links/listener.h"
+#include "replica/replica.h"
+
+namespace loyal::replica {
+namespace {
+
+EpochWatch::Address peers_address(const config::ReplicaEntry& entry) {
+    return {entry.advertise, entry.peer_port};
+}
+
+bool is_every_address(const std::string& listen) {
+    return listen == "::" || listen == "0.0.0.0";
+}
+
+}  // namespace
+
+// ---- The end of the epoch
+
+void Replica::end_epoch_if_over() {
+    if (!node_.standing().is_over()) {
+        return;
+    }
+    if (auto own = own_handover(node_.standing(), *data_.log)) {
+        consensus::Membership next = membership_;
+        next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
+        take_handovers(next.handovers_from(membership_.epoch()));
+    }
+}
+
+void Replica::take_handovers(ByteView handovers) {
+    const consensus::Proposal* change = node_.standing().change();
+    consensus::Membership later = membership_;
+    // As far as they are good.
+    (void)later.learn(handovers, signatures_, {false, change != nullptr ? change->roster.id() : crypto::Digest()});
+    if (later.epoch() == membership_.epoch() || stopping_) {
+        return;
+    }
+    if (const Result<void> kept = host_.keep(later); !kept) {
+        alarms_.set("epoch", "members have changed, and this replica cannot follow: " + kept.error().message);
+        return;
+    }
+    ending_.next = config::in_epoch(cluster_, later);
+    begin_stop("epoch");
+}
+
+// ---- A change under way
+
+void Replica::watch_members() {
+    if (node_.may_retire()) {
+        ending_.retired = true;
+        return begin_stop("retired");
+    }
+    const consensus::Proposal* change = node_.standing().change();
+    if (const crypto::Digest id = change != nullptr ? change->roster.id() : crypto::Digest(); id != change_.id) {
+        change_ = {id};
+        prepare_links(change);
+    }
+
+    std::set<EpochWatch::Address> to_ask;
+    for (const config::ReplicaEntry* unlinked : peers_.unlinked()) {
+        to_ask.insert(peers_address(*unlinked));
+    }
+    for (const config::ReplicaEntry& entry : change_.elsewhere) {
+        to_ask.insert(peers_address(entry));
+    }
+    epochs_.look(to_ask, peers_.links_up() + 1 < membership_.quorum().q);
+
+    const auto now = std::chrono::steady_clock::now();
+    if (change != nullptr && now >= change_.next_look) {
+        change_.next_look = now + std::chrono::milliseconds(250);
+        // Without a nonce it could not be told from another folder of that key (G8).
+        const crypto::Identity* next_key = data_.nonce.is_zero() ? nullptr : host_.next_key();
+        const consensus::Member* own = change->roster.member(identity_.public_key());
+        own = own == nullptr && next_key != nullptr ? change->roster.member(next_key->public_key()) : own;
+        if (own != nullptr && !change_.listens) {
+            const Result<void> listening = listen_as(host_.entry_as(*own));
+            change_.listens = listening.has_value();
+            change_.problem = listening ? "" : listening.error().message;
+        }
+        node_.prepare({next_key, silent_address() == nullptr});
+    }
+}
+
+void Replica::prepare_links(const consensus::Proposal* change) {
+    node_.prepare({nullptr, false});
+    peers_.stop_listening_elsewhere();
+    close_other_ports();
+    std::vector<config::ReplicaEntry> newcomers;
+    for (const consensus::Member& member : node_.standing().newcomers()) {
+        newcomers.push_back(config::entry_of(cluster_, member));
+    }
+    peers_.set_newcomers(newcomers);
+    if (change == nullptr) {
+        return;
+    }
+    spdlog::info("event=change_approved change={} epoch={} members={} newcomers={}", change_.id.short_hex(),
+                 change->roster.epoch.value, change->roster.members.size(), newcomers.size());
+    for (const consensus::Member& member : change->roster.members) {
+        const config::ReplicaEntry entry = config::entry_of(cluster_, member);
+        const config::ReplicaEntry* now = cluster_.replica(member.number);
+        if (now != nullptr && peers_address(*now) != peers_address(entry)) {
+            change_.elsewhere.push_back(entry);
+        }
+    }
+}
+
+// A replica that is to move answers at both addresses meanwhile, and only if it can have all of its new ports.
+Result<void> Replica::listen_as(const config::ReplicaEntry& next) {
+    const auto is_new = [&](std::uint16_t port, std::uint16_t now) {
+        return port != now || (next.listen != own_.listen && !is_every_address(next.listen));
+    };
+    if (is_new(next.client_port, own_.client_port)) {
+        TRY(Listener::open(loop_, "clients", next.listen, next.client_port, {}));
+    }
+    if (next.http_port != own_.http_port) {
+        TRY(Listener::open(loop_, "HTTP", next.listen, next.http_port, {}));
+    }
+    return is_new(next.peer_port, own_.peer_port) ? peers_.listen(next, &host_.ports) : Result<void>();
+}
+
+void Replica::close_other_ports() {
+    std::erase_if(host_.ports, [this](const auto& kept) {
+        const auto& [address, port] = kept.first;
+        return address != own_.listen || (port != own_.peer_port && port != own_.client_port);
+    });
+}
+
+// Who takes a next key and moves at once still answers with the old one.
+const config::ReplicaEntry* Replica::silent_address() const {
+    const auto silent = std::find_if(change_.elsewhere.begin(), change_.elsewhere.end(), [this](const auto& entry) {
+        const auto key = epochs_.who_is_at(peers_address(entry));
+        return key != entry.public_key && key != cluster_.replica(entry.id)->public_key;
+    });
+    return silent == change_.elsewhere.end() ? nullptr : &*silent;
+}
+
+std::uint16_t Replica::number_of(consensus::ReplicaId place) const {
+    const config::ReplicaEntry* entry = peers_.entry_of(place);
+    if (entry != nullptr || place != self_) {
+        return entry != nullptr ? entry->id : place.value;
+    }
+    const consensus::Proposal* change = node_.standing().change();
+    const consensus::Member* own = change != nullptr ? change->roster.member(identity_.public_key()) : nullptr;
+    return own != nullptr ? own->number : own_.id;
+}
+
+std::optional<ChangeReport> Replica::change_report() const {
+    const Standing& standing = node_.standing();
+    if (!standing.governance || standing.governance->epoch() != membership_.epoch()) {
+        return std::nullopt;
+    }
+    const consensus::Hlc now = std::max(standing.executed_hlc, consensus::Hlc(standing.wall_ms, 0));
+    const auto& proposals = standing.governance->proposals;
+    // The oldest. In an idle cluster no block comes that would remove those that have expired.
+    const auto waiting = std::find_if(proposals.begin(), proposals.end(),
+                                      [now](const consensus::Proposal& each) { return each.roster.expires >= now; });
+    if (waiting == proposals.end()) {
+        return std::nullopt;
+    }
+    ChangeReport report{waiting->roster.id().hex(), now.wall_ms() - std::min(now, waiting->since).wall_ms(), {}, {}};
+    if (!waiting->approved) {
+        report.problem = "it has " + std::to_string(waiting->approvals.size()) + " of " +
+                         std::to_string(membership_.roster().approvals_needed()) + " approvals";
+        return report;
+    }
+    for (const consensus::Member& member : waiting->roster.members) {
+        if (!waiting->is_ready(member.key, now)) {
+            report.waits_for.push_back(member.number);
+        }
+    }
+    const config::ReplicaEntry* silent = silent_address();
+    report.problem = change_.problem;
+    if (report.problem.empty() && silent != nullptr) {
+        report.problem = "replica " + std::to_string(silent->id) + " does not answer at " + silent->advertise + ":" +
+                         std::to_string(silent->peer_port);
+    }
+    return report;
+}
+
+}  // namespace loyal::replica
