@@ -12,6 +12,7 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "config/cluster.h"
+#include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
@@ -132,18 +133,38 @@ Result<void> assign_addresses(const InitOptions& options, Cluster& cluster) {
     return {};
 }
 
+void seat_members(const std::vector<Description>& members, Cluster& cluster) {
+    for (const Description& member : members) {
+        auto& replica = cluster.replicas.emplace_back();
+        replica.id = static_cast<std::uint16_t>(cluster.replicas.size() - 1);
+        replica.name = member.name;
+        replica.public_key = member.key;
+        replica.advertise = member.address->host;
+        replica.listen = listen_of(replica.advertise);
+        replica.http_listen = http_listen_of(replica.listen);
+        replica.peer_port = member.address->peer_port;
+        replica.client_port = member.address->client_port;
+        replica.http_port = member.address->http_port;
+    }
+}
+
 class Initializer {
  public:
-    Initializer(std::filesystem::path directory, const InitOptions& options) : options_(options) {
+    Initializer(std::filesystem::path directory, const InitOptions& options, const Founders& founders)
+        : options_(options), founders_(founders) {
         cluster_.directory = std::move(directory);
     }
 
     [[nodiscard]] Result<InitReport> run() {
         fill_in_options();
-        TRY(assign_addresses(options_, cluster_));
+        seat_members(founders_.members, cluster_);
+        if (founders_.members.empty()) {
+            TRY(assign_addresses(options_, cluster_));
+        }
         TRY(open_directory());
         TRY(make_folders());
         TRY(make_keys());
+        TRY(check_cluster(cluster_));
         TRY(make_births());
         TRY(publish());
         undo_.keep();
@@ -162,6 +183,8 @@ class Initializer {
         cluster_.history_revisions = options_.history_revisions;
         cluster_.genesis_state = options_.genesis_state;
         cluster_.genesis_cluster = options_.genesis_cluster;
+        cluster_.approvals = founders_.approvals;
+        cluster_.window = founders_.window;
         warnings_ = warnings_about(options_.fault_model, options_.replicas);
     }
 
@@ -232,11 +255,17 @@ class Initializer {
 
     [[nodiscard]] Result<void> make_keys() {
         for (auto& replica : cluster_.replicas) {
-            replica.public_key =
-                TRY(make_key(cluster_.replica_key_path(replica.id), "replica", std::to_string(replica.id)));
+            if (founders_.members.empty()) {
+                replica.public_key =
+                    TRY(make_key(cluster_.replica_key_path(replica.id), "replica", std::to_string(replica.id)));
+            }
         }
         std::vector<ClientRequest> clients = {{"default", right_read | right_write},
                                               {"admin", right_read | right_write | right_admin}};
+        if (!founders_.clients.empty()) {
+            cluster_.clients = founders_.clients;
+            clients.clear();
+        }
         clients.insert(clients.end(), options_.clients.begin(), options_.clients.end());
         for (const auto& client : clients) {
             const auto key = TRY(make_key(cluster_.client_key_path(client.name), "client", client.name));
@@ -295,6 +324,7 @@ class Initializer {
     }
 
     const InitOptions& options_;
+    const Founders& founders_;
     Cluster cluster_;
     std::vector<std::string> warnings_;
     std::size_t kept_keys_ = 0;
@@ -305,6 +335,13 @@ class Initializer {
 }  // namespace
 
 Result<InitReport> init_cluster(const std::filesystem::path& directory, const InitOptions& options) {
+    return init_cluster(directory, options, {});
+}
+
+Result<InitReport> init_cluster(const std::filesystem::path& directory, InitOptions options, const Founders& founders) {
+    if (!founders.members.empty()) {
+        options.replicas = founders.members.size();
+    }
     TRY(check_options(options));
     crypto::initialize();
     std::error_code error;
@@ -315,7 +352,7 @@ Result<InitReport> init_cluster(const std::filesystem::path& directory, const In
     if (!path.has_filename()) {  // "dir/" normalises to "dir/"
         path = path.parent_path();
     }
-    return Initializer(path, options).run();
+    return Initializer(path, options, founders).run();
 }
 
 }  // namespace loyal::config

@@ -1,5 +1,7 @@
 // inspect: offline check of a stopped replica's data folder. Log and state are each read by a child process of its own,
 // which may die of what it finds (kvstore/store/store_check.h); nothing is changed.
+#include "cli/cluster/inspect_command.h"
+
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -9,6 +11,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "client/backup/stopped_replica.h"
+#include "config/epochs.h"
 #include "crypto/seal.h"
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/log/file_log_records.h"
@@ -79,7 +83,7 @@ Json json_of_log(const kvstore::LogInspection& log) {
 
 Json look_at_records(std::unique_ptr<kvstore::LogRecords> records, const config::Cluster& cluster, Json found) {
     const auto log =
-        kvstore::inspect_log(std::move(records), cluster.membership().context, cluster.checkpoint_interval);
+        kvstore::inspect_log(std::move(records), cluster.membership().context, cluster.membership().grid());
     if (!log) {
         found["damage"].push_back(log.error().message);
         return found;
@@ -138,7 +142,7 @@ void verify_seals(kvstore::Store& store, const std::vector<std::string>& tables,
 // Links between neighbours and leaves, which a seal says nothing of.
 void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
     auto checkpoints =
-        kvstore::Checkpoints::open(store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval});
+        kvstore::Checkpoints::open(store, {kvstore::salt_of(cluster.salt_id()), cluster.membership().grid()});
     if (!checkpoints) {
         return add_damage(found, checkpoints.error().message);
     }
@@ -188,33 +192,29 @@ Answer<Json> ask_child(const std::function<Json()>& look) {
 
 // ---- The folder
 
-Answer<config::Cluster> cluster_of(const Globals& globals, const fs::path& data) {
-    auto named = load_cluster_of(globals.cluster);
-    for (fs::path above = fs::absolute(data).parent_path(); !named && above.has_relative_path();
-         above = above.parent_path()) {
-        if (auto near = config::load_cluster(above)) {
-            return std::move(*near);
-        }
+Answer<config::Birth> birth_in(const config::Cluster& cluster, const fs::path& data) {
+    const auto birth = config::read_birth(data);
+    if (!birth) {
+        return refuse(Exit::integrity, "damaged", birth.error().message);
     }
-    return named;
+    if (birth->cluster_id != cluster.cluster_id) {
+        return refuse_input(fmt::format("{} belongs to another cluster than {}; name its cluster with --cluster",
+                                        data.string(), cluster.directory.string()));
+    }
+    return *birth;
 }
 
-Answer<std::uint16_t> replica_of(const config::Cluster& cluster, const fs::path& data) {
-    std::error_code error;
-    if (!fs::exists(data / "birth", error)) {
-        return refuse_input(fmt::format("{} is not a replica's data folder: it has no birth record", data.string()));
+// `cluster` goes on to the epoch that the folder is in.
+Json look_at_epochs(config::Cluster& cluster, const fs::path& data) {
+    Json found{{"epoch", 0}, {"damage", Json::array()}};
+    if (const auto own = config::with_epochs_of(cluster.founded(), config::epochs_file(data))) {
+        found["epoch"] = own->membership().epoch().value;
+        cluster = own->membership().epoch() > cluster.membership().epoch() ? *own : cluster;
+    } else if (own.error().code != Errc::not_found) {
+        found["epoch"] = nullptr;
+        found["damage"].push_back(own.error().message);
     }
-    for (const config::ReplicaEntry& replica : cluster.replicas) {
-        const Result<void> born = config::check_birth(data, {cluster.cluster_id, replica.id});
-        if (born) {
-            return replica.id;
-        }
-        if (born.error().code != Errc::conflict) {
-            return refuse(Exit::integrity, "damaged", born.error().message);
-        }
-    }
-    return refuse_input(fmt::format("{} belongs to another cluster than {}; name its cluster with --cluster",
-                                    data.string(), cluster.directory.string()));
+    return found;
 }
 
 // DATA/state names the generation that is in force.
@@ -257,7 +257,7 @@ Answer<Json> inspect_folder(const config::Cluster& cluster, const fs::path& data
 
 std::vector<std::string> damage_in(const Json& document) {
     std::vector<std::string> lines;
-    for (const char* part : {"log", "state"}) {
+    for (const char* part : {"members", "log", "state"}) {
         for (const Json& line : document[part]["damage"]) {
             lines.push_back(fmt::format("{}: {}", part, line.get<std::string>()));
         }
@@ -267,7 +267,7 @@ std::vector<std::string> damage_in(const Json& document) {
 
 std::string text_of_document(const Json& document) {
     std::vector<std::vector<std::string>> rows = {{"PART", "WHAT", "VALUE"}};
-    for (const char* part : {"log", "state"}) {
+    for (const char* part : {"members", "log", "state"}) {
         for (const auto& [name, value] : document[part].items()) {
             if (name == "voting") {
                 for (const char* field : {"promised", "entered", "amnesiac"}) {
@@ -295,17 +295,20 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
     if (!fs::exists(data / "birth", error)) {
         return refuse_input(fmt::format("{} is not a replica's data folder: it has no birth record", data.string()));
     }
-    const config::Cluster cluster = TRY(cluster_of(globals, data));
-    const std::uint16_t replica = TRY(replica_of(cluster, data));
+    config::Cluster cluster = TRY(cluster_of_data(globals, data));
+    const config::Birth birth = TRY(birth_in(cluster, data));
     const auto lock = kvstore::DataLock::acquire(data);
     if (!lock) {
         return lock.error().code == Errc::conflict
                    ? refuse(Exit::usage, "in_use", lock.error().message + "; stop the replica before looking at it")
                    : tl::unexpected<Failure>(failure_of(lock.error()));
     }
+    const Json members = look_at_epochs(cluster, data);
+    const auto replica = backup::number_of(birth, cluster.membership());
     Json document = TRY(inspect_folder(cluster, data));
+    document["members"] = members;
     const std::vector<std::string> damage = damage_in(document);
-    Json report{{"data", data.string()}, {"replica", replica}, {"clean", damage.empty()}};
+    Json report{{"data", data.string()}, {"replica", replica ? Json(*replica) : Json()}, {"clean", damage.empty()}};
     report.update(document);
     if (globals.format == OutputFormat::json) {
         print_json(report);
@@ -313,7 +316,9 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
         if (globals.format == OutputFormat::table) {
             print(text_of_document(document));
         } else if (!document["log"].value("fresh", true)) {
-            print(fmt::format("replica {}: committed {}, checkpoint {}, {} log records, {} state records\n", replica,
+            print(fmt::format("{}{}: committed {}, checkpoint {}, {} log records, {} state records\n",
+                              replica ? fmt::format("replica {}", *replica) : "a newcomer",
+                              members["epoch"] == 0 ? "" : ", epoch " + members["epoch"].dump(),
                               document["log"]["committed"].dump(), document["log"]["checkpoint"].dump(),
                               document["log"]["records"].dump(), document["state"].value("records", 0U)));
         }
@@ -326,6 +331,29 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
 }
 
 }  // namespace
+
+Answer<config::Cluster> cluster_of_data(const Globals& globals, const fs::path& data) {
+    auto named = load_cluster_of(globals.cluster);
+    const auto birth = config::read_birth(data);
+    const auto is_its = [&](const auto& cluster) {
+        return cluster && (!birth || cluster->cluster_id == birth->cluster_id);
+    };
+    const bool was_named = named && globals.cluster != Globals().cluster;
+    for (fs::path above = fs::absolute(data).parent_path(); !was_named && !is_its(named) && above.has_relative_path();
+         above = above.parent_path()) {
+        if (auto near = config::load_cluster(above); is_its(near)) {
+            return std::move(*near);
+        }
+    }
+    std::error_code error;
+    if (!fs::exists(globals.cluster, error)) {
+        return refuse_input(
+            fmt::format("there is no cluster at {}; name the cluster.toml that {} belongs to with "
+                        "--cluster",
+                        globals.cluster, data.string()));
+    }
+    return named;
+}
 
 void add_inspect_command(CLI::App& app, CommandContext& context) {
     auto data = std::make_shared<std::string>();

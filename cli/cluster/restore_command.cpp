@@ -1,13 +1,18 @@
+// restore: a new cluster, from a backup or from the data folders of stopped replicas.
+#include <array>
 #include <memory>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/init_options.h"
+#include "cli/cluster/inspect_command.h"
 #include "cli/command.h"
 #include "cli/terminal/progress.h"
 #include "client/backup/restore.h"
+#include "client/backup/restore_from_data.h"
 
 namespace loyal::cli {
 
@@ -16,79 +21,294 @@ namespace {
 struct RestoreArguments {
     std::string file;
     std::string directory;
+    std::vector<std::string> data, members;
+    bool new_clients = false, may_lose_writes = false, trust_folders = false;
     InitArguments init;
 };
 
-Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments) {
-    TRY(take_clients(arguments.init));
+void settle_as(const config::Cluster& old, const InitArguments& given, config::InitOptions& init) {
+    if (!given.has("--checkpoint-interval")) {
+        init.checkpoint_interval = old.checkpoint_interval;
+    }
+    if (!given.has("--history-revisions")) {
+        init.history_revisions = old.history_revisions;
+    }
+    if (!given.has("--replicas")) {
+        init.replicas = old.replicas.size();
+    }
+    if (!given.has("--fault-model")) {
+        init.fault_model = old.fault_model;
+    }
+}
+
+Answer<std::vector<config::Description>> described_members(const RestoreArguments& arguments) {
+    std::vector<config::Description> members;
+    for (const std::string& file : arguments.members) {
+        auto member = TRY(config::load_description(file).map_error(input_failure_of));
+        members.push_back(std::move(member));
+    }
+    return members;
+}
+
+// What is said of a new cluster, wherever its state is from.
+struct Restored {
+    const config::Cluster& old;
+    const kvstore::StateMeta& meta;
+    std::uint64_t keys;
+    const config::InitReport& made;
+    bool is_proved;  // by signatures
+};
+
+void warn_of(const Restored& restored) {
+    for (const std::string& warning : restored.made.warnings) {
+        print_error("warning: " + warning + "\n");
+    }
+    if (age_ms(restored.meta.hlc) < 0) {
+        print_error(fmt::format(
+            "warning: this machine's clock is behind the restored state ({}): timestamps of new writes would lie "
+            "below those of restored keys; set the clock before you start the cluster\n",
+            rfc3339(restored.meta.hlc.wall_ms())));
+    }
+}
+
+Json restored_json(const RestoreArguments& arguments, const Restored& restored) {
+    const config::Cluster& made = restored.made.cluster;
+    return Json{{"directory", arguments.directory},
+                {"cluster_id", made.cluster_id.hex()},
+                {"genesis_state", made.genesis_state.hex()},
+                {"from", Json{{"cluster_id", restored.old.cluster_id.hex()},
+                              {"epoch", restored.old.membership().epoch().value},
+                              {"height", restored.meta.height.value},
+                              {"sequence", restored.meta.height.value},
+                              {"proved_by_signatures", restored.is_proved}}},
+                {"keys", restored.keys},
+                {"revision", restored.meta.revision.value},
+                {"n", made.replicas.size()}};
+}
+
+void print_restored(const RestoreArguments& arguments, const Restored& restored) {
+    const config::Cluster& made = restored.made.cluster;
+    print(fmt::format(
+        "{}: a new cluster of {} replicas, {}, with {} keys at revision {}, from cluster {} after block {}\n",
+        arguments.directory, made.replicas.size(), made.cluster_id.short_hex(), restored.keys,
+        restored.meta.revision.value, restored.old.cluster_id.short_hex(), restored.meta.height.value));
+    if (arguments.members.empty()) {
+        print(fmt::format("start it with: loyal cluster up {}\n", arguments.directory));
+    } else {
+        print(
+            fmt::format("give each member {0}/cluster.toml and its folder in {0}/data; it starts, without --init: "
+                        "loyald --config cluster.toml --key NAME.key --data NAME\n",
+                        arguments.directory));
+    }
+}
+
+// ---- From a backup
+
+Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& arguments) {
     ProgressLine progress;
     backup::RestoreOptions options;
     options.file = arguments.file;
     options.directory = arguments.directory;
     options.init = arguments.init.options;
+    options.members = TRY(described_members(arguments));
     options.settle = [&arguments](const backup::BackupFacts& from, config::InitOptions& init) {
-        if (!arguments.init.has("--checkpoint-interval")) {
-            init.checkpoint_interval = from.cluster.checkpoint_interval;
-        }
-        if (!arguments.init.has("--history-revisions")) {
-            init.history_revisions = from.cluster.history_revisions;
-        }
-        if (!arguments.init.has("--replicas")) {
-            init.replicas = from.cluster.replicas.size();
-        }
-        if (!arguments.init.has("--fault-model")) {
-            init.fault_model = from.cluster.fault_model;
-        }
+        settle_as(from.cluster, arguments.init, init);
     };
     options.on_progress = [&progress](double fraction) {
         if (progress.due()) {
             progress.show(ProgressLine::bar(fraction));
         }
     };
-    Result<backup::RestoreReport> restored = backup::restore_backup(options);
+    Result<backup::RestoreReport> done = backup::restore_backup(options);
     progress.clear();
-    const backup::RestoreReport report = TRY(std::move(restored).map_error(input_failure_of));
-    for (const std::string& warning : report.made.warnings) {
-        print_error("warning: " + warning + "\n");
-    }
+    const backup::RestoreReport report = TRY(std::move(done).map_error(input_failure_of));
     const backup::BackupFacts& from = report.from;
-    if (age_ms(from.meta.hlc) < 0) {
-        print_error(fmt::format(
-            "warning: this machine's clock is behind the backup ({}): timestamps of new writes would lie below those "
-            "of restored keys; set the clock before you start the cluster\n",
-            rfc3339(from.meta.hlc.wall_ms())));
-    }
-    const config::Cluster& made = report.made.cluster;
+    const Restored restored{from.cluster, from.meta, from.keys, report.made, from.proved_by_signatures()};
+    warn_of(restored);
     if (globals.format == OutputFormat::json) {
-        print_json(Json{{"directory", arguments.directory},
-                        {"cluster_id", made.cluster_id.hex()},
-                        {"genesis_state", made.genesis_state.hex()},
-                        {"from", Json{{"cluster_id", from.cluster.cluster_id.hex()},
-                                      {"height", from.meta.height.value},
-                                      {"sequence", from.meta.height.value},
-                                      {"proved_by_signatures", from.proved_by_signatures()}}},
-                        {"keys", from.keys},
-                        {"revision", from.meta.revision.value},
-                        {"n", made.replicas.size()}});
-        return Exit::done;
+        print_json(restored_json(arguments, restored));
+    } else {
+        print_restored(arguments, restored);
     }
-    print(fmt::format(
-        "{}: a new cluster of {} replicas, {}, with {} keys at revision {}, from cluster {} after block {}\n",
-        arguments.directory, made.replicas.size(), made.cluster_id.short_hex(), from.keys, from.meta.revision.value,
-        from.cluster.cluster_id.short_hex(), from.meta.height.value));
-    print(fmt::format("start it with: loyal cluster up {}\n", arguments.directory));
     return Exit::done;
+}
+
+// ---- From data folders
+
+Json survivors_json(const backup::DataRestoreReport& report) {
+    constexpr std::array<const char*, 4> bases = {"genesis", "checkpoint", "folders", "word"};
+    Json folders = Json::array();
+    for (const backup::FolderReport& folder : report.folders) {
+        folders.push_back(Json{{"data", folder.path.string()},
+                               {"replica", folder.replica ? Json(*folder.replica) : Json()},
+                               {"committed", folder.committed.value},
+                               {"locked", folder.locked.value},
+                               {"voted", folder.voted.value},
+                               {"sound", folder.doubt.empty()},
+                               {"doubt", folder.doubt.empty() ? Json() : Json(folder.doubt)},
+                               {"damage", folder.damage}});
+    }
+    return Json{{"folders", std::move(folders)},
+                {"sound", report.sound},
+                {"needed", report.needed},
+                {"complete", report.losses.empty()},
+                {"losses", report.losses},
+                {"basis", bases.at(static_cast<std::size_t>(report.basis))},
+                {"basis_sequence", report.basis_height.value},
+                {"certified_sequence", report.certified.value},
+                {"clients_kept", report.clients_kept},
+                {"keys_copied", report.keys_copied}};
+}
+
+std::string basis_text(const backup::DataRestoreReport& report) {
+    const std::string state = fmt::format("the state after block {}", report.basis_height.value);
+    const bool signs = report.from.fault_model == consensus::FaultModel::byzantine;
+    switch (report.basis) {
+        case backup::StateBasis::genesis: return "the state that the cluster was born with";
+        case backup::StateBasis::checkpoint: return state + (signs ? ", whose root a quorum signed" : ", a checkpoint");
+        case backup::StateBasis::folders:
+            return state + (signs ? ", on which enough folders agree" : ", as it lay there");
+        case backup::StateBasis::word: break;
+    }
+    return state + ", which NOTHING PROVES";
+}
+
+void print_survivors(const backup::DataRestoreReport& report) {
+    std::vector<std::vector<std::string>> rows = {{"FOLDER", "REPLICA", "COMMITTED", "LOCKED", "VOTED", "SOUND"}};
+    for (const backup::FolderReport& folder : report.folders) {
+        rows.push_back({folder.path.string(), folder.replica ? std::to_string(*folder.replica) : "-",
+                        std::to_string(folder.committed.value), std::to_string(folder.locked.value),
+                        std::to_string(folder.voted.value), folder.doubt.empty() ? "yes" : "no"});
+    }
+    print(table(rows));
+    print(fmt::format("begun with {}\n", basis_text(report)));
+    const std::uint64_t begun = report.basis_height.value, last = report.meta.height.value;
+    const std::uint64_t certified = std::max(begun, report.certified.value);
+    if (certified > begun) {
+        print(fmt::format("executed blocks {} to {}, {}\n", begun + 1, certified,
+                          report.from.fault_model == consensus::FaultModel::byzantine
+                              ? "which a quorum signed"
+                              : "on the folders' word: nobody signs in the crash fault model"));
+    }
+    if (last > certified) {
+        print(fmt::format("executed blocks {} to {}, which these replicas voted for\n", certified + 1, last));
+    }
+    if (report.losses.empty()) {
+        print(fmt::format("nothing that was acknowledged is missing: {} sound folders of {} replicas, {} are needed\n",
+                          report.sound, report.from.replicas.size(), report.needed));
+    } else {
+        print(fmt::format("WRITES AFTER {} MAY BE MISSING: {}\n", rfc3339(report.meta.hlc.wall_ms()),
+                          fmt::join(report.losses, "; ")));
+    }
+    if (report.clients_kept > 0) {
+        print(fmt::format(
+            "{} clients keep their keys and rights, and need the new cluster.toml{}\n", report.clients_kept,
+            report.keys_copied.empty() ? ""
+                                       : fmt::format("; the key files of {} were copied", report.keys_copied.size())));
+    }
+}
+
+Failure data_restore_failure(const Error& error) {
+    return error.code == Errc::unavailable ? Failure{Exit::negative, "may_lose_writes", error.message}
+                                           : input_failure_of(error);
+}
+
+Answer<Exit> restore_folders(const Globals& globals, const RestoreArguments& arguments) {
+    ProgressLine progress;
+    backup::DataRestoreOptions options;
+    options.cluster = TRY(cluster_of_data(globals, arguments.data.front()));
+    options.folders.assign(arguments.data.begin(), arguments.data.end());
+    options.directory = arguments.directory;
+    options.init = arguments.init.options;
+    options.members = TRY(described_members(arguments));
+    options.settle = [&arguments](const config::Cluster& old, config::InitOptions& init) {
+        settle_as(old, arguments.init, init);
+    };
+    options.new_clients = arguments.new_clients;
+    options.may_lose_writes = arguments.may_lose_writes;
+    options.trust_folders = arguments.trust_folders;
+    options.on_note = [&progress](const std::string& note) {
+        progress.clear();
+        print_error("note: " + note + "\n");
+    };
+    options.on_step = [&progress](const std::string& step) {
+        if (progress.due()) {
+            progress.show(step);
+        }
+    };
+    Result<backup::DataRestoreReport> done = backup::restore_from_data(options);
+    progress.clear();
+    const backup::DataRestoreReport report = TRY(std::move(done).map_error(data_restore_failure));
+    const bool is_proved =
+        report.from.fault_model == consensus::FaultModel::byzantine && report.basis <= backup::StateBasis::checkpoint;
+    const Restored restored{report.from, report.meta, report.keys, report.made, is_proved};
+    warn_of(restored);
+    if (globals.format == OutputFormat::json) {
+        Json document = restored_json(arguments, restored);
+        document.update(survivors_json(report));
+        print_json(document);
+    } else {
+        print_survivors(report);
+        print_restored(arguments, restored);
+    }
+    return Exit::done;
+}
+
+Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments) {
+    TRY(take_clients(arguments.init));
+    if (!arguments.members.empty() &&
+        (arguments.init.has("--replicas") || arguments.init.has("--hosts") || arguments.init.has("--base-port"))) {
+        return refuse_input(
+            "restore: with --member the descriptions say how many replicas there are, and where; "
+            "leave out --replicas, --hosts and --base-port");
+    }
+    if (arguments.data.empty()) {
+        return arguments.directory.empty()
+                   ? refuse_input(
+                         "restore: name a backup and the new cluster's folder, such as: loyal restore "
+                         "monday.lkv ./new; or data folders with --from-data")
+                   : restore_file(globals, arguments);
+    }
+    if (arguments.file.empty() || !arguments.directory.empty()) {
+        return refuse_input(
+            "restore: put --from-data before each data folder, and name the new cluster's folder, "
+            "such as: loyal restore --from-data DATA-0 --from-data DATA-3 ./new");
+    }
+    arguments.directory = arguments.file;  // the only word without an option
+    return restore_folders(globals, arguments);
 }
 
 }  // namespace
 
 void add_restore_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<RestoreArguments>();
-    CLI::App* command =
-        add_command(app, "restore", "Make a new cluster, with keys of its own, that begins with the data of a backup",
-                    "loyal restore monday.lkv --replicas 4 ./new\n  loyal cluster up ./new");
-    command->add_option("file", arguments->file, "A file that `loyal backup` wrote; it is verified first")->required();
-    command->add_option("dir", arguments->directory, "The new cluster's folder")->required();
+    CLI::App* command = add_command(
+        app, "restore", "Make a new cluster that begins with the data of a backup, or of the replicas that are left",
+        "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
+        "cluster.toml --replicas 4 ./new\n  loyal cluster up ./new");
+    command->add_option("file", arguments->file,
+                        "A file that `loyal backup` wrote; it is verified first. None with --from-data");
+    command->add_option("dir", arguments->directory, "The new cluster's folder");
+    CLI::Option* data = command
+                            ->add_option("--from-data", arguments->data,
+                                         "A stopped replica's data folder, which is only read; repeatable")
+                            ->type_name("DATA")
+                            ->allow_extra_args(false);
+    command
+        ->add_flag("--may-lose-writes", arguments->may_lose_writes,
+                   "Go on although these folders may lack writes that were acknowledged")
+        ->needs(data);
+    command
+        ->add_flag("--trust-folders", arguments->trust_folders,
+                   "Take a folder's state although neither a certificate nor other folders prove it")
+        ->needs(data);
+    command->add_flag("--new-clients", arguments->new_clients, "Make new clients; the old ones' keys count no more")
+        ->needs(data);
+    command
+        ->add_option("--member", arguments->members,
+                     "A replica whose key its owner made, by its description from `loyal key new`; one for each")
+        ->type_name("FILE")
+        ->allow_extra_args(false);
     add_init_options(command, arguments->init);
     when_chosen(command, context, [&context, arguments] { return restore_cluster(context.globals, *arguments); });
 }

@@ -1,5 +1,6 @@
 # loyal_backup: backup files, how they are taken, verified and restored. Knows replicas by the questions that it asks.
 loyal_library(loyal_backup
     SOURCES backup_reader.cpp backup_writer.cpp check_snapshot.cpp restore.cpp root_calculator.cpp spool.cpp take.cpp verify.cpp
+        founding.cpp kept_clients.cpp last_block.cpp replay.cpp restore_from_data.cpp stopped_replica.cpp survivors.cpp
     PUBLIC loyal_config loyal_wire loyal_kvstore loyal_consensus loyal_crypto
     PRIVATE loyal_state_transfer PkgConfig::zstd fmt::fmt Threads::Threads)

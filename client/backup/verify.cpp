@@ -105,6 +105,9 @@ Result<void> Verification::take(const kvstore::StateRecord& record, std::optiona
         }
         case kvstore::StateTable::sessions: ++facts_.sessions; break;
         case kvstore::StateTable::meta: {
+            if (text_of(record.key) == kvstore::governance_key) {
+                break;
+            }
             auto decoded = kvstore::decode_meta(record.content);
             if (!decoded || text_of(record.key) != kvstore::meta_key) {
                 return wrong("the state says nothing sensible of itself");

@@ -1,0 +1,149 @@
+#include "client/backup/founding.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/files.h"
+#include "client/backup/file_io.h"
+#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/state/state_machine.h"
+#include "kvstore/store/lmdb_store.h"
+
+namespace loyal::backup {
+namespace {
+
+namespace fs = std::filesystem;
+
+Result<void> copy_durably(const fs::path& from, const fs::path& to) {
+    FileHandle in(::open(from.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!in.valid()) {
+        return fail_errno("cannot open", from, errno);
+    }
+    FileHandle out(::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    if (!out.valid()) {
+        return fail_errno("cannot create", to, errno);
+    }
+    Bytes buffer(std::size_t{1} << 20);
+    while (true) {
+        const auto got = TRY(read_some(in.get(), buffer, from));
+        if (got == 0) {
+            break;
+        }
+        if (auto put = write_all(out.get(), ByteView(buffer).first(got), to); !put) {
+            return put;
+        }
+    }
+    return sync_file(out.get(), to);
+}
+
+// Hands whole buckets to a builder, empty ones too.
+class BucketFeed {
+ public:
+    BucketFeed(kvstore::StateBuilder& builder, const kvstore::Salt& salt) : builder_(builder), salt_(salt) {}
+
+    [[nodiscard]] Result<void> add(kvstore::StateRecord record) {
+        const kvstore::Leaf leaf{kvstore::leaf_name(salt_, record.table, record.key),
+                                 kvstore::leaf_digest(record.table, record.key, record.content)};
+        if (auto done = put_below(kvstore::bucket_of(leaf.name)); !done) {
+            return done;
+        }
+        leaves_.push_back(leaf);
+        records_.push_back(std::move(record));
+        return {};
+    }
+    [[nodiscard]] Result<void> finish() {
+        return put_below(kvstore::buckets).and_then([this] { return builder_.finish(); });
+    }
+
+ private:
+    [[nodiscard]] Result<void> put_below(kvstore::Bucket bucket) {
+        for (; next_ < bucket; ++next_) {
+            if (auto put = builder_.put(next_, leaves_, std::exchange(records_, {})); !put) {
+                return put;
+            }
+            leaves_.clear();
+        }
+        return {};
+    }
+
+    kvstore::StateBuilder& builder_;
+    kvstore::Salt salt_;
+    kvstore::Bucket next_ = 0;  // whose records are gathered
+    std::vector<kvstore::Leaf> leaves_;
+    std::vector<kvstore::StateRecord> records_;
+};
+
+Result<void> build_genesis(const config::Cluster& cluster, const fs::path& state, const Records& records) {
+    kvstore::LmdbOptions lmdb;
+    lmdb.path = state;
+    lmdb.tables = kvstore::StateMachine::state_tables();
+    lmdb.lazy = true;
+    auto store = TRY(kvstore::LmdbStore::open(lmdb));
+    TRY(build_state(*store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval},
+                    {consensus::Height(0), cluster.genesis_state}, records));
+    return store->sync();
+}
+
+}  // namespace
+
+Result<void> build_state(kvstore::Store& store, const kvstore::CheckpointOptions& options,
+                         const kvstore::StateRoot& root, const Records& records) {
+    auto builder = TRY(kvstore::StateBuilder::begin(store, options, root));
+    BucketFeed feed(*builder, options.salt);
+    TRY(records([&feed](kvstore::StateRecord record) { return feed.add(std::move(record)); }));
+    return feed.finish();
+}
+
+Result<config::Founders> founders_of(std::vector<config::Description> members) {
+    config::Founders founders;
+    std::set<std::string> names;
+    for (const config::Description& member : members) {
+        if (!member.address) {
+            return fail(Errc::invalid_argument, "the description of " + member.name +
+                                                    " has no address; make one with: loyal key new NAME --host HOST");
+        }
+        if (!names.insert(member.name).second) {
+            return fail(Errc::invalid_argument, "two descriptions have the name " + member.name);
+        }
+        if (member.admin_key) {
+            founders.clients.push_back({member.name + "-admin", *member.admin_key, kvstore::rights_all});
+        }
+    }
+    if (!founders.clients.empty()) {
+        const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, founders.clients.size());
+        founders.approvals = static_cast<std::uint8_t>(quorum.q);
+    }
+    founders.members = std::move(members);
+    return founders;
+}
+
+// The first replica's state is built, the others' are copies of it.
+Result<config::InitReport> found_cluster(const fs::path& directory, config::InitOptions init, config::Founders founders,
+                                         const config::Cluster& old, const crypto::Digest& root,
+                                         const Records& records) {
+    fs::path built;
+    init.genesis_state = root;
+    init.genesis_cluster = old.salt_id();
+    init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
+        const fs::path data = cluster.data_path(id), state = data / "state.1";
+        TRY(make_folder(state, 0700));
+        if (built.empty()) {
+            TRY(build_genesis(cluster, state, records));
+            built = state;
+        } else {
+            TRY(copy_durably(built / "data.mdb", state / "data.mdb"));
+        }
+        TRY(sync_folder(state));
+        return write_new_file(data / "state", view_of("1\n"), 0600);
+    };
+    // An interval has four windows at least.
+    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
+    return config::init_cluster(directory, std::move(init), founders);
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,72 @@
+#include "client/backup/last_block.h"
+
+#include <algorithm>
+#include <map>
+
+namespace loyal::backup {
+namespace {
+
+using consensus::BlockRef;
+using consensus::Lock;
+
+// From `top` down to that height, both included. Nothing: a block is missing.
+std::optional<std::vector<BlockRef>> down_to(consensus::Height height, const BlockRef& top, const ParentOf& parent_of) {
+    std::vector<BlockRef> blocks{top};
+    while (blocks.back().height > height) {
+        const auto parent = parent_of(blocks.back());
+        if (!parent) {
+            return std::nullopt;
+        }
+        blocks.push_back(*parent);
+    }
+    return blocks;
+}
+
+// A replica that fetched blocks can know of a commit above every lock here; then the locks beside it are stale.
+Lock highest_lock(const Heads& heads, const ParentOf& parent_of) {
+    const Lock commit = *std::max_element(heads.commits.begin(), heads.commits.end(), [](const Lock& a, const Lock& b) {
+        return std::pair(a.block.height, a.view) < std::pair(b.block.height, b.view);
+    });
+    Lock highest = commit;
+    for (const Lock& lock : heads.locks) {
+        if (lock.rank() > highest.rank()) {
+            const auto chain = down_to(commit.block.height, lock.block, parent_of);
+            highest = !chain || chain->back() == commit.block ? lock : highest;
+        }
+    }
+    return highest;
+}
+
+}  // namespace
+
+// A block that was committed fast has the votes of all correct replicas, and so more than any other of its height.
+LastBlock last_block(const Heads& heads, const ParentOf& parent_of) {
+    const Lock base = highest_lock(heads, parent_of);
+    LastBlock last{base.block, base.block};
+    std::vector<std::vector<BlockRef>> chains;  // on `last.voted`, downwards and without it
+    for (const consensus::Prepared& vote : heads.last_votes) {
+        if (consensus::LockView(vote.view) >= base.view && vote.block.height > base.block.height) {
+            auto chain = down_to(base.block.height, vote.block, parent_of);
+            last.is_sure = last.is_sure && chain;
+            if (chain) {
+                chains.push_back(std::move(*chain));
+            }
+        }
+    }
+    while (true) {
+        std::erase_if(chains, [&](const auto& chain) { return chain.size() < 2 || chain.back() != last.voted; });
+        std::map<BlockRef, std::size_t> votes;
+        for (std::vector<BlockRef>& chain : chains) {
+            chain.pop_back();
+            ++votes[chain.back()];
+        }
+        const auto most = std::max_element(votes.begin(), votes.end(),
+                                           [](const auto& a, const auto& b) { return a.second < b.second; });
+        if (most == votes.end() || most->second < heads.votes_needed) {
+            return last;
+        }
+        last.voted = most->first;
+    }
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,196 @@
+#include "client/backup/replay.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <utility>
+
+#include "base/files.h"
+#include "crypto/identity.h"
+#include "kvstore/store/lmdb_store.h"
+#include "kvstore/tables/kv_tables.h"
+
+namespace loyal::backup {
+namespace {
+
+constexpr std::size_t overlay_bytes_max = std::size_t{32} << 20U;
+constexpr std::size_t read_at_once_bytes = std::size_t{4} << 20U;
+constexpr std::size_t sorted_at_once = std::size_t{1} << 21U;  // records
+
+Result<std::unique_ptr<kvstore::LmdbStore>> open_scratch(const std::filesystem::path& folder,
+                                                         const std::filesystem::path& copy_of) {
+    std::error_code error;
+    if (!copy_of.empty() && !std::filesystem::copy_file(copy_of, folder / "data.mdb", error)) {
+        return fail_errno("cannot copy", copy_of, error.value());
+    }
+    std::filesystem::permissions(folder / "data.mdb", std::filesystem::perms(0600), error);
+    kvstore::LmdbOptions lmdb;
+    lmdb.path = folder;
+    lmdb.tables = kvstore::StateMachine::state_tables();
+    lmdb.lazy = true;
+    return kvstore::LmdbStore::open(lmdb);
+}
+
+Result<void> give_bucket(const kvstore::Checkpoints& from, consensus::Height checkpoint, kvstore::Bucket bucket,
+                         const TakeRecord& take) {
+    const auto leaves = TRY(from.leaves(checkpoint, bucket));
+    std::vector<kvstore::LeafName> names(leaves.size());
+    std::transform(leaves.begin(), leaves.end(), names.begin(), [](const kvstore::Leaf& leaf) { return leaf.name; });
+    while (!names.empty()) {
+        auto records = TRY(from.records(checkpoint, names, read_at_once_bytes));
+        if (records.empty()) {
+            return fail(Errc::corrupted, "records of the state are missing");
+        }
+        names.erase(names.begin(), names.begin() + static_cast<std::ptrdiff_t>(records.size()));
+        for (kvstore::StateRecord& record : records) {
+            TRY(take(std::move(record)));
+        }
+    }
+    return {};
+}
+
+// Without checkpoints: nothing is kept of what was, and the blocks' effects are the same.
+kvstore::StateMachineOptions machine_options(const config::Cluster& cluster) {
+    static const crypto::Ed25519Verifier signatures;
+    kvstore::StateMachineOptions options;
+    for (const config::ClientEntry& client : cluster.clients) {
+        options.clients[config::client_id_of(client.public_key)] =
+            kvstore::client_with(client.name, client.public_key, client.rights);
+    }
+    options.history_revisions = cluster.founded().history_revisions;
+    options.charter = {cluster.fault_model, cluster.membership().founders, &signatures};
+    options.salt = kvstore::salt_of(cluster.salt_id());
+    return options;
+}
+
+Result<void> check_digest(const kvstore::StateMachine& machine, const consensus::Header& header) {
+    for (const auto& [height, digest] : machine.recent_digests()) {
+        if (height == header.executed && digest != header.executed_digest) {
+            return fail(Errc::corrupted, fmt::format("block {} had other results in the cluster than it has here; are "
+                                                     "the settings in cluster.toml those of the replicas?",
+                                                     height.value));
+        }
+    }
+    return {};
+}
+
+template <class Take>
+Result<void> each_entry(const kvstore::ReadTxn& txn, const kvstore::RootedTable& rooted, const Take& take) {
+    kvstore::LinkedCursor cursor(rooted.table, txn);
+    TRY(cursor.start({}));
+    while (cursor.entry()) {
+        take(*cursor.entry());
+        TRY(cursor.advance());
+    }
+    return {};
+}
+
+}  // namespace
+
+Replay::Replay(const config::Cluster& cluster, std::unique_ptr<kvstore::Store> store)
+    : cluster_(cluster), salt_(kvstore::salt_of(cluster.salt_id())), store_(std::move(store)) {}
+
+Result<std::unique_ptr<Replay>> Replay::open(const config::Cluster& cluster, const std::filesystem::path& beside,
+                                             const std::filesystem::path& copy_of) {
+    std::string folder = (beside / ".restoring-XXXXXX").string();
+    if (::mkdtemp(folder.data()) == nullptr) {
+        return fail(Errc::io, fail_errno("cannot make a folder in", beside, errno).value().message);
+    }
+    auto opened = open_scratch(folder, copy_of);
+    std::error_code ignored;
+    std::filesystem::remove_all(folder, ignored);
+    auto store = TRY(std::move(opened));
+    return std::unique_ptr<Replay>(new Replay(cluster, std::move(store)));
+}
+
+Result<void> Replay::load(const kvstore::Checkpoints& from, const kvstore::StateRoot& checkpoint) {
+    const auto give = [&](const TakeRecord& take) -> Result<void> {
+        kvstore::Bucket bucket = 0;
+        for (std::uint32_t part = 1; part <= kvstore::subtree_digests; ++part) {
+            const auto digests = TRY(from.subtree(checkpoint.height, part));
+            for (const crypto::Digest& digest : digests) {
+                if (!digest.is_zero()) {
+                    TRY(give_bucket(from, checkpoint.height, bucket, take));
+                }
+                ++bucket;
+            }
+        }
+        return {};
+    };
+    return build_state(*store_, {salt_, cluster_.membership().grid()}, checkpoint, give);
+}
+
+Result<void> Replay::write() {
+    if (machine_->freeze()) {
+        TRY(machine_->write_frozen(kvstore::Durability::lazy));
+        machine_->drop_frozen();
+    }
+    return {};
+}
+
+Result<void> Replay::execute(const std::function<Result<consensus::BlockPtr>(consensus::Height)>& next) {
+    machine_ = TRY(kvstore::StateMachine::open(*store_, machine_options(cluster_)));
+    while (true) {
+        const consensus::BlockPtr block = TRY(next(machine_->executed().next()));
+        if (!block) {
+            return write();
+        }
+        TRY(check_digest(*machine_, block->header));
+        TRY(machine_->execute(*block, kvstore::Changes::left_out));
+        if (machine_->overlay_bytes() >= overlay_bytes_max) {
+            TRY(write());
+        }
+    }
+}
+
+Result<void> Replay::set_clients(const std::vector<kvstore::ClientRecord>& clients) {
+    const kvstore::LinkedTable& table = kvstore::linked_table(kvstore::StateTable::clients);
+    const auto txn = TRY(store_->begin_write());
+    std::vector<Bytes> old;
+    TRY(each_entry(*txn, {kvstore::StateTable::clients, table},
+                   [&](const kvstore::LinkedEntry& entry) { old.emplace_back(entry.key.begin(), entry.key.end()); }));
+    for (const Bytes& key : old) {
+        TRY(table.erase(*txn, key));
+    }
+    for (const kvstore::ClientRecord& client : clients) {
+        TRY(table.put(*txn, consensus::client_id_of(client.key).bytes, kvstore::encode_client(client)));
+    }
+    return txn->commit(kvstore::Durability::lazy);
+}
+
+// Tables go by keys. Names are hashes, so each of some passes over them finds about as many in its share of buckets.
+Result<void> Replay::records(const TakeRecord& take) const {
+    struct Named {
+        kvstore::LeafName name;
+        kvstore::StateTable table;
+        ByteView key, content;
+    };
+    const auto txn = TRY(store_->begin_read());
+    std::size_t count = 0;
+    for (const kvstore::RootedTable& rooted : kvstore::rooted_tables) {
+        TRY(each_entry(*txn, rooted, [&](const kvstore::LinkedEntry&) { ++count; }));
+    }
+    const std::size_t passes = count / sorted_at_once + 1;
+    std::vector<Named> share;
+    share.reserve(count / passes + count / passes / 16);
+    for (std::size_t pass = 0; pass < passes; ++pass) {
+        share.clear();
+        for (const kvstore::RootedTable& rooted : kvstore::rooted_tables) {
+            TRY(each_entry(*txn, rooted, [&](const kvstore::LinkedEntry& entry) {
+                const kvstore::LeafName name = kvstore::leaf_name(salt_, rooted.id, entry.key);
+                if (kvstore::bucket_of(name) * passes / kvstore::buckets == pass) {
+                    share.push_back({name, rooted.id, entry.key, entry.content});
+                }
+            }));
+        }
+        std::sort(share.begin(), share.end(), [](const Named& a, const Named& b) { return a.name < b.name; });
+        for (const auto& [name, table, key, content] : share) {
+            TRY(take({table, Bytes(key.begin(), key.end()), Bytes(content.begin(), content.end())}));
+        }
+    }
+    return {};
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,446 @@
+#include "client/backup/restore_from_data.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "client/backup/kept_clients.h"
+#include "client/backup/replay.h"
+#include "client/backup/restore.h"
+#include "client/backup/root_calculator.h"
+#include "client/backup/survivors.h"
+
+namespace loyal::backup {
+namespace {
+
+using consensus::BlockRef;
+using consensus::Height;
+
+// What a folder is to blame for; anything else is this machine's trouble.
+bool is_damage(const Error& error) {
+    return error.code == Errc::corrupted || error.code == Errc::not_found || error.code == Errc::invalid_argument ||
+           error.code == Errc::unavailable || error.code == Errc::conflict;
+}
+
+// The block that a folder's state is complete for.
+std::optional<BlockRef> executed_in(const StoppedReplica& folder) {
+    if (!folder.state || folder.disowns_state) {
+        return std::nullopt;
+    }
+    const auto meta = folder.state->begin_read().and_then([](const auto& txn) { return kvstore::read_meta(*txn); });
+    return meta && *meta ? std::optional(BlockRef{(*meta)->height, (*meta)->block}) : std::nullopt;
+}
+
+Result<crypto::Digest> root_of(const config::Cluster& cluster, const Records& records) {
+    RootCalculator root(kvstore::salt_of(cluster.salt_id()));
+    TRY(records([&root](const kvstore::StateRecord& record) { return root.add(record); }));
+    return root.finish();
+}
+
+class DataRestoring {
+ public:
+    explicit DataRestoring(const DataRestoreOptions& options) : options_(options) {}
+
+    [[nodiscard]] Result<DataRestoreReport> run();
+
+ private:
+    [[nodiscard]] const config::Cluster& cluster() const { return left_->cluster(); }
+    void step(const std::string& text) const;
+    void note(const std::string& text) const;
+    void note_damage(Survivor& survivor, const std::string& text) const;
+    [[nodiscard]] Result<void> may_lose(std::string why);
+    [[nodiscard]] Result<void> look_at_target();
+    [[nodiscard]] Result<void> count_folders();
+    [[nodiscard]] Result<void> check_next_epoch();
+
+    // Each sets `state_` if it can.
+    [[nodiscard]] Result<void> rebuild();
+    [[nodiscard]] Result<void> from_checkpoints(const Chain& chain);
+    [[nodiscard]] Result<void> from_checkpoint(const Chain& chain, const kvstore::Checkpoints* holder,
+                                               const kvstore::StateRoot& checkpoint);
+    [[nodiscard]] Result<void> from_own_states(const Chain& chain);
+    [[nodiscard]] Result<void> from_states_above(const Chain& chain);
+    [[nodiscard]] Result<void> execute(Replay& replay, const Chain& chain) const;
+
+    [[nodiscard]] Result<void> found();
+    void copy_client_keys(const kvstore::ClientDirectory& clients);
+    void report_folders();
+
+    const DataRestoreOptions& options_;
+    std::filesystem::path scratch_;
+    config::Founders founders_;
+    std::unique_ptr<Survivors> left_;
+    std::unique_ptr<Replay> state_;
+    DataRestoreReport report_;
+};
+
+void DataRestoring::step(const std::string& text) const {
+    if (options_.on_step) {
+        options_.on_step(text);
+    }
+}
+
+void DataRestoring::note(const std::string& text) const {
+    if (options_.on_note) {
+        options_.on_note(text);
+    }
+}
+
+void DataRestoring::note_damage(Survivor& survivor, const std::string& text) const {
+    std::vector<std::string>& known = survivor.folder.damage;
+    if (std::find(known.begin(), known.end(), text) == known.end()) {
+        known.push_back(text);
+        note(survivor.folder.path.string() + ": " + text);
+    }
+}
+
+Result<void> DataRestoring::may_lose(std::string why) {
+    if (!options_.may_lose_writes) {
+        return fail(Errc::unavailable, "writes that were acknowledged may be missing: " + why +
+                                           ". Give more folders, or --may-lose-writes to go on with these");
+    }
+    report_.losses.push_back(std::move(why));
+    return {};
+}
+
+// Before the long part.
+Result<void> DataRestoring::look_at_target() {
+    std::error_code error;
+    std::filesystem::path target = std::filesystem::absolute(options_.directory, error).lexically_normal();
+    target = target.has_filename() ? target : target.parent_path();
+    if (std::filesystem::exists(target / "cluster.toml", error)) {
+        return fail(Errc::conflict, target.string() + " already holds a cluster; name a new folder");
+    }
+    scratch_ = std::filesystem::is_directory(target, error) ? target : target.parent_path();
+    founders_ = TRY(founders_of(options_.members));
+    return {};
+}
+
+// ---- Whether anything can be missing
+
+Result<void> DataRestoring::count_folders() {
+    const consensus::Membership& membership = left_->membership();
+    bool is_epoch_unknown = false;
+    for (Survivor& survivor : left_->all()) {
+        for (const std::string& line : std::exchange(survivor.folder.damage, {})) {
+            note_damage(survivor, line);
+        }
+        if (!survivor.doubt.empty()) {
+            note(fmt::format("{} does not count as sound: {}", survivor.folder.path.string(), survivor.doubt));
+        }
+        is_epoch_unknown = is_epoch_unknown || consensus::epoch_of(survivor.voting.entered) > membership.epoch();
+    }
+    report_.sound = left_->sound_in(membership.roster());
+    report_.needed = left_->needed_in(membership.roster());
+    if (is_epoch_unknown) {
+        TRY(
+            may_lose("the members changed again, and no folder has the handover; a file from `loyal members export` "
+                     "has it, given as --cluster"));
+    }
+    if (report_.sound < report_.needed) {
+        return may_lose(fmt::format("it takes sound folders of {} of the {} replicas to be sure, and there {} {}",
+                                    report_.needed, membership.replicas.size(), report_.sound == 1 ? "is" : "are",
+                                    report_.sound));
+    }
+    return {};
+}
+
+// The survivors hold the last block of their epoch, but no handover: others may have gone on without them.
+Result<void> DataRestoring::check_next_epoch() {
+    const consensus::Governance& governance = *state_->machine().governance();
+    if (governance.epoch() != left_->membership().epoch() || !governance.decision ||
+        state_->machine().executed() < governance.last) {
+        return {};
+    }
+    const consensus::Roster& next = governance.decision->roster;
+    if (left_->sound_in(next) >= left_->needed_in(next)) {
+        return {};
+    }
+    return may_lose(fmt::format("epoch {} may have begun, and of its {} replicas {} have a sound folder here, not {}",
+                                next.epoch.value, next.members.size(), left_->sound_in(next), left_->needed_in(next)));
+}
+
+// ---- The state
+
+Result<void> DataRestoring::execute(Replay& replay, const Chain& chain) const {
+    const consensus::Membership& membership = left_->membership();
+    const crypto::Ed25519Verifier signatures;
+    const consensus::MessageVerifier verifier(membership, signatures);
+    return replay.execute([&](Height height) -> Result<consensus::BlockPtr> {
+        if (height > chain.last.voted.height) {
+            return nullptr;
+        }
+        step(fmt::format("executing block {} of {}", height.value, chain.last.voted.height.value));
+        auto block = left_->block(chain.blocks.at(height.value - chain.blocks.front().height.value));
+        if (!block) {
+            return fail(Errc::io, fmt::format("block {} can no longer be read", height.value));
+        }
+        for (std::size_t i = 0; height > chain.last.certified.height && i < block->envelopes.size(); ++i) {
+            if (!verifier.check_authentic(block->envelopes[i])) {
+                return fail(Errc::unauthentic, fmt::format("block {} holds a request that no client signed: replicas "
+                                                           "that voted for it lied. Give only folders that you trust",
+                                                           height.value));
+            }
+        }
+        return block;
+    });
+}
+
+// `holder` null: the empty state.
+Result<void> DataRestoring::from_checkpoint(const Chain& chain, const kvstore::Checkpoints* holder,
+                                            const kvstore::StateRoot& checkpoint) {
+    step(fmt::format("reading the state after block {}", checkpoint.height.value));
+    auto replay = TRY(Replay::open(cluster(), scratch_));
+    if (holder != nullptr) {
+        TRY(replay->load(*holder, checkpoint));
+    }
+    // What goes wrong from here on would with any folder.
+    TRY(execute(*replay, chain).map_error([](const Error& error) {
+        return Error{is_damage(error) ? Errc::unauthentic : error.code, error.message};
+    }));
+    state_ = std::move(replay);
+    report_.basis = checkpoint.height.value == 0 ? StateBasis::genesis : StateBasis::checkpoint;
+    report_.basis_height = checkpoint.height;
+    return {};
+}
+
+Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
+    struct Held {
+        kvstore::StateRoot checkpoint;
+        Survivor* survivor;
+        std::shared_ptr<kvstore::Checkpoints> holder;
+    };
+    auto roots = chain.roots;
+    if (!cluster().genesis_state.is_zero()) {
+        roots[Height(0)] = cluster().genesis_state;
+    }
+    std::vector<Held> held;
+    for (Survivor& survivor : left_->all()) {
+        if (!survivor.folder.state) {
+            continue;
+        }
+        auto opened = kvstore::Checkpoints::open(*survivor.folder.state,
+                                                 {kvstore::salt_of(cluster().salt_id()), left_->membership().grid()});
+        if (!opened) {
+            note_damage(survivor, opened.error().message);
+            continue;
+        }
+        const std::shared_ptr<kvstore::Checkpoints> holder = std::move(*opened);
+        for (auto root = roots.lower_bound(chain.blocks.front().height); root != roots.end(); ++root) {
+            const auto digests = holder->subtree(root->first, 0);
+            if (digests && kvstore::node_digest(*digests) == root->second) {
+                held.push_back({{root->first, root->second}, &survivor, holder});
+            } else if (digests) {
+                survivor.folder.disowns_state = true;
+                note_damage(survivor,
+                            fmt::format("its state after block {} is not the certified one", root->first.value));
+            }
+        }
+    }
+    std::stable_sort(held.begin(), held.end(),
+                     [](const Held& a, const Held& b) { return b.checkpoint < a.checkpoint; });
+    for (const Held& each : held) {
+        const auto done = from_checkpoint(chain, each.holder.get(), each.checkpoint);
+        if (done || !is_damage(done.error())) {
+            return done;
+        }
+        note_damage(*each.survivor, done.error().message);
+    }
+    const bool is_whole = chain.blocks.front().height.value == 0 && chain.blocks.size() > 1;
+    return is_whole && cluster().genesis_state.is_zero() ? from_checkpoint(chain, nullptr, {}) : Result<void>();
+}
+
+// No certified state can be had: each folder's own one is brought to the last block, and they are compared.
+Result<void> DataRestoring::from_own_states(const Chain& chain) {
+    struct Outcome {
+        std::unique_ptr<Replay> replay;
+        Height from;
+        std::vector<std::string> folders;
+        std::size_t sound = 0;
+    };
+    std::map<crypto::Digest, Outcome> outcomes;
+    for (Survivor& survivor : left_->all()) {
+        const auto executed = executed_in(survivor.folder);
+        if (!executed ||
+            !(chain.has(*executed) || (executed->height.value == 0 && chain.blocks[0].height.value == 0))) {
+            continue;
+        }
+        step("reading the state of " + survivor.folder.path.string());
+        std::unique_ptr<Replay> replay;
+        const auto root = [&]() -> Result<crypto::Digest> {
+            replay = TRY(Replay::open(cluster(), scratch_, survivor.folder.state_file));
+            TRY(execute(*replay, chain));
+            return root_of(cluster(), [&](const TakeRecord& take) { return replay->records(take); });
+        }();
+        if (!root && !is_damage(root.error())) {
+            return tl::unexpected(root.error());
+        }
+        if (!root) {
+            note_damage(survivor, root.error().message);
+            continue;
+        }
+        Outcome& same = outcomes.try_emplace(*root, Outcome{std::move(replay), executed->height, {}}).first->second;
+        same.folders.push_back(survivor.folder.path.string());
+        same.sound += survivor.doubt.empty() || cluster().fault_model == consensus::FaultModel::crash ? 1U : 0U;
+    }
+    if (outcomes.empty()) {
+        return {};
+    }
+    const auto is_vouched = [&](const auto& each) { return each.second.sound >= left_->membership().quorum().w; };
+    const auto vouched = std::find_if(outcomes.begin(), outcomes.end(), is_vouched);
+    if (outcomes.size() > 1 && std::count_if(outcomes.begin(), outcomes.end(), is_vouched) != 1) {
+        return fail(Errc::unauthentic,
+                    fmt::format("{} and {} lead to different states, and nothing that is certified says which is "
+                                "right. Give only the folders that you trust",
+                                outcomes.begin()->second.folders.front(), outcomes.rbegin()->second.folders.front()));
+    }
+    Outcome& chosen = (vouched != outcomes.end() ? vouched : outcomes.begin())->second;
+    for (const auto& [root, other] : outcomes) {
+        if (&other != &chosen) {
+            note(fmt::format("{}: its state is not that of the others", fmt::join(other.folders, ", ")));
+        }
+    }
+    if (vouched == outcomes.end() && !options_.trust_folders) {
+        note(fmt::format("nothing proves the state after block {} in {}; --trust-folders takes it all the same",
+                         chosen.from.value, fmt::join(chosen.folders, ", ")));
+        return {};
+    }
+    state_ = std::move(chosen.replay);
+    report_.basis = vouched != outcomes.end() ? StateBasis::folders : StateBasis::word;
+    report_.basis_height = chosen.from;
+    return {};
+}
+
+// Where logs are lost, a state can be further than every block that is left.
+Result<void> DataRestoring::from_states_above(const Chain& chain) {
+    std::optional<BlockRef> highest;
+    for (const Survivor& survivor : left_->all()) {
+        highest = std::max(highest, executed_in(survivor.folder));
+    }
+    if (!highest || highest->height <= chain.last.voted.height) {
+        return {};
+    }
+    return from_own_states({{*highest, *highest}, {*highest}, {}});
+}
+
+Result<void> DataRestoring::rebuild() {
+    step("reading the blocks");
+    Chain chain = TRY(left_->chain());
+    if (!chain.last.is_sure) {
+        TRY(may_lose("a block that was voted for last is damaged in every folder"));
+    }
+    if (!report_.losses.empty()) {
+        TRY(from_states_above(chain));
+    }
+    while (!state_) {
+        TRY(from_checkpoints(chain));
+        if (!state_) {
+            TRY(from_own_states(chain));
+        }
+        const Height missing = chain.blocks.front().height;
+        if (!state_ && missing.value == 0) {
+            return fail(Errc::corrupted,
+                        "these folders hold no state that can be proved, nor the blocks to make one; "
+                        "give more of them, or restore a backup");
+        }
+        if (!state_) {
+            TRY(may_lose(
+                fmt::format("no folder has block {}, nor a state from there on that can be proved", missing.value)));
+            chain = TRY(left_->chain(missing.minus(1)));
+        }
+    }
+    report_.certified = chain.last.certified.height;
+    return check_next_epoch();
+}
+
+// ---- The new cluster
+
+Result<void> DataRestoring::found() {
+    const kvstore::StateMachine& machine = state_->machine();
+    const auto clients = machine.clients();
+    config::InitOptions init = options_.init;
+    if (options_.settle) {
+        options_.settle(cluster(), init);
+    }
+    std::vector<kvstore::ClientRecord> recorded;
+    if (!options_.new_clients) {
+        const auto& roster = machine.governance()->roster;
+        recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders_));
+        report_.clients_kept = clients->all().size();
+    }
+    TRY(state_->set_clients(recorded));
+    const std::uint64_t skipped = numbers_to_skip(age_ms_of(machine.hlc()));
+    const Records records = [&](const TakeRecord& take) {
+        report_.keys = 0;
+        return state_->records([&](const kvstore::StateRecord& record) -> Result<void> {
+            if (record.table == kvstore::StateTable::clients) {
+                return take(record);
+            }
+            if (record.table == kvstore::StateTable::keys) {
+                const auto key = TRY(kvstore::decode_key_record(record.content));
+                report_.keys += key.deleted() ? 0U : 1U;
+            } else if (record.table == kvstore::StateTable::meta && text_of(record.key) == kvstore::meta_key) {
+                report_.meta = TRY(kvstore::decode_meta(record.content));
+            }
+            auto restored = TRY(restored_record(record, skipped));
+            return restored ? take(std::move(*restored)) : Result<void>();
+        });
+    };
+    step("writing the new cluster");
+    const crypto::Digest root = TRY(root_of(cluster(), records));
+    report_.made = TRY(found_cluster(options_.directory, init, founders_, cluster(), root, records));
+    if (!options_.new_clients && options_.members.empty()) {
+        copy_client_keys(*clients);
+    }
+    return {};
+}
+
+// A folder that holds all replicas' keys is one party's, who goes on as before. Any other is handed round.
+void DataRestoring::copy_client_keys(const kvstore::ClientDirectory& clients) {
+    for (const auto& [name, id] : clients.names()) {
+        const auto key = crypto::read_key_file(cluster().client_key_path(name));
+        if (!key || key->identity.public_key() != clients.find(id)->key) {
+            continue;
+        }
+        if (const auto copied = crypto::write_key_file(report_.made.cluster.client_key_path(name), *key)) {
+            report_.keys_copied.push_back(name);
+        } else {
+            report_.made.warnings.push_back(copied.error().message);
+        }
+    }
+}
+
+void DataRestoring::report_folders() {
+    for (Survivor& survivor : left_->all()) {
+        for (const std::string& line :
+             survivor.folder.log ? survivor.folder.log->damage() : std::vector<std::string>()) {
+            note_damage(survivor, line);
+        }
+        report_.folders.push_back({survivor.folder.path, survivor.number, survivor.committed,
+                                   survivor.voting.lock.block.height, survivor.voting.prep.block.height, survivor.doubt,
+                                   survivor.folder.damage});
+    }
+}
+
+Result<DataRestoreReport> DataRestoring::run() {
+    crypto::initialize();
+    TRY(look_at_target());
+    step("reading the folders");
+    left_ = TRY(Survivors::open(options_.cluster, options_.folders));
+    const auto rebuilt = count_folders().and_then([this] { return rebuild(); });
+    report_folders();  // with what was found on the way, whatever came of it
+    TRY(rebuilt);
+    TRY(found());
+    report_.from = cluster();
+    return std::move(report_);
+}
+
+}  // namespace
+
+Result<DataRestoreReport> restore_from_data(const DataRestoreOptions& options) {
+    return DataRestoring(options).run();
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,108 @@
+#include "client/backup/stopped_replica.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+
+#include <cerrno>
+#include <fstream>
+#include <utility>
+
+#include "kvstore/log/file_log_records.h"
+#include "kvstore/log/log_takeover.h"
+#include "kvstore/log/store_log_records.h"
+#include "kvstore/state/state_machine.h"
+#include "kvstore/store/store_check.h"
+
+namespace loyal::backup {
+namespace {
+
+namespace fs = std::filesystem;
+
+Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& folder, const std::vector<std::string>& tables) {
+    const auto wrong = TRY(kvstore::check_store({folder, tables, {}, true}));
+    if (wrong) {
+        return fail(Errc::corrupted, *wrong);
+    }
+    return kvstore::open_read_only(folder, tables);
+}
+
+Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& folder,
+                                                        const consensus::Membership& membership) {
+    std::unique_ptr<kvstore::LogRecords> records;
+    if (kvstore::has_released_log(folder)) {
+        auto store = TRY(open_if_sound(folder, kvstore::ConsensusLog::log_tables()));
+        records = std::make_unique<kvstore::StoreLogRecords>(std::move(store));
+    } else if (kvstore::FileLogRecords::is_in(folder).value_or(true)) {
+        kvstore::FileLogRecords::Options files;
+        files.read_only = true;
+        records = TRY(kvstore::FileLogRecords::open(folder, files));
+    } else {
+        return fail(Errc::not_found, "there is none");
+    }
+    kvstore::LogOptions options;
+    options.checkpoints = membership.grid();
+    options.fault_model = membership.fault_model;
+    options.read_only = true;
+    return kvstore::ConsensusLog::open(std::move(records), membership.context, options);
+}
+
+// With which the file begins; 0: there is none.
+std::uint64_t generation_in(const fs::path& file) {
+    std::uint64_t generation = 0;
+    std::ifstream(file) >> generation;
+    return generation;
+}
+
+}  // namespace
+
+// Not kvstore::DataLock, which makes its file and opens it to write: this disk may be mounted read-only.
+Result<StoppedReplica> StoppedReplica::claim(const fs::path& path) {
+    auto birth = config::read_birth(path);
+    std::error_code error;
+    if (!fs::is_directory(path, error) || (!birth && birth.error().code == Errc::not_found)) {
+        return fail(Errc::invalid_argument, path.string() + " is not a replica's data folder: it has no birth record");
+    }
+    const config::Birth born = TRY(std::move(birth));
+    StoppedReplica replica{path, born};
+    replica.lock = FileHandle(::open((path / "lock").c_str(), O_RDONLY | O_CLOEXEC));
+    if (!replica.lock.valid() && errno != ENOENT) {
+        return fail_errno("cannot open", path / "lock", errno);
+    }
+    if (replica.lock.valid() && ::flock(replica.lock.get(), LOCK_SH | LOCK_NB) != 0) {
+        return errno == EWOULDBLOCK ? fail(Errc::conflict, path.string() + " is in use; stop its replica first")
+                                    : fail_errno("cannot lock", path, errno);
+    }
+    return replica;
+}
+
+void StoppedReplica::open(const consensus::Membership& membership) {
+    if (auto opened = open_log(path / "log", membership)) {
+        log = std::move(*opened);
+    } else {
+        damage.push_back("its log cannot be read: " + opened.error().message);
+    }
+    const std::uint64_t generation = generation_in(path / "state");
+    const fs::path folder = path / ("state." + std::to_string(generation));
+    if (auto opened = open_if_sound(folder, kvstore::StateMachine::state_tables())) {
+        state = std::move(*opened);
+        state_file = folder / "data.mdb";
+        disowns_state = generation_in(path / "state.lost") >= generation;
+    } else {
+        damage.push_back("its state cannot be read: " +
+                         (generation == 0 ? "nothing says which one is in force" : opened.error().message));
+    }
+}
+
+std::optional<std::uint16_t> number_of(const config::Birth& birth, const consensus::Membership& membership) {
+    if (birth.joined_with == crypto::PublicKey()) {
+        return birth.replica;
+    }
+    for (consensus::Epoch epoch; epoch <= membership.epoch(); epoch = epoch.next()) {
+        if (const consensus::Member* member = membership.roster(epoch).member(birth.joined_with)) {
+            return member->number;
+        }
+    }
+    return std::nullopt;
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,276 @@
+#include "client/backup/survivors.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "config/epochs.h"
+#include "consensus/culprit.h"
+
+namespace loyal::backup {
+
+using consensus::BlockRef;
+using consensus::Epoch;
+using consensus::Height;
+using consensus::Lock;
+using consensus::LockView;
+
+namespace {
+
+// The epoch with which that key came.
+Epoch member_since(const consensus::Membership& membership, const crypto::PublicKey& key) {
+    Epoch since = membership.epoch();
+    while (since.value > 0 && membership.roster(since.minus(1)).member(key) != nullptr) {
+        since = since.minus(1);
+    }
+    return since;
+}
+
+}  // namespace
+
+bool Chain::has(const BlockRef& block) const {
+    const Height lowest = blocks.front().height;
+    return block.height >= lowest && block.height <= blocks.back().height &&
+           blocks[block.height.value - lowest.value] == block;
+}
+
+// ---- The folders
+
+Result<std::unique_ptr<Survivors>> Survivors::open(const config::Cluster& cluster,
+                                                   const std::vector<std::filesystem::path>& folders) {
+    std::unique_ptr<Survivors> left(new Survivors());
+    left->cluster_ = cluster;
+    for (const std::filesystem::path& path : folders) {
+        TRY(left->claim(path));
+    }
+    left->membership_ = left->cluster_.membership();
+    for (Survivor& survivor : left->all_) {
+        survivor.number = number_of(survivor.folder.birth, left->membership_);
+        survivor.folder.open(left->membership_);
+        left->read_votes(survivor);
+    }
+    for (Survivor& survivor : left->all_) {
+        if (survivor.doubt.empty()) {
+            survivor.doubt = left->doubt_of(survivor);
+        }
+    }
+    return left;
+}
+
+Result<void> Survivors::claim(const std::filesystem::path& path) {
+    StoppedReplica folder = TRY(StoppedReplica::claim(path));
+    const config::Birth& birth = folder.birth;
+    if (birth.cluster_id != cluster_.cluster_id) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("{} belongs to cluster {}, not to {} of {}; leave it out, or name its cluster file "
+                                "with --cluster",
+                                path.string(), birth.cluster_id.short_hex(), cluster_.cluster_id.short_hex(),
+                                cluster_.directory.string()));
+    }
+    for (const Survivor& other : all_) {
+        if (other.folder.birth.replica == birth.replica && other.folder.birth.joined_with == birth.joined_with) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("{} and {} are folders of the same replica; give the one that it used last",
+                                    other.folder.path.string(), path.string()));
+        }
+    }
+    if (auto later = config::with_epochs_of(cluster_, config::epochs_file(path))) {
+        cluster_ = std::move(*later);
+    } else if (config::with_epochs_of(cluster_.founded(), config::epochs_file(path))) {
+        return fail(Errc::unauthentic, later.error().message);
+    } else if (later.error().code != Errc::not_found) {
+        folder.damage.push_back(later.error().message);
+    }
+    all_.push_back({std::move(folder)});
+    return {};
+}
+
+void Survivors::read_votes(Survivor& survivor) {
+    const kvstore::ConsensusLog* log = survivor.folder.log.get();
+    if (log == nullptr) {
+        survivor.doubt = "it has no log that can be read";
+        return;
+    }
+    for (const consensus::Evidence& evidence : log->evidence().value_or(std::vector<consensus::Evidence>())) {
+        if (const auto culprit = consensus::convict(membership_, signatures_, evidence)) {
+            liars_.push_back(culprit->key);
+        }
+    }
+    // As if all that is committed were executed, so that few blocks are read.
+    const auto recovered = log->recover({log->committed(), {}});
+    if (!recovered) {
+        survivor.committed = log->committed();
+        survivor.doubt = recovered.error().message;
+        return;
+    }
+    survivor.voting = recovered->voting;
+    survivor.committed = recovered->known_committed;
+    if (recovered->fresh) {
+        survivor.doubt = "nothing was ever written to its log";
+    } else if (!recovered->votes_lost.empty()) {
+        survivor.doubt = "it may have forgotten votes: " + recovered->votes_lost;
+    } else if (recovered->voting.amnesiac) {
+        survivor.doubt = "it had forgotten its votes, and had not recovered yet";
+    }
+    const Lock& lock = survivor.voting.lock;
+    const auto& certificate = recovered->lock_certificate;
+    if (!lock.view.is_genesis() && membership_.fault_model == consensus::FaultModel::crash) {
+        survivor.lock = lock;
+    } else if (certificate && verifies(*certificate, consensus::CertKind::prepare, survivor)) {
+        survivor.lock = Lock{LockView(certificate->view), {certificate->target.height, lock.block.id}};
+    }
+    (void)commit_of(survivor, survivor.committed);  // its votes tell of the other folders
+}
+
+std::string Survivors::doubt_of(const Survivor& survivor) const {
+    const consensus::VotingState& voting = survivor.voting;
+    if (consensus::epoch_of(voting.entered) > membership_.epoch()) {
+        return fmt::format("it is in epoch {}, whose handover nobody has", consensus::epoch_of(voting.entered).value);
+    }
+    const consensus::Member* member = survivor.number ? membership_.roster().member(*survivor.number) : nullptr;
+    if (member == nullptr) {
+        return fmt::format("its replica is no member in epoch {}", membership_.epoch().value);
+    }
+    // Another key under its number is its own next one if it has voted since, and otherwise a successor's.
+    const Epoch since = member_since(membership_, member->key);
+    const bool has_voted = consensus::epoch_of(voting.prep.view) >= since &&
+                           voting.prep.block.height > membership_.in(since).first_block().height;
+    const bool was_born_with_it = since.value == 0 || member->key == survivor.folder.birth.joined_with;
+    if (!has_voted && !(was_born_with_it && consensus::epoch_of(voting.entered) >= since)) {
+        return fmt::format("it has not taken part with the key that replica {} has since epoch {}", member->number,
+                           since.value);
+    }
+    if (std::find(liars_.begin(), liars_.end(), member->key) != liars_.end()) {
+        return "there is evidence that its replica lied";
+    }
+    const auto is_forgotten = [&](const consensus::Vote& vote) {
+        return membership_.in(consensus::epoch_of(vote.view)).replicas[vote.voter.value] == member->key &&
+               std::pair(vote.view, vote.prep.height) > std::pair(voting.prep.view, voting.prep.block.height);
+    };
+    return std::any_of(votes_.begin(), votes_.end(), is_forgotten)
+               ? "it is an old copy: another folder holds a later vote of its replica"
+               : "";
+}
+
+std::size_t Survivors::sound_in(const consensus::Roster& roster) const {
+    return static_cast<std::size_t>(std::count_if(roster.members.begin(), roster.members.end(), [&](const auto& each) {
+        return membership_.roster().member(each.key) != nullptr &&
+               std::any_of(all_.begin(), all_.end(), [&](const Survivor& survivor) {
+                   return survivor.doubt.empty() && survivor.number == each.number;
+               });
+    }));
+}
+
+std::size_t Survivors::needed_in(const consensus::Roster& roster) const {
+    const auto quorum = consensus::Quorum::of(membership_.fault_model, roster.members.size());
+    return quorum.n - quorum.q + 1;
+}
+
+// ---- Certificates
+
+bool Survivors::verifies(const consensus::Certificate& certificate, consensus::CertKind kind, Survivor& holder) {
+    const consensus::Membership then = membership_.in(consensus::epoch_of(certificate.view));
+    const auto checked = consensus::MessageVerifier(then, signatures_).check_certificate(certificate);
+    if (!checked || certificate.kind != kind) {
+        if (holder.doubt.empty() && consensus::epoch_of(holder.voting.entered) <= membership_.epoch()) {
+            holder.doubt = "it holds a certificate that does not verify";
+        }
+        return false;
+    }
+    votes_.insert(votes_.end(), certificate.votes.begin(), certificate.votes.end());
+    return true;
+}
+
+// The highest up to `top` that it can show. In the crash fault model its word does that.
+std::optional<Lock> Survivors::commit_of(Survivor& survivor, Height top) {
+    const kvstore::ConsensusLog* log = survivor.folder.log.get();
+    for (Height at = std::min(top, survivor.committed); log != nullptr && at >= log->first_height() && at.value > 0;
+         at = at.minus(1)) {
+        const auto range = log->committed_range(at, at, 0);
+        if (!range || range->headers.size() != 1) {
+            continue;
+        }
+        const auto& certificate = range->certificate;
+        if (membership_.fault_model == consensus::FaultModel::crash) {
+            const consensus::Header& header = range->headers.front();
+            return Lock{LockView(header.view), {at, consensus::header_id(membership_.context, header)}};
+        }
+        if (certificate && certificate->target.height == at &&
+            verifies(*certificate, consensus::CertKind::commit, survivor)) {
+            return Lock{LockView(certificate->view),
+                        {at, consensus::header_id(membership_.context, certificate->target)}};
+        }
+    }
+    return std::nullopt;
+}
+
+// ---- The chain
+
+Heads Survivors::heads(std::optional<Height> top) {
+    const Height limit = top.value_or(Height(UINT64_MAX));
+    Heads heads;
+    // An epoch begins on its first block, whatever was locked before (G7).
+    for (Epoch epoch; epoch <= membership_.epoch(); epoch = epoch.next()) {
+        if (const BlockRef first = membership_.in(epoch).first_block(); first.height <= limit) {
+            heads.commits.push_back({LockView(consensus::first_view_of(epoch)), first});
+        }
+    }
+    const std::size_t sound = sound_in(membership_.roster());
+    heads.votes_needed = std::clamp<std::size_t>(sound, 1, needed_in(membership_.roster()));
+    for (Survivor& survivor : all_) {
+        if (const auto commit = commit_of(survivor, limit)) {
+            heads.commits.push_back(*commit);
+        }
+        if (survivor.lock && survivor.lock->block.height <= limit) {
+            heads.locks.push_back(*survivor.lock);
+        }
+        if (!top && (survivor.doubt.empty() || sound == 0)) {
+            heads.last_votes.push_back(survivor.voting.prep);
+        }
+    }
+    return heads;
+}
+
+consensus::BlockPtr Survivors::block(const BlockRef& block) const {
+    for (const Survivor& survivor : all_) {
+        const auto found = survivor.folder.log ? survivor.folder.log->block(block.id).value_or(std::nullopt)
+                                               : std::optional<consensus::BlockPtr>();
+        if (found && (*found)->ref() == block) {
+            return *found;
+        }
+    }
+    return nullptr;
+}
+
+Result<Chain> Survivors::chain(std::optional<Height> top) {
+    const auto below = [](const consensus::Block& block) {
+        return BlockRef{block.header.height.minus(1), block.header.parent};
+    };
+    const Heads known = heads(top);
+    Chain chain;
+    chain.last = last_block(known, [&](const BlockRef& of) {
+        const consensus::BlockPtr found = block(of);
+        return found ? std::optional(below(*found)) : std::nullopt;
+    });
+    chain.blocks.push_back(chain.last.voted);
+    while (const consensus::BlockPtr found =
+               chain.blocks.front().height.value > 0 ? block(chain.blocks.front()) : nullptr) {
+        const consensus::Header& header = found->header;
+        if (header.checkpoint.value != 0 && header.height <= chain.last.certified.height) {
+            chain.roots[header.checkpoint] = header.checkpoint_root;
+        }
+        chain.blocks.push_front(below(*found));
+    }
+    for (const Lock& commit : known.commits) {
+        if (commit.block.height >= chain.blocks.front().height && !chain.has(commit.block)) {
+            return fail(Errc::unauthentic,
+                        fmt::format("these folders hold two different committed blocks {}: more replicas were faulty "
+                                    "than the cluster tolerates. Give only the folders that you trust",
+                                    commit.block.height.value));
+        }
+    }
+    return chain;
+}
+
+}  // namespace loyal::backup

@@ -1,0 +1,254 @@
+"""`loyal restore --from-data`: a cluster comes back from the folders of the replicas that are left."""
+import contextlib
+import hashlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import tomllib
+
+import pytest
+from rig import ROOT, Cluster, Running, run, soon
+
+SMALL = "--replicas 4 --experiments --checkpoint-interval 32"
+
+
+def data(cluster, name):
+    return cluster.folder / "data" / (f"replica-{name}" if isinstance(name, int) else name)
+
+
+def restore(cluster, folders, options="", code=0):
+    """Into `new` beside the cluster. The report, or what it complained of."""
+    given = " ".join(f"--from-data {data(cluster, each)}" for each in folders)
+    line = f"restore {given} new {options}" + ("" if "--member" in options else " --base-port 0")
+    if code == 0:
+        return cluster.json(line)
+    said = cluster.loyal(line, code)
+    assert sorted(each.name for each in cluster.folder.parent.glob("*new*")) == []
+    assert list(cluster.folder.parent.glob(".restoring*")) == []
+    return said
+
+
+def restored(cluster, at_end):
+    return Cluster(cluster.folder.parent / "new", at_end)
+
+
+def write_blocks(cluster, count, prefix="k"):
+    cluster.loyal("shell", stdin="".join(f"put {prefix}{i} v{i}\n" for i in range(count)))
+
+
+def everything(cluster):
+    return [(each["key"], each["value"], each["revision"]) for each in cluster.json("get --prefix ''")["items"]]
+
+
+def kill(cluster, *numbers):
+    pids = [int((cluster.folder / "run" / f"replica-{number}.pid").read_text().split()[0]) for number in numbers]
+    for pid in pids:
+        os.kill(pid, signal.SIGKILL)
+    soon(lambda: all(not cluster.status()[number]["reachable"] for number in numbers), "their end")
+
+
+def fingerprint(folder):
+    return {path: (hashlib.sha256(path.read_bytes()).digest(), path.stat().st_mtime_ns) if path.is_file() else None
+            for path in folder.rglob("*") if path.name != "reserve"}
+
+
+def settle(cluster):
+    soon(lambda: len({each.get("executed") for each in cluster.status().values()}) == 1, "one height at all")
+
+
+def spoil(file):
+    with file.open("r+b") as spoilt:
+        spoilt.seek(8192)
+        spoilt.write(b"\xa5" * (1 << 20))
+
+
+@pytest.fixture(scope="module")
+def ended_once(tmp_path_factory):
+    """With a stable checkpoint, blocks above it, and a copy of replica 1's folder from before."""
+    with contextlib.ExitStack() as at_end:
+        cluster = Cluster(tmp_path_factory.mktemp("ended") / "cluster", at_end, SMALL)
+        write_blocks(cluster, 10, "early")
+        cluster.loyal("cluster down")
+        subprocess.run(["cp", "-a", data(cluster, 1), data(cluster, "old-copy")], check=True)
+        cluster.loyal("cluster up")
+        write_blocks(cluster, 75)
+        settle(cluster)
+        items = everything(cluster)
+    return cluster.folder, items
+
+
+@pytest.fixture
+def ended(ended_once, tmp_path, at_end):
+    subprocess.run(["cp", "-a", ended_once[0], tmp_path], check=True)
+    cluster = Cluster(tmp_path / "cluster", at_end, up=False)
+    cluster.items = ended_once[1]
+    return cluster
+
+
+@pytest.mark.parametrize("options, left", [
+    pytest.param(SMALL, [1, 3], id="byzantine"),
+    pytest.param("--replicas 3 --fault-model crash --checkpoint-interval 32", [1, 2], id="crash")])
+def test_nothing_acknowledged_is_missing_after_all_died_under_load(tmp_path, at_end, options, left):
+    cluster = Cluster(tmp_path / "cluster", at_end, options)
+    write_blocks(cluster, 70)
+    acknowledged, over = [], threading.Event()
+
+    def write(name):
+        for i in range(100_000):
+            if over.is_set():
+                return
+            if cluster.loyal(f"--timeout 2s put {name}{i} x", None).strip() == "OK":
+                acknowledged.append(f"{name}{i}")
+
+    writers = [threading.Thread(target=write, args=(name,)) for name in "abc"]
+    for writer in writers:
+        writer.start()
+    at_end.callback(over.set)
+    soon(lambda: len(acknowledged) > 20)
+    kill(cluster, *cluster.status())
+    over.set()
+    for writer in writers:
+        writer.join()
+
+    before = [fingerprint(data(cluster, each)) for each in left]
+    report = restore(cluster, left)
+    assert [fingerprint(data(cluster, each)) for each in left] == before
+    assert (report["complete"], report["sound"], report["basis"]) == (True, 2, "checkpoint")
+    assert report["cluster_id"] != report["from"]["cluster_id"]
+    new = restored(cluster, at_end)
+    assert {*acknowledged, "k0", "k69"} <= {key for key, _, _ in everything(new)}
+    assert new.json("put after x")["revision"] > 10**12
+
+
+def test_what_all_survivors_voted_for_comes_along_without_a_lock(cluster, at_end):
+    """For all that they know, the two others voted for it as well, and it was acknowledged."""
+    cluster.loyal("put first 1")
+    settle(cluster)
+    primary = next(number for number, each in cluster.status().items() if each["role"] == "primary")
+    left = [primary, (primary + 1) % 4]
+    kill(cluster, *(set(range(4)) - set(left)))
+    cluster.loyal("--timeout 3s put last 2", 4)
+    cluster.loyal("cluster down")
+    report = restore(cluster, left)
+    assert report["certified_sequence"] < report["from"]["sequence"]
+    assert restored(cluster, at_end).loyal("get last") == "2"
+
+
+def test_a_survivor_that_lagged_costs_nothing(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, SMALL)
+    cluster.loyal("put first 1")
+    kill(cluster, 3)
+    write_blocks(cluster, 5)
+    items = everything(cluster)
+    kill(cluster, 0, 1, 2)
+    assert "--may-lose-writes" in restore(cluster, [3], code=1)
+    report = restore(cluster, [3, 2])
+    assert (report["complete"], report["basis"]) == (True, "genesis")
+    assert everything(restored(cluster, at_end)) == items
+
+
+def test_clients_keep_their_keys_and_rights_and_tokens_go_on(cluster, at_end):
+    cluster.loyal("auth add-client app")
+    cluster.loyal("auth grant app rw --prefix app/")
+    cluster.loyal("auth add-client boss --rights rwa")
+    cluster.loyal("--as boss auth remove-client admin")
+    token = int(cluster.loyal("lock job -- true"))
+    rights = cluster.json("--as boss auth list")["clients"]
+    cluster.loyal("cluster down")
+
+    report = restore(cluster, [0, 2], "--replicas 7")
+    assert (report["n"], report["keys_copied"]) == (7, ["app", "boss", "default"])
+    new = restored(cluster, at_end)
+    assert new.json("--as boss auth list")["clients"] == rights
+    new.loyal("--as app put app/a 1")
+    new.loyal("--as app put other 1", 5)
+    new.loyal(f"--key {cluster.folder}/keys/client-admin.key get app/a", 5)
+    founders = tomllib.loads((new.folder / "cluster.toml").read_text())["client"]
+    assert [each["name"] for each in founders if "admin" in each["rights"]] == ["boss"]
+    assert int(new.loyal("lock job -- true")) > token + 10**12
+
+
+def test_new_clients(ended, at_end):
+    restore(ended, [0, 1], "--new-clients")
+    new = restored(ended, at_end)
+    assert everything(new) == ended.items
+    new.loyal(f"--key {ended.folder}/keys/client-default.key get k1", 5)
+
+
+def test_too_few_sound_folders_need_consent(ended, at_end):
+    assert "sound folders of 2 of the 4 replicas" in restore(ended, [2], code=1)
+    assert "old-copy does not count as sound: it is an old copy" in restore(ended, ["old-copy", 2], code=1)
+    shutil.rmtree(data(ended, 3))
+    amnesiac = Running(f"loyald --config {ended.folder}/cluster.toml --id 3", ended.folder / "alone.log", at_end)
+    amnesiac.says("event=start")
+    amnesiac.stop()
+    assert "replica-3 does not count as sound: it had forgotten its votes" in restore(ended, [2, 3], code=1)
+
+    report = restore(ended, [2, 3], "--may-lose-writes")
+    assert not report["complete"] and report["from"]["proved_by_signatures"]
+    assert everything(restored(ended, at_end)) == ended.items
+
+
+def test_folders_that_cannot_be_meant_are_named(ended, tmp_path, at_end):
+    other = Cluster(tmp_path / "other", at_end, up=False)
+    assert f"{data(other, 1)} belongs to cluster" in restore(ended, [0, str(data(other, 1))], code=2)
+    assert "folders of the same replica" in restore(ended, [0, 1, 0], code=2)
+    assert "folders of the same replica" in restore(ended, [1, "old-copy"], code=2)
+    assert "nowhere is not a replica's data folder" in restore(ended, [0, "nowhere"], code=2)
+    assert "already holds a cluster" in ended.loyal(f"restore --from-data {data(ended, 0)} {other.folder}", 2)
+    assert "before each data folder" in ended.loyal(f"restore --from-data {data(ended, 0)} {data(ended, 1)} new", 2)
+    alone = Running(f"loyald --config {ended.folder}/cluster.toml --id 1", ended.folder / "alone.log", at_end)
+    alone.says("event=start")
+    assert "replica-1 is in use" in restore(ended, [0, 1], code=2)
+    (data(ended, 2) / "birth").write_text("loyal-birth 1\n")
+    assert "replica-2/birth is damaged" in restore(ended, [0, 2], code=6)
+
+
+def test_a_damaged_state_is_named_and_another_folders_is_used(ended, at_end):
+    spoil(next(data(ended, 0).glob("state.*/data.mdb")))
+    report = restore(ended, [0, 1])
+    assert [bool(each["damage"]) for each in report["folders"]] == [True, False]
+    assert report["complete"] and report["from"]["proved_by_signatures"]
+    assert everything(restored(ended, at_end)) == ended.items
+
+
+def test_a_state_that_is_not_the_certified_one_is_not_believed(ended, tmp_path, at_end):
+    """Well-formed, and with checkpoints at the same heights: that of a twin of the cluster."""
+    twin = tmp_path / "twin"
+    shutil.copytree(ended.folder, twin, ignore=shutil.ignore_patterns("log", "state*", "opened", "old-copy"))
+    other = Cluster(twin, at_end)
+    write_blocks(other, 85, "forged")
+    settle(other)
+    other.loyal("cluster down")
+    shutil.copyfile(data(other, 0) / "state.1/data.mdb", next(data(ended, 0).glob("state.*/data.mdb")))
+
+    report = restore(ended, [0, 1])
+    assert "is not the certified one" in report["folders"][0]["damage"][0]
+    assert everything(restored(ended, at_end)) == ended.items
+    assert "two different committed blocks" in ended.loyal(
+        f"restore --from-data {data(ended, 1)} --from-data {data(other, 2)} {tmp_path}/third --may-lose-writes", 6)
+
+
+def test_a_state_without_a_log_is_one_replicas_word(ended, at_end):
+    shutil.rmtree(data(ended, 0) / "log")
+    assert "its log cannot be read" in restore(ended, [0], code=1)
+    assert "--trust-folders" in restore(ended, [0], "--may-lose-writes", code=6)
+    report = restore(ended, [0], "--may-lose-writes --trust-folders")
+    assert (report["basis"], report["from"]["proved_by_signatures"]) == ("word", False)
+    assert everything(restored(ended, at_end)) == ended.items
+
+
+def test_folders_of_the_first_release(tmp_path, at_end):
+    run(f"tar -xSf {ROOT}/tests/released/2c1d6a4.tar.zst -C {tmp_path}")
+    old = Cluster(tmp_path / "cluster", at_end, up=False)
+    before = fingerprint(old.folder / "data")
+    report = restore(old, range(4))
+    assert fingerprint(old.folder / "data") == before
+    assert report["complete"] and report["from"]["proved_by_signatures"]
+    assert [each["doubt"] for each in report["folders"] if not each["sound"]] == [
+        "there is evidence that its replica lied"]
+    then = json.loads((tmp_path / "all.json").read_text())["items"]
+    assert everything(restored(old, at_end)) == [(each["key"], each["value"], each["revision"]) for each in then]
