@@ -7,6 +7,8 @@
 #include <set>
 
 #include "base/limits.h"
+#include "consensus/culprit.h"
+#include "crypto/identity.h"
 
 namespace loyal::replica {
 namespace {
@@ -31,10 +33,20 @@ Json json_of(const Evidence& proof) {
 
 }  // namespace
 
+std::uint16_t EvidenceBook::count(const Evidence& proof) {
+    const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof);
+    const std::uint16_t number = culprit ? culprit->number : proof.culprit.value;
+    ++accusations_by_[{number, consensus::name_of(proof.kind)}];
+    if (culprit && membership_.roster().member(culprit->key) != nullptr) {
+        convicted_.insert(number);
+    }
+    return number;
+}
+
 void EvidenceBook::recovered(std::vector<Evidence> proofs) {
     proofs_ = std::move(proofs);
     for (const Evidence& proof : proofs_) {
-        ++accusations_by_[{proof.culprit.value, consensus::name_of(proof.kind)}];
+        count(proof);
     }
     if (!proofs_.empty()) {
         spdlog::info("event=evidence_recovered proofs={}", proofs_.size());
@@ -44,11 +56,20 @@ void EvidenceBook::recovered(std::vector<Evidence> proofs) {
 void EvidenceBook::add(const Evidence& proof) {
     const auto subject = consensus::subject_of(proof);
     ++accusations_;
-    ++accusations_by_[{proof.culprit.value, consensus::name_of(proof.kind)}];
+    const std::uint16_t culprit = count(proof);
     proofs_.push_back(proof);
-    spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", proof.culprit.value,
+    spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", culprit,
                  consensus::name_of(proof.kind), subject ? subject->view.value : 0, subject ? subject->height.value : 0,
                  consensus::evidence_id(proof).hex(), consensus::explanation_of(proof.kind));
+}
+
+std::vector<Evidence> EvidenceBook::proofs_by_place() const {
+    std::vector<Evidence> found = proofs_;
+    std::erase_if(found, [this](const Evidence& proof) {
+        const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof);
+        return culprit && membership_.place_of(culprit->key) != proof.culprit;
+    });
+    return found;
 }
 
 // One of every culprit and kind first, then the rest, oldest first, as far as one answer goes.

@@ -1,6 +1,7 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 #include <set>
@@ -362,6 +363,16 @@ void add_health(Page& page, const Report& report) {
     page.reasons(reasons);
     page.gauge("loyal_spare_replicas", "Replicas that may fail before no quorum is left, as seen from this one.",
                spare_replicas(report));
+    const auto working = works_with(report);
+    page.by_peer("loyal_peer_working", "1 while a peer is in the quorum that this replica works in.", MetricType::Gauge,
+                 report.replicas, [&](std::size_t i) -> std::optional<double> {
+                     if (!working || report.is_self(i)) {
+                         return std::nullopt;
+                     }
+                     return static_cast<double>(std::count(working->begin(), working->end(), report.number_of(i)));
+                 });
+    page.members("loyal_member_convicted", "1 for each member against whose present key there is proof.",
+                 report.convicted);
     if (report.last_commit_ms) {
         page.gauge("loyal_last_commit_seconds", "Time since a block was committed; absent: none since start.",
                    static_cast<double>(*report.last_commit_ms) / 1'000);

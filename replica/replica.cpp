@@ -182,8 +182,8 @@ Ending Replica::run() {
     }
     // Before the node starts: it must not accuse anew of what is in the log.
     if (Result<std::vector<consensus::Evidence>> found = data_.log->evidence()) {
-        node_.remember(*found);
         evidence_.recovered(std::move(*found));
+        node_.remember(evidence_.proofs_by_place());
     } else {
         alarms_.set("evidence", "evidence of earlier runs cannot be read: " + found.error().message);
     }

@@ -294,7 +294,7 @@ class Replica final : private NodePort {
     DiskUse disk_use_, disk_use_measured_;  // a disk that is told to be full is less free than it is
     Alarms alarms_;
     Rejections rejected_;  // frames, by author and reason
-    EvidenceBook evidence_;
+    EvidenceBook evidence_{membership_};
 
     Workers workers_;  // last, so that its threads end before anything that they use
 };

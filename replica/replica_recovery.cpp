@@ -193,7 +193,7 @@ void Replica::install(StateRebuilt whole) {
     spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}",
                  whole.from.checkpoint.height.value, data_.state.generation,
                  data_.state.machine == nullptr ? 0 : recovered->executed.value, recovered->committed.height.value);
-    node_.restart(*recovered, evidence_.proofs());
+    node_.restart(*recovered, evidence_.proofs_by_place());
 }
 
 }  // namespace loyal::replica

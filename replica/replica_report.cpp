@@ -164,6 +164,7 @@ Report Replica::report() const {
     r.rejected = rejected_.by_reason();
     r.accusations = evidence_.accusations();
     r.accusations_by = evidence_.accusations_by();
+    r.convicted.assign(evidence_.convicted().begin(), evidence_.convicted().end());
 
     r.verify_queue = workers_.pool.waiting();
     r.log_queue = workers_.log_writer.waiting();
