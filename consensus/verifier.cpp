@@ -275,8 +275,10 @@ Result<void> MessageVerifier::check_certificate(const Certificate& certificate, 
 
 Result<void> MessageVerifier::check_past_commit(const Certificate& certificate) const {
     const Epoch epoch = epoch_of(certificate.view);
-    if (certificate.kind != CertKind::commit ||
-        certificate.target.height > membership_.handovers[epoch.value]->last.height) {
+    const Header& last = membership_.handovers[epoch.value]->last;
+    // Whoever has the keys of those who left can certify anything: the handover, which people approved, says more.
+    const bool is_within = certificate.target.height < last.height || certificate.target == last;
+    if ((certificate.kind != CertKind::commit && rules_.has("G2")) || !is_within) {
         return reject("certificate of an epoch that is over");
     }
     const Membership then = membership_.in(epoch);

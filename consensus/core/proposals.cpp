@@ -122,7 +122,7 @@ bool Proposals::fits(const Header& header, const Place& place) const {
     return header.parent == place.parent.id && header.executed == place.executed && checkpoints_.agrees(header) &&
            place.parent_header != nullptr && header.hlc > place.parent_header->hlc &&
            header.execution_rules >= place.parent_header->execution_rules &&
-           place.executed_digest == header.executed_digest;
+           (place.executed_digest ? *place.executed_digest == header.executed_digest : !setup_.rules.has("G5-wait"));
 }
 
 std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uint64_t wall_ms) const {

@@ -9,7 +9,7 @@ namespace {
 
 class Amnesia final : public FaultModel {
  public:
-    explicit Amnesia(const FaultContext& context) : genesis_(consensus::genesis_block(context.membership.context)) {}
+    explicit Amnesia(const FaultContext& context) : genesis_(context.membership.first_block()) {}
 
     void recovered(consensus::Recovered& recovered) override {
         if (recovered.fresh) {

@@ -33,7 +33,7 @@ class BadViewChange final : public FaultModel {
         : context_(context),
           signer_(context_),
           watch_(context_),
-          genesis_(consensus::genesis_block(context.membership.context)),
+          genesis_(context.membership.first_block()),
           interval_(interval_heartbeats * context.heartbeat_ms) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;

@@ -23,7 +23,7 @@ class Forge final : public FaultModel {
         : context_(context),
           signer_(context_),
           watch_(context_),
-          genesis_(consensus::genesis_block(context.membership.context)),
+          genesis_(context.membership.first_block()),
           interval_(context.heartbeat_ms) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override {

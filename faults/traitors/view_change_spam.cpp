@@ -13,10 +13,7 @@ using consensus::ViewChange;
 class ViewChangeSpam final : public FaultModel {
  public:
     explicit ViewChangeSpam(const FaultContext& context)
-        : context_(context),
-          signer_(context_),
-          watch_(context_),
-          genesis_(consensus::genesis_block(context.membership.context)) {}
+        : context_(context), signer_(context_), watch_(context_), genesis_(context.membership.first_block()) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override {
         watch_.sent(send.message);

@@ -28,13 +28,15 @@ std::optional<MembersStep> ready_in(const consensus::Envelope& envelope) {
     return step != nullptr && step->kind == MembersStep::Kind::ready ? std::optional(*step) : std::nullopt;
 }
 
-// A READY counts up to its envelope's not_after, so that a copy of an old one is worth nothing.
+// A READY counts up to its envelope's not_after, so that a copy of an old one is worth nothing. All have one session
+// and number, so a later one takes an earlier one out of every pool: otherwise a liar could have backups wait for one
+// that the leader rightly refuses, and depose it.
 bool is_awaited(const consensus::Governance& governance, const consensus::Envelope& envelope, const MembersStep& ready,
                 consensus::Hlc now) {
     const Proposal* change = governance.approved();
     return change != nullptr && !governance.decision && change->roster.member(envelope.key) != nullptr &&
-           envelope.not_after >= now && !change->is_ready(envelope.key, envelope.not_after) &&
-           change->roster.id() == ready.change;
+           envelope.session.value == 1 && envelope.seq0.value == 1 && envelope.not_after >= now &&
+           !change->is_ready(envelope.key, envelope.not_after) && change->roster.id() == ready.change;
 }
 
 Governor::Governor(const Charter& charter, std::shared_ptr<const consensus::Governance>& governance,

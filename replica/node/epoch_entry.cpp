@@ -69,7 +69,11 @@ bool RollCall::answer(consensus::ReplicaId from) {
 }
 
 void RollCall::hold(const consensus::Input& input) {
+    if (std::holds_alternative<consensus::LogDamaged>(input)) {  // each names all that is damaged
+        std::erase_if(held_, [](const auto& each) { return std::holds_alternative<consensus::LogDamaged>(each); });
+    }
     const bool comes_once = std::holds_alternative<consensus::CheckpointReady>(input) ||
+                            std::holds_alternative<consensus::LogDamaged>(input) ||
                             std::holds_alternative<consensus::StateLost>(input);
     const bool is_said =
         std::holds_alternative<consensus::Received>(input) || std::holds_alternative<consensus::Submitted>(input);

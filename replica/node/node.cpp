@@ -70,7 +70,11 @@ void Node::restart(const consensus::Recovered& recovered, const std::vector<cons
                   in_epoch(recovered, standing_.membership, standing_.options));
     remember(evidence);
     standing_.begin(recovered, core_->stance());
-    start_core();
+    if (standing_.calls_the_roll) {
+        roll_call_ = RollCall(standing_.quorum);  // what was echoed so far went with the old core
+    } else {
+        start_core();
+    }
 }
 
 // ---- The core

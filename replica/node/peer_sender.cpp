@@ -59,7 +59,8 @@ void PeerSender::leave(consensus::Send send) {
     if (!guard_off_ && guard_.holds_back(send.message)) {
         return;  // it waited for the disk when this replica learned that it may have forgotten votes
     }
-    if (standing_.has_left() && std::holds_alternative<consensus::Fetch>(send.message)) {
+    if (standing_.has_left() && (std::holds_alternative<consensus::Fetch>(send.message) ||
+                                 std::holds_alternative<consensus::StateRequest>(send.message))) {
         return;  // it is given nothing any more
     }
     if (send.to) {

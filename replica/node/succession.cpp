@@ -69,7 +69,6 @@ bool Succession::keeps_up(std::uint64_t now_ms) {
            !is_far(goal->minus(standing_.executed_height.value).value);
 }
 
-// All READYs of a key have one session and number: when one is executed, no pool waits for another.
 std::optional<consensus::Envelope> Succession::say_ready(const consensus::Proposal& change) {
     const crypto::Signer* key = change.roster.member(key_.public_key()) != nullptr ? &key_ : preparations_.next_key;
     if (key == nullptr || change.roster.member(key->public_key()) == nullptr) {
