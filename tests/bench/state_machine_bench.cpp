@@ -37,7 +37,7 @@ class Machine {
         store_ = std::move(*store);
         kvstore::StateMachineOptions options;
         options.clients[client] = kvstore::client_with("bench", {}, kvstore::right_read | kvstore::right_write);
-        options.checkpoint_interval = checkpoint_interval;
+        options.checkpoints = checkpoint_interval;
         auto machine = kvstore::StateMachine::open(*store_, std::move(options));
         LOYAL_ASSERT(machine.has_value(), "the benchmark's state machine opens");
         machine_ = std::move(*machine);

@@ -110,7 +110,7 @@ void ProofWorld::execute_blocks(Built& built) {
     kvstore::StateMachineOptions options;
     options.clients[consensus::client_id_of(client.public_key())] =
         kvstore::client_with("client", client.public_key(), kvstore::right_read | kvstore::right_write);
-    options.checkpoint_interval = interval;
+    options.checkpoints = interval;
     options.salt = salt_;
     built.machine = must(kvstore::StateMachine::open(built.store, options), "a state machine");
     built.checkpoints = must(kvstore::Checkpoints::open(built.store, {salt_, interval}), "checkpoints");

@@ -86,7 +86,7 @@ class InspectTest : public ::testing::Test {
         const auto state_store =
             *kvstore::LmdbStore::open({data_ / "state.1", kvstore::StateMachine::state_tables(), true});
         kvstore::StateMachineOptions options;
-        options.checkpoint_interval = cluster_.checkpoint_interval;
+        options.checkpoints = cluster_.checkpoint_interval;
         options.history_revisions = cluster_.history_revisions;
         options.salt = kvstore::salt_of(cluster_.salt_id());
         const auto machine = *kvstore::StateMachine::open(*state_store, options);

@@ -38,3 +38,8 @@ loyal_test(consensus_test
     LABELS unit
     LONG Random.* RandomCheckpoints.* RandomMutant.* Pitfall15.* Pitfall16.no_prepare_certificate_below_the_base
          Accountability.no_prosecutor_*)
+# Rosters, handovers, and what the verifier makes of other epochs.
+loyal_test(epochs_test
+    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
+    LINK loyal_consensus
+    LABELS unit memory)

@@ -325,6 +325,26 @@ TEST(EncodingBounds, a_block_is_its_header_and_nothing_else) {
     header = block->header;
     header.flags = flag_empty;
     EXPECT_FALSE(make_block(context, header, block->signature, block->body).has_value());
+    header.flags = flag_last | flag_empty;  // its root is no body's, so it can have none
+    EXPECT_FALSE(make_block(context, header, block->signature, block->body).has_value());
+}
+
+// Clients have to follow a cluster that is newer than they are, by the headers in its handovers.
+TEST(EncodingBounds, of_a_later_release_a_header_is_read_and_a_block_is_refused) {
+    const TestCluster cluster({});
+    const BlockPtr block = cluster.block(0, View(0), cluster.genesis(), Hlc(), "x");
+    Header header = block->header;
+    header.execution_rules = execution_rules_newest + 1;
+    EXPECT_EQ(decode_header(encode_header(header)).value(), header);
+    EXPECT_FALSE(make_block(cluster.membership.context, header, block->signature, block->body).has_value());
+}
+
+TEST(EncodingBounds, the_last_block_of_an_epoch_is_empty_and_ends_no_tenure) {
+    for (std::uint8_t flags = flag_last; flags < 16; ++flags) {
+        Header header;
+        header.flags = flags;
+        EXPECT_EQ(decode_header(encode_header(header)).has_value(), flags == (flag_last | flag_empty)) << int{flags};
+    }
 }
 
 }  // namespace

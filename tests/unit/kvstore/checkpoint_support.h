@@ -31,7 +31,7 @@ inline CheckpointOptions checkpoint_options() {
 }
 inline StateMachineOptions machine_with_checkpoints() {
     StateMachineOptions options = two_clients();
-    options.checkpoint_interval = test_interval;
+    options.checkpoints = test_interval;
     options.salt = test_salt;
     return options;
 }

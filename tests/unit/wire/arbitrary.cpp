@@ -253,9 +253,10 @@ kvstore::Range any_range() {
 }
 
 kvstore::Query any_query() {
-    switch (kind(2)) {
+    switch (kind(3)) {
         case 0: return kvstore::LeaseQuery{{}, kvstore::LeaseId(number()), 3};
         case 1: return kvstore::LockQuery{bytes_of("name")};
+        case 2: return kvstore::MembersQuery{};
         default: return any_range();
     }
 }
@@ -318,7 +319,7 @@ ClientMessage any_client_message() {
         case 7: return any_watch();
         case 8: return Unwatch{WatchId(number()), number()};
         case 0: return Submit{any_envelope()};
-        case 1: return Read{number(), any_query(), any_height(), coin(), coin()};
+        case 1: return Read{number(), any_query(), any_height(), coin(), coin(), static_cast<std::uint32_t>(number())};
         case 2: return StatusRequest{number()};
         case 3: return CheckpointAsk{number(), coin() ? any_height() : Height()};
         case 4: return StateAsk{number(), any_state_request()};
@@ -500,7 +501,8 @@ bool equal(const Submit& a, const Submit& b) {
 }
 bool equal(const Read& a, const Read& b) {
     return a.nonce == b.nonce && a.min_executed == b.min_executed && a.want_result == b.want_result &&
-           a.stale == b.stale && kvstore::encode_query(a.query) == kvstore::encode_query(b.query);
+           a.stale == b.stale && a.epochs == b.epochs &&
+           kvstore::encode_query(a.query) == kvstore::encode_query(b.query);
 }
 bool equal(const StatusRequest& a, const StatusRequest& b) {
     return a.nonce == b.nonce;

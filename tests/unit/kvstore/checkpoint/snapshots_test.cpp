@@ -52,7 +52,7 @@ class Replica {
     explicit Replica(std::uint64_t interval = limits::checkpoint_interval_default,
                      std::chrono::milliseconds rest = CheckpointOptions().snapshot_rest) {
         StateMachineOptions options = test::machine_with_checkpoints();
-        options.checkpoint_interval = interval;
+        options.checkpoints = interval;
         machine = must(StateMachine::open(store, std::move(options)));
         checkpoints = must(Checkpoints::open(store, {test::test_salt, interval, rest}));
     }

@@ -176,7 +176,7 @@ TEST_F(LargeValues, are_deleted_without_room_when_the_delete_is_thawed_for_its_c
 
 TEST(Thawing, leaves_the_generation_of_a_checkpoint_alone) {
     StateMachineOptions options = test::two_clients();
-    options.checkpoint_interval = 2;
+    options.checkpoints = 2;
     Machine machine(options);
     machine.one(put("bob", "1"));
     machine.one(put("bob", "2"));

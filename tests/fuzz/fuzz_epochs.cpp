@@ -1,0 +1,83 @@
+// Rosters as operators send them, handovers as strangers do, and the state's record of both: no input crashes a decoder
+// or a check, and what is accepted re-encodes to the same bytes. Every signature holds here, so that what lies behind
+// them is reached.
+#include <algorithm>
+#include <cstdlib>
+
+#include "consensus/governance.h"
+#include "consensus/verifier.h"
+#include "crypto/identity.h"
+
+namespace {
+
+using namespace loyal;
+using namespace loyal::consensus;
+
+struct Credulous final : crypto::SignatureVerifier {
+    [[nodiscard]] bool verify(const crypto::PublicKey&, ByteView, const crypto::Signature&) const override {
+        return true;
+    }
+};
+
+void expect(bool holds) {
+    if (!holds) {
+        std::abort();
+    }
+}
+
+Membership founded(FaultModel model) {
+    Membership membership;
+    membership.fault_model = model;
+    Roster founders;
+    founders.checkpoint_interval = membership.checkpoint_interval = 32;
+    founders.approvers.push_back({"a", {}});
+    for (std::uint8_t number = 0; number < 4; ++number) {
+        membership.replicas.emplace_back().bytes.fill(number);
+        founders.members.push_back({founders.unused_number++, "", membership.replicas.back(), {}});
+    }
+    membership.founders = std::make_shared<const Roster>(std::move(founders));
+    return membership;
+}
+
+// What replicas and clients rely on in any epoch that they can be led into.
+void expect_sound(const Membership& membership) {
+    expect(membership.quorum().is_sound());
+    for (const Member& member : membership.roster().members) {
+        expect(membership.number_of(membership.place_of(member.key)) == member.number);
+    }
+    for (const crypto::PublicKey& key : membership.leavers) {
+        expect(membership.number_of(membership.place_of(key)) < membership.roster().unused_number);
+    }
+    const Height first = membership.first_block().height;
+    expect(membership.grid().after(first) > first && membership.grid().has(membership.grid().after(first)));
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+    crypto::initialize();
+    const ByteView bytes(data, size);
+    if (const auto roster = decode_roster(bytes)) {
+        expect(std::ranges::equal(encode_roster(*roster), bytes));
+    }
+    if (const auto governance = decode_governance(bytes)) {
+        expect(std::ranges::equal(encode_governance(*governance), bytes));
+    }
+    auto handover = decode_handover(bytes);
+    if (handover) {
+        expect(std::ranges::equal(encode_handover(*handover), bytes));
+        handover->last.body_root = handover->decision.id();  // which no mutation finds
+        if (handover->commit) {
+            handover->commit->target = handover->last;
+        }
+    }
+    for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
+        Membership membership = founded(model);
+        if (handover && membership.check(*handover, Credulous())) {
+            membership.enter(std::make_shared<const Handover>(*handover));
+        }
+        (void)membership.learn(bytes, Credulous());
+        expect_sound(membership);
+    }
+    return 0;
+}

@@ -1,0 +1,238 @@
+// What proves the next epoch (G6), and what of one epoch counts in the next (G2, G7).
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/unit/consensus/epochs.h"
+
+namespace loyal::consensus::test {
+namespace {
+
+using testing::HasSubstr;
+
+std::string why_not(const Result<void>& checked) {
+    return checked ? "" : checked.error().message;
+}
+
+class HandoverCheck : public testing::Test, protected Epochs {
+ protected:
+    [[nodiscard]] std::string refusal(const Handover& made) const {
+        return why_not(membership.check(made, signatures));
+    }
+
+    const Decision good = decision(next());
+};
+
+TEST_F(HandoverCheck, needs_the_last_block_of_this_epoch_that_names_the_decision) {
+    EXPECT_EQ(refusal(handover(good)), "");
+    const std::vector<std::function<void(Header&)>> edits{[](Header& last) { last.flags = flag_empty; },  // r, say
+                                                          [](Header& last) { last.body_root = {}; },
+                                                          [](Header& last) { last.view = first_view_of(Epoch(1)); },
+                                                          [](Header& last) { last.height = Height(); }};
+    for (const auto& edit : edits) {
+        EXPECT_THAT(refusal(handover(good, edit)), HasSubstr("does not end this epoch"));
+    }
+    Handover other_folder = handover(good);
+    other_folder.decision.newcomers.emplace_back();
+    EXPECT_THAT(refusal(other_folder), HasSubstr("does not end this epoch"));
+}
+
+TEST_F(HandoverCheck, needs_a_quorum_that_voted_to_commit_that_block) {
+    Handover made = handover(good);
+    made.commit->votes.pop_back();
+    EXPECT_THAT(refusal(made), HasSubstr("without a quorum"));
+    made.commit = certificate(membership, CertKind::prepare, View(), made.last);
+    EXPECT_THAT(refusal(made), HasSubstr("without its commit certificate"));
+    made.commit = handover(decision(next())).commit;
+    EXPECT_THAT(refusal(made), HasSubstr("without its commit certificate"));
+    made.commit.reset();
+    EXPECT_THAT(refusal(made), HasSubstr("without its commit certificate"));
+}
+
+TEST_F(HandoverCheck, all_keys_of_the_replicas_forge_none_without_approvals) {
+    const Approval first = good.approvals[0];
+    const crypto::PublicKey second = good.approvals[1].key;
+    for (const Approval& bad :
+         {first, approval(new_key(), good.roster), approval(second, next()), Approval{second, first.signature}}) {
+        EXPECT_THAT(refusal(handover({good.roster, {first, bad}, {}})), HasSubstr("without enough approvals"));
+    }
+    const Handover unapproved = handover({good.roster, {}, {}});
+    EXPECT_FALSE(membership.check(unapproved, signatures, {.all = true})) << "where the file asks for approvals";
+}
+
+TEST_F(HandoverCheck, leads_to_a_sound_roster_only) {
+    Roster three = next();
+    three.members.pop_back();
+    EXPECT_THAT(refusal(handover(decision(three))), HasSubstr("number of replicas"));
+}
+
+TEST(Handover, without_approvals_counts_only_for_who_was_told_by_other_means) {
+    Epochs epochs(FaultModel::byzantine, 0);
+    const Handover made = epochs.handover({epochs.next(), {}, {}});
+    EXPECT_FALSE(epochs.membership.check(made, epochs.signatures));
+    EXPECT_FALSE(epochs.membership.check(made, epochs.signatures, {.roster = epochs.next().id()}));
+    EXPECT_TRUE(epochs.membership.check(made, epochs.signatures, {.roster = made.decision.roster.id()}));
+    EXPECT_TRUE(epochs.membership.check(made, epochs.signatures, {.all = true}));
+}
+
+TEST(Handover, of_the_crash_fault_model_needs_approvals_and_no_certificate) {
+    Epochs epochs(FaultModel::crash);
+    EXPECT_TRUE(epochs.membership.check(epochs.handover(epochs.decision(epochs.next())), epochs.signatures));
+    EXPECT_FALSE(epochs.membership.check(epochs.handover({epochs.next(), {}, {}}), epochs.signatures));
+}
+
+TEST(Handovers, are_learnt_in_order_as_far_as_they_are_good) {
+    Epochs epochs, fork;
+    Membership known = epochs.membership;
+    for (int i = 0; i < 3; ++i) {
+        epochs.enter(epochs.next());
+    }
+    const Membership& newest = epochs.membership;
+    EXPECT_FALSE(known.learn(newest.handovers_from(Epoch(1)), epochs.signatures)) << "a gap";
+    EXPECT_TRUE(known.learn(newest.handovers_from({}, 1), epochs.signatures));
+    EXPECT_EQ(known.epoch(), Epoch(1));
+
+    Bytes cut = newest.handovers_from({});
+    cut.pop_back();
+    EXPECT_FALSE(known.learn(cut, epochs.signatures));
+    EXPECT_EQ(known.epoch(), Epoch(2));
+    EXPECT_TRUE(known.learn(newest.handovers_from({}), epochs.signatures));
+    EXPECT_EQ(known.replicas, newest.replicas);
+
+    fork.enter(fork.membership.roster().successor());
+    EXPECT_THAT(why_not(known.learn(fork.membership.handovers_from({}), epochs.signatures)),
+                HasSubstr("known to have ended otherwise"));
+}
+
+TEST(Membership, members_have_the_first_places_and_who_left_the_next_and_all_keep_their_numbers) {
+    Epochs epochs;
+    const Membership first = epochs.membership;
+    Roster roster = first.roster().successor();
+    roster.members.erase(roster.members.begin() + 1);
+    roster.members.push_back({roster.unused_number++, "", epochs.new_key(), {"e", 1, 2, 3}});
+    epochs.enter(roster);
+    const Membership& now = epochs.membership;
+
+    std::vector<int> places, numbers;
+    for (const crypto::PublicKey& key : first.replicas) {
+        places.push_back(now.place_of(key).value);
+        numbers.push_back(now.number_of(now.place_of(key)));
+    }
+    EXPECT_EQ(places, (std::vector{0, 4, 1, 2}));
+    EXPECT_EQ(numbers, (std::vector{0, 1, 2, 3}));
+    EXPECT_EQ(now.number_of(ReplicaId(3)), 4);
+    EXPECT_EQ(now.place_of(epochs.new_key()).value, now.first_newcomer());
+    EXPECT_EQ(now.in(Epoch()).replicas, first.replicas);
+    EXPECT_TRUE(now.in(Epoch()).leavers.empty());
+}
+
+// ---- Epoch 1, which began on block 100. Replica 1 leads its second view.
+
+class NextEpoch : public testing::Test, protected Epochs {
+ protected:
+    NextEpoch() { enter(next()); }
+
+    [[nodiscard]] static Header block_at(std::uint64_t height, View view) {
+        Header header;
+        header.view = view;
+        header.height = Height(height);
+        return header;
+    }
+    [[nodiscard]] ViewChange view_change(const Membership& in, std::uint16_t voter,
+                                         const std::optional<Certificate>& proof = {}) const {
+        ViewChange change;
+        change.new_view = first_view_of(in.epoch()).next();
+        change.voter = ReplicaId(voter);
+        change.lock = {LockView(), in.first_block()};
+        if (proof) {
+            change.lock = {LockView(proof->view), {proof->target.height, header_id(in.context, proof->target)}};
+        }
+        change.last_prep = {first_view_of(in.epoch()), change.lock.block};
+        change.certificate = proof;
+        change.signature = sign(in, change.voter, SignDomain::view_change, view_change_content(change));
+        return change;
+    }
+    // On the lock of the last one.
+    [[nodiscard]] NewView new_view(std::vector<ViewChange> changes) const {
+        NewView message{first.next(), changes.back().lock, {}, changes.back().certificate, ReplicaId(1), {}};
+        changes.back().drop_attachments();
+        message.view_changes = std::move(changes);
+        message.signature = sign(membership, message.leader, SignDomain::new_view, new_view_content(message));
+        return message;
+    }
+    [[nodiscard]] NewView new_view_on(const std::optional<Certificate>& proof) const {
+        return new_view({view_change(membership, 0), view_change(membership, 3), view_change(membership, 1, proof)});
+    }
+    [[nodiscard]] std::string refusal(PeerMessage message, std::uint16_t from = 1,
+                                      const std::vector<std::string>& rules_off = {}) const {
+        const MessageVerifier verifier(membership, signatures, rules_off);
+        return why_not(verifier.verify(std::move(message), ReplicaId(from)).map([](const auto&) {}));
+    }
+    [[nodiscard]] Blocks committed(const Membership& in, const Header& header) const {
+        return {{header}, certificate(in, CertKind::commit, header.view, header), {}, {}, {}};
+    }
+
+    const Membership before = membership;
+    const View first = first_view_of(Epoch(1));
+};
+
+using Schedule4 = NextEpoch;
+
+TEST_F(Schedule4, view_changes_of_the_epoch_before_begin_no_view) {
+    EXPECT_EQ(refusal(new_view_on({})), "");
+    std::vector<ViewChange> old{view_change(before, 0), view_change(before, 3), view_change(membership, 1)};
+    EXPECT_THAT(refusal(new_view(old)), HasSubstr("of another view"));
+
+    for (ViewChange& change : old) {  // the right words under the signatures of the wrong epoch
+        change = view_change(membership, change.voter.value);
+        change.signature = sign(before, change.voter, SignDomain::view_change, view_change_content(change));
+    }
+    EXPECT_THAT(refusal(new_view(old)), HasSubstr("bad signature"));
+}
+
+TEST_F(Schedule4, a_certificate_of_the_epoch_before_proves_no_base_below_its_end) {
+    const NewView message = new_view_on(certificate(before, CertKind::prepare, View(), block_at(95, View())));
+    EXPECT_THAT(refusal(message), HasSubstr("an epoch that is over"));
+    EXPECT_EQ(refusal(message, 1, {"G2"}), "");
+    EXPECT_LT(message.base.block.height, membership.first_block().height);
+}
+
+using Schedule15 = NextEpoch;
+
+TEST_F(Schedule15, votes_of_the_new_epoch_make_no_lock_on_the_block_that_it_began_with) {
+    const auto proof = [&](const Header& target) { return certificate(membership, CertKind::prepare, first, target); };
+    EXPECT_EQ(refusal(view_change(membership, 1, proof(block_at(101, first)))), "");
+    for (const Header& target : {membership.handovers.at(0)->last, block_at(100, first), block_at(99, View())}) {
+        EXPECT_THAT(refusal(view_change(membership, 1, proof(target))), HasSubstr("out of bounds"));
+        EXPECT_THAT(refusal(new_view_on(proof(target))), HasSubstr("out of bounds"));
+    }
+    ViewChange from_the_origin = view_change(membership, 1);
+    from_the_origin.lock.block = before.first_block();
+    EXPECT_THAT(refusal(from_the_origin), HasSubstr("false genesis lock"));
+}
+
+TEST_F(NextEpoch, the_members_before_certify_their_own_blocks_and_no_other_end) {
+    EXPECT_EQ(refusal(committed(before, block_at(99, View()))), "");
+    EXPECT_EQ(refusal(committed(before, membership.handovers.at(0)->last)), "");
+    EXPECT_THAT(refusal(committed(before, block_at(100, View()))), HasSubstr("an epoch that is over"));
+    EXPECT_THAT(refusal(committed(before, block_at(101, View()))), HasSubstr("an epoch that is over"));
+    EXPECT_NE(refusal(committed(before, block_at(101, first))), "");
+    EXPECT_NE(refusal(committed(membership, block_at(99, View()))), "");
+}
+
+TEST_F(NextEpoch, who_left_gives_a_newcomer_takes_and_neither_has_a_voice) {
+    constexpr std::uint16_t leaver = 4, newcomer = 5;
+    EXPECT_EQ(refusal(committed(before, block_at(99, View())), leaver), "");
+    EXPECT_NE(refusal(committed(before, block_at(99, View())), newcomer), "");
+    EXPECT_EQ(refusal(Fetch{}, newcomer), "");
+    EXPECT_NE(refusal(Fetch{}, leaver), "");
+    EXPECT_NE(refusal(Fetch{}, places_max), "");
+    for (const std::uint16_t guest : {leaver, newcomer}) {
+        for (const PeerMessage& message : std::vector<PeerMessage>{Vote{first, {}, {}, ReplicaId(guest), {}}, PreVote{},
+                                                                   Recover{}, Echo{}, new_view_on({})}) {
+            EXPECT_THAT(refusal(message, guest), HasSubstr("not a replica")) << name_of(message);
+        }
+    }
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test

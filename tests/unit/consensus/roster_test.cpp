@@ -1,0 +1,151 @@
+// Which roster may follow which (G1), and the bytes of rosters, handovers and the state's record of them.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/unit/consensus/epochs.h"
+
+namespace loyal::consensus::test {
+namespace {
+
+using testing::HasSubstr;
+
+class Successor : public testing::Test, protected Epochs {
+ protected:
+    // Empty: it may follow.
+    std::string refusal(const std::function<void(Roster&)>& edit, FaultModel model = FaultModel::byzantine) {
+        Roster roster = membership.roster().successor();
+        edit(roster);
+        const Result<void> checked = check_successor(model, membership.roster(), roster);
+        return checked ? "" : checked.error().message;
+    }
+    void add(Roster& roster) { roster.members.push_back({roster.unused_number++, "new", new_key(), {"e", 1, 2, 3}}); }
+};
+
+TEST_F(Successor, follows_the_roster_in_force_and_no_other) {
+    EXPECT_EQ(refusal([](Roster&) {}), "");
+    EXPECT_THAT(refusal([](Roster& r) { r.epoch = Epoch(2); }), HasSubstr("no change of epoch 0"));
+    EXPECT_THAT(refusal([](Roster& r) { r.previous = {}; }), HasSubstr("no change of epoch 0"));
+}
+
+TEST_F(Successor, has_enough_members_for_its_fault_model_and_not_too_many) {
+    EXPECT_THAT(refusal([](Roster& r) { r.members.pop_back(); }), HasSubstr("number of replicas would be 3"));
+    EXPECT_EQ(refusal([](Roster& r) { r.members.pop_back(); }, FaultModel::crash), "");
+    for (const std::size_t n : {limits::replicas_max, limits::replicas_max + 1}) {
+        const auto grow = [&](Roster& roster) {
+            while (roster.members.size() < n) {
+                add(roster);
+            }
+        };
+        EXPECT_EQ(refusal(grow).empty(), n == limits::replicas_max);
+    }
+}
+
+TEST_F(Successor, gives_no_key_two_numbers_and_no_number_out_again) {
+    EXPECT_THAT(refusal([](Roster& r) { std::swap(r.members[0].key, r.members[1].key); }), HasSubstr("key of another"));
+    EXPECT_THAT(refusal([&](Roster& r) { r.members[0].key = r.members[1].key = new_key(); }), HasSubstr("one key"));
+    EXPECT_THAT(refusal([](Roster& r) { std::swap(r.members[0], r.members[1]); }), HasSubstr("one number"));
+    EXPECT_THAT(refusal([](Roster& r) { ++r.unused_number; }), HasSubstr("numbered wrongly"));
+
+    Roster without_three = membership.roster().successor();
+    without_three.members.pop_back();
+    add(without_three);
+    enter(without_three);
+    const auto revive = [&](Roster& r) { r.members.insert(r.members.begin() + 3, {3, "", new_key(), {"e", 1, 2, 3}}); };
+    EXPECT_THAT(refusal(revive), HasSubstr("used before"));
+}
+
+TEST_F(Successor, has_names_and_addresses_that_are_safe_in_paths_and_logs) {
+    for (const char* name : {"../x", ".hidden", "-rf", "a b", "a\n"}) {
+        EXPECT_THAT(refusal([&](Roster& r) { r.members[0].name = name; }), HasSubstr("a name of other signs")) << name;
+    }
+    for (const Address& address : {Address{"a\nb", 1, 2, 3}, Address{"a", 1, 0, 3}, Address{"", 1, 2, 3}}) {
+        EXPECT_THAT(refusal([&](Roster& r) { r.members[0].address = address; }), HasSubstr("three ports"));
+    }
+    EXPECT_EQ(refusal([](Roster& r) { r.members[0].address = {"fd00::1", 1, 2, 3}; }), "");
+    const auto nowhere = [&](Roster& roster) {
+        add(roster);
+        roster.members.back().address = {};
+    };
+    EXPECT_THAT(refusal(nowhere), HasSubstr("three ports")) << "cluster.toml knows the founders only";
+}
+
+TEST_F(Successor, can_be_changed_again) {
+    EXPECT_THAT(refusal([](Roster& r) { r.approvals = 0; }), HasSubstr("approvals would be 0"));
+    EXPECT_THAT(refusal([](Roster& r) { r.approvals = 4; }), HasSubstr("approvals would be 4"));
+    EXPECT_THAT(refusal([](Roster& r) { r.approvers.clear(); }), HasSubstr("number of approvers"));
+    EXPECT_THAT(refusal([](Roster& r) { r.approvers[1].key = r.approvers[0].key; }), HasSubstr("twice"));
+    EXPECT_THAT(refusal([](Roster& r) { r.approvers[1].name.clear(); }), HasSubstr("no name"));
+}
+
+TEST_F(Successor, has_settings_that_work) {
+    EXPECT_THAT(refusal([](Roster& r) { r.window = 0; }), HasSubstr("window"));
+    EXPECT_THAT(refusal([](Roster& r) { r.window = 9; }), HasSubstr("at least 4 windows"));
+    EXPECT_THAT(refusal([](Roster& r) { r.checkpoint_interval = 0; }), HasSubstr("checkpoint_interval"));
+    EXPECT_THAT(refusal([](Roster& r) { r.history_revisions = UINT64_MAX; }), HasSubstr("history_revisions"));
+}
+
+// ---- Bytes
+
+// Whatever is accepted is the one encoding of its value.
+template <class Decode, class Encode>
+void expect_canonical(const Bytes& bytes, Decode decode, Encode encode) {
+    EXPECT_EQ(encode(decode(bytes).value()), bytes);
+    for (std::size_t i = 0; i < bytes.size(); ++i) {
+        ASSERT_FALSE(decode(ByteView(bytes).first(i))) << "cut at " << i;
+        Bytes changed = bytes;
+        changed[i] ^= 0x42U;
+        const auto decoded = decode(changed);
+        ASSERT_TRUE(!decoded || encode(*decoded) == changed) << "byte " << i;
+    }
+    Bytes longer = bytes;
+    longer.push_back(0);
+    EXPECT_FALSE(decode(longer));
+}
+
+TEST(EpochBytes, are_canonical) {
+    Epochs epochs;
+    Roster roster = epochs.next();
+    roster.members[2].address = {"e.example", 1, 2, 3};
+    Decision decision = epochs.decision(roster);
+    const crypto::PublicKey key = roster.members[2].key;
+    decision.newcomers.push_back({key, roster.id()});
+    const Proposal proposal{roster, key, Hlc(5), true, decision.approvals, {key}, {{key, roster.id(), Hlc(6)}}};
+
+    EXPECT_EQ(decode_roster(encode_roster(roster)).value(), roster);
+    expect_canonical(encode_roster(roster), decode_roster, encode_roster);
+    expect_canonical(encode_handover(epochs.handover(decision)), decode_handover, encode_handover);
+    expect_canonical(encode_governance({}), decode_governance, encode_governance);
+    expect_canonical(encode_governance({roster, {proposal}, decision, Height(7)}), decode_governance,
+                     encode_governance);
+}
+
+TEST(EpochBytes, a_roster_is_laid_out_as_documented) {
+    const Roster roster{Epoch(1), {}, Hlc(2), 3, 4, 5, 6, 7, {{"a", {}}}, {{8, "b", {}, {"c", 9, 10, 11}}}};
+    const std::string zeros(64, '0');
+    EXPECT_EQ(to_hex(encode_roster(roster)), "010001000000" + zeros +
+                                                 "0200000000000000030000000000000004000000000000000500000000000000"
+                                                 "060007"
+                                                 "01000100000061" +
+                                                 zeros + "010008000100000062" + zeros + "010000006309000a000b00");
+}
+
+TEST(EpochBytes, the_largest_that_can_be_approved_fit_their_bounds_and_longer_lists_are_refused) {
+    Epochs epochs;
+    Decision decision{epochs.next(), {limits::approvers_max, Approval()}, {limits::replicas_max, Newcomer()}};
+    Roster& roster = decision.roster;
+    const std::string name(limits::client_name_bytes_max, 'n');
+    roster.members.assign(limits::replicas_max, {0, name, {}, {std::string(limits::host_bytes_max, 'h')}});
+    roster.approvers.assign(limits::approvers_max, {name, {}});
+    Handover handover = epochs.handover(decision);
+    handover.commit->votes.resize(limits::replicas_max);
+    handover.commit->path.resize(limits::window_max);
+    EXPECT_LE(encode_roster(roster).size(), limits::roster_bytes_max);
+    EXPECT_LE(encode_handover(handover).size(), limits::handover_bytes_max);
+
+    EXPECT_TRUE(decode_roster(encode_roster(roster)));
+    roster.approvers.emplace_back();
+    EXPECT_FALSE(decode_roster(encode_roster(roster)));
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test

@@ -1,0 +1,349 @@
+// A change of members from its proposal to the next epoch (G3, G4, G15, G16), through the state machine.
+#include <gtest/gtest.h>
+
+#include "crypto/canonical.h"
+#include "tests/unit/kvstore/support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Roster;
+using Step = MembersStep::Kind;
+
+// Anybody can make these; a key and a message have one.
+struct PlainSignatures final : crypto::SignatureVerifier {
+    static crypto::Signature of(const crypto::PublicKey& key, ByteView message) {
+        crypto::Signature signature;
+        std::ranges::copy(crypto::Hasher("plain").update(key.bytes).update(message).finish().bytes,
+                          signature.bytes.begin());
+        return signature;
+    }
+    [[nodiscard]] bool verify(const crypto::PublicKey& key, ByteView message,
+                              const crypto::Signature& signature) const override {
+        return signature.bytes == of(key, message).bytes;
+    }
+};
+
+// Replicas have the keys '0', '1', ...; 'x', 'y' and 'z' approve, and 'o' is an operator besides.
+class Governed {
+ public:
+    explicit Governed(std::uint8_t approvals = 2, std::uint16_t n = 4) : machine(options(approvals, n)) {}
+
+    [[nodiscard]] const consensus::Governance& state() { return *machine->governance(); }
+    [[nodiscard]] Roster next(std::uint64_t within_ms = day_ms) {
+        Roster roster = state().roster.value_or(*founders_).successor();
+        roster.expires = consensus::Hlc(machine.now_ms() + within_ms, 0);
+        return roster;
+    }
+    [[nodiscard]] Roster with_newcomers(std::string_view keys) {
+        Roster roster = next(30 * day_ms);
+        for (const char key : keys) {
+            roster.members.push_back({roster.unused_number++, "", test::key_of(key), {"e", 1, 2, 3}});
+        }
+        return roster;
+    }
+
+    [[nodiscard]] MembersStep step(Step kind, char signer, const Roster& roster) const {
+        return {kind, kind == Step::propose ? encode_roster(roster) : Bytes(), roster.id(),
+                PlainSignatures::of(test::key_of(signer), consensus::approval_bytes(founders_->id(), roster.id()))};
+    }
+    [[nodiscard]] consensus::Envelope envelope(char client, Operation operation) {
+        return test::envelope_of({test::key_of(client), 2, ++sent_, {std::move(operation)}, in_ms(50'000), sent_});
+    }
+    Status by(char client, Operation operation) {
+        return machine.execute({envelope(client, std::move(operation))}).replies.at(0).outcomes.at(0).status;
+    }
+    Status propose(char client, const Roster& roster) { return by(client, step(Step::propose, client, roster)); }
+    Status approve(char client, const Roster& roster) { return by(client, step(Step::approve, client, roster)); }
+    Status withdraw(char client, const Roster& roster) { return by(client, step(Step::withdraw, client, roster)); }
+    void agree_on(const Roster& roster) {
+        EXPECT_EQ(propose('x', roster), Status::ok);
+        EXPECT_EQ(approve('y', roster), Status::ok);
+    }
+
+    [[nodiscard]] test::Submission ready(char replica, const Roster& roster) const {
+        const MembersStep said{Step::ready, {}, roster.id(), {}, folder_of(replica)};
+        return {test::key_of(replica), 1, 1, {said}, in_ms(50'000)};
+    }
+    // True: it is decided.
+    bool are_ready(std::string_view replicas, const Roster& roster) {
+        for (const char replica : replicas) {
+            EXPECT_TRUE(machine.submit(ready(replica, roster)).empty());
+        }
+        return state().decision.has_value();
+    }
+    void fill_the_window() {
+        while (machine->executed() < state().last) {
+            wait(1);
+        }
+    }
+    void wait(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
+    [[nodiscard]] consensus::Hlc in_ms(std::uint64_t ms) const { return {machine.now_ms() + ms, 0}; }
+    [[nodiscard]] static crypto::Digest folder_of(char replica) {
+        return crypto::digest_of("folder", test::key_of(replica).bytes);
+    }
+
+    static constexpr std::uint64_t day_ms = 86'400'000;
+
+ private:
+    StateMachineOptions options(std::uint8_t approvals, std::uint16_t n) {
+        StateMachineOptions made = test::two_clients();
+        founders_->previous = test::test_context().cluster_id;
+        founders_->approvals = approvals;
+        for (const char name : {'x', 'y', 'z'}) {
+            made.clients[test::client_of(name)] = client_with({name}, test::key_of(name), rights_all);
+            founders_->approvers.push_back({{name}, test::key_of(name)});
+        }
+        for (std::uint16_t& number = founders_->unused_number; number < n; ++number) {
+            founders_->members.push_back({number, "", test::key_of(static_cast<char>('0' + number)), {}});
+        }
+        made.charter = {consensus::FaultModel::byzantine, founders_, &signatures_};
+        return made;
+    }
+
+    PlainSignatures signatures_;
+    std::shared_ptr<Roster> founders_ = std::make_shared<Roster>();
+    std::uint64_t sent_ = 0;
+
+ public:
+    test::Machine machine;
+};
+
+// ---- People
+
+TEST(Governor, a_change_needs_different_approvers_each_with_its_own_signature) {
+    Governed cluster;
+    const Roster roster = cluster.next();
+    EXPECT_EQ(cluster.propose('a', roster), Status::denied);
+    EXPECT_EQ(cluster.propose('o', roster), Status::denied);
+    EXPECT_EQ(cluster.approve('y', roster), Status::not_found);
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    EXPECT_EQ(cluster.approve('x', roster), Status::ok);
+    EXPECT_EQ(cluster.approve('o', roster), Status::denied);
+    EXPECT_EQ(cluster.by('y', cluster.step(Step::approve, 'z', roster)), Status::invalid);
+    EXPECT_EQ(cluster.state().approved(), nullptr);
+    EXPECT_EQ(cluster.propose('y', roster), Status::ok) << "the same again joins it";
+    EXPECT_NE(cluster.state().approved(), nullptr);
+}
+
+TEST(Governor, what_cannot_follow_is_not_even_a_proposal) {
+    Governed cluster;
+    Roster three = cluster.next(), of_another_epoch = cluster.next();
+    three.members.pop_back();
+    of_another_epoch.previous = {};
+    MembersStep garbage = cluster.step(Step::propose, 'x', cluster.next());
+    garbage.roster.pop_back();
+    EXPECT_EQ(cluster.propose('x', three), Status::invalid);
+    EXPECT_EQ(cluster.propose('x', of_another_epoch), Status::mismatch);
+    EXPECT_EQ(cluster.by('x', garbage), Status::invalid);
+    EXPECT_EQ(cluster.propose('x', cluster.next(0)), Status::invalid);
+    EXPECT_EQ(cluster.propose('x', cluster.next(31 * Governed::day_ms)), Status::invalid);
+    EXPECT_TRUE(cluster.state().proposals.empty());
+}
+
+TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_ends_the_others) {
+    Governed cluster;
+    const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
+    EXPECT_EQ(cluster.propose('x', first), Status::ok);
+    EXPECT_EQ(cluster.propose('z', rival), Status::ok);
+    EXPECT_EQ(cluster.propose('x', second), Status::ok);
+    EXPECT_EQ(cluster.approve('y', first), Status::not_found);
+    EXPECT_EQ(cluster.approve('y', second), Status::ok);
+    EXPECT_EQ(cluster.approve('y', rival), Status::not_found);
+    EXPECT_EQ(cluster.propose('z', rival), Status::exists);
+    EXPECT_EQ(cluster.state().approved()->roster, second);
+}
+
+TEST(Governor, a_proposal_is_its_authors_to_withdraw_and_an_approved_one_takes_as_many_as_approved_it) {
+    Governed cluster(3);
+    const Roster roster = cluster.next();
+    cluster.agree_on(roster);
+    EXPECT_EQ(cluster.withdraw('y', roster), Status::ok);
+    EXPECT_EQ(cluster.approve('z', roster), Status::ok);
+    EXPECT_EQ(cluster.state().approved(), nullptr) << "y took its approval back";
+    EXPECT_EQ(cluster.withdraw('x', roster), Status::ok);
+    EXPECT_TRUE(cluster.state().proposals.empty());
+
+    cluster.agree_on(roster);
+    EXPECT_EQ(cluster.approve('z', roster), Status::ok);
+    for (const char approver : {'x', 'x', 'y', 'z'}) {
+        EXPECT_NE(cluster.state().approved(), nullptr);
+        EXPECT_EQ(cluster.withdraw(approver, roster), Status::ok);
+    }
+    EXPECT_TRUE(cluster.state().proposals.empty());
+}
+
+TEST(Governor, no_operator_dismisses_an_approver) {
+    Governed cluster;
+    EXPECT_EQ(cluster.by('x', ClientRemove{"y"}), Status::last_operator);
+    EXPECT_EQ(cluster.by('o', RightRevoke{"y", {}, right_admin}), Status::last_operator);
+    EXPECT_EQ(cluster.by('x', ClientRemove{"o"}), Status::ok);
+}
+
+TEST(Governor, where_the_file_asks_for_no_approvals_the_first_operators_approve_as_long_as_there_is_one) {
+    Governed cluster(0);
+    Roster roster = cluster.next();
+    for (const char* name : {"x", "y", "z"}) {
+        EXPECT_EQ(cluster.propose('o', roster), Status::denied);
+        EXPECT_EQ(cluster.by('o', ClientRemove{name}), Status::ok);
+    }
+    EXPECT_EQ(cluster.propose('o', roster), Status::invalid) << "it would bring them back";
+    roster.approvers = {{"o", test::key_of('o')}};
+    EXPECT_EQ(cluster.propose('o', roster), Status::ok);
+    EXPECT_NE(cluster.state().approved(), nullptr);
+}
+
+TEST(Schedule13, a_withdrawn_change_is_sent_again_with_its_old_approvals) {
+    Governed cluster;
+    const Roster roster = cluster.next();
+    const std::vector<consensus::Envelope> old{cluster.envelope('x', cluster.step(Step::propose, 'x', roster)),
+                                               cluster.envelope('y', cluster.step(Step::approve, 'y', roster))};
+    cluster.machine.execute(old);
+    EXPECT_EQ(cluster.withdraw('y', roster), Status::ok);
+    EXPECT_EQ(cluster.withdraw('z', roster), Status::ok);
+
+    cluster.machine.execute(old);
+    EXPECT_TRUE(cluster.state().proposals.empty());
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    EXPECT_EQ(cluster.by('x', cluster.step(Step::approve, 'y', roster)), Status::invalid);
+    EXPECT_FALSE(cluster.are_ready("0123", roster));
+}
+
+TEST(Schedule13, a_forgotten_newcomer_is_switched_on_after_three_months) {
+    Governed cluster;
+    const Roster roster = cluster.with_newcomers("N");
+    cluster.agree_on(roster);
+    cluster.wait(90 * Governed::day_ms);
+    EXPECT_TRUE(cluster.state().proposals.empty());
+    EXPECT_FALSE(cluster.are_ready("0123N", roster));
+    EXPECT_EQ(cluster.propose('x', roster), Status::invalid);
+}
+
+// ---- Replicas
+
+TEST(Governor, ready_counts_of_the_next_members_for_the_approved_change_within_its_minute) {
+    Governed cluster;
+    const Roster roster = cluster.with_newcomers("N");
+    const auto admits = [&](const test::Submission& ready) {
+        return test::must(cluster.machine->admit(test::envelope_of(ready))).verdict == Admission::admit;
+    };
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+    EXPECT_FALSE(admits(cluster.ready('N', roster)));
+    EXPECT_EQ(cluster.approve('y', roster), Status::ok);
+
+    const test::Submission good = cluster.ready('N', roster);
+    std::vector<test::Submission> bad{
+        cluster.ready('M', roster), cluster.ready('x', roster), cluster.ready('N', cluster.next()), good, good, good};
+    bad[3].not_after = consensus::Hlc(1);
+    bad[4].session = bad[5].seq0 = 2;  // a pool would wait for it when a later one is executed
+    for (const test::Submission& ready : bad) {
+        EXPECT_FALSE(admits(ready));
+        cluster.machine.submit(ready);
+    }
+    test::Submission for_ever = good;
+    for_ever.not_after = cluster.in_ms(2 * limits::ready_ms);
+    cluster.machine.submit(for_ever);
+    EXPECT_TRUE(cluster.state().approved()->ready.empty());
+
+    EXPECT_TRUE(admits(good));
+    cluster.machine.submit(good);
+    EXPECT_FALSE(admits(good));
+    EXPECT_EQ(cluster.state().approved()->ready.size(), 1U);
+    EXPECT_EQ(cluster.by('N', test::put("k", "v")), Status::denied) << "it is its only right";
+}
+
+TEST(Schedule12, one_newcomer_is_ready_on_monday_and_dead_when_the_other_is_ready_on_wednesday) {
+    Governed cluster;
+    const Roster roster = cluster.with_newcomers("MW");
+    cluster.agree_on(roster);
+    const test::Submission mondays = cluster.ready('M', roster);
+    EXPECT_FALSE(cluster.are_ready("0123M", roster));
+    cluster.wait(2 * Governed::day_ms);
+    cluster.machine.submit(mondays);
+    EXPECT_FALSE(cluster.are_ready("0123W", roster));
+    EXPECT_TRUE(cluster.are_ready("M", roster));
+}
+
+TEST(Schedule12, three_healthy_ones_of_seven_are_removed_while_two_others_are_down) {
+    Governed cluster(2, 7);
+    Roster roster = cluster.next();
+    roster.members.resize(4);
+    cluster.agree_on(roster);
+    EXPECT_FALSE(cluster.are_ready("01456", roster));
+    EXPECT_TRUE(cluster.are_ready("2", roster));
+}
+
+// ---- The next epoch
+
+TEST(Governor, a_decision_is_final_ends_the_epoch_one_old_window_later_and_outlives_a_restart) {
+    Governed cluster;
+    Roster roster = cluster.with_newcomers("N");
+    roster.window = 2;
+    cluster.agree_on(roster);
+    ASSERT_TRUE(cluster.are_ready("N012", roster));
+    EXPECT_EQ(cluster.state().last, cluster.machine->executed().plus(8));
+    EXPECT_EQ(cluster.state().decision->newcomers.at(0).folder, Governed::folder_of('N'));
+    EXPECT_EQ(cluster.withdraw('x', roster), Status::exists);
+    cluster.wait(40 * Governed::day_ms);
+    cluster.fill_the_window();
+
+    const Bytes decided = encode_governance(cluster.state());
+    cluster.machine.flush();
+    cluster.machine.reopen();
+    EXPECT_EQ(encode_governance(cluster.state()), decided);
+    EXPECT_EQ(cluster.machine.ask(MembersQuery{}).result, decided);
+    EXPECT_EQ(cluster.state().epoch().value, 0U);
+    EXPECT_NE(cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).governance, nullptr);
+    EXPECT_EQ(cluster.state().roster, roster);
+    EXPECT_FALSE(cluster.state().decision);
+    EXPECT_EQ(cluster.propose('x', roster), Status::mismatch);
+}
+
+TEST(Governor, new_approvers_are_operators_from_the_first_block_of_their_epoch_on) {
+    Governed cluster;
+    Roster roster = cluster.next();
+    roster.approvers = {{"r", test::key_of('n')}, {"w", test::key_of('w')}};  // the first name is taken
+    cluster.agree_on(roster);
+    EXPECT_EQ(cluster.by('n', MembersQuery{}), Status::denied);
+    ASSERT_TRUE(cluster.are_ready("012", roster));
+    cluster.fill_the_window();
+    EXPECT_EQ(cluster.by('n', MembersQuery{}), Status::ok);
+    EXPECT_EQ(cluster.by('r', MembersQuery{}), Status::denied);
+    EXPECT_EQ(cluster.propose('x', cluster.next()), Status::denied);
+    EXPECT_EQ(cluster.by('w', ClientRemove{"x"}), Status::ok);
+    EXPECT_EQ(cluster.propose('w', cluster.next()), Status::ok);
+}
+
+// Its block has rules that all know (N2), by which it is what it is to an old release: bytes that do not parse.
+TEST(Schedule11, a_change_is_sent_past_the_tool_while_old_releases_take_part) {
+    Governed cluster(1);
+    const Roster roster = cluster.next();
+    const auto in_old_block = [&](const consensus::Envelope& envelope) {
+        const consensus::BlockPtr parent = cluster.machine.chain().empty() ? nullptr : cluster.machine.chain().back();
+        const std::uint64_t wall_ms = test::start_ms + cluster.machine.chain().size();
+        const ExecutedBlock executed =
+            cluster.machine.execute(test::block_on(parent, {envelope}, wall_ms, {}, consensus::execution_rules_etcd));
+        EXPECT_EQ(executed.governance, nullptr);
+        return executed.replies.at(0).outcomes.at(0).status;
+    };
+    EXPECT_EQ(in_old_block(cluster.envelope('x', cluster.step(Step::propose, 'x', roster))), Status::invalid);
+    EXPECT_EQ(in_old_block(cluster.envelope('x', MembersQuery{})), Status::invalid);
+    EXPECT_EQ(in_old_block(test::envelope_of(cluster.ready('0', roster))), Status::denied) << "as any stranger";
+    cluster.wait(10);
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+}
+
+TEST(MembersSteps, are_read_as_they_were_written_and_no_other_kind_is) {
+    Governed cluster;
+    for (const Step kind : {Step::propose, Step::approve, Step::withdraw, Step::ready}) {
+        Bytes bytes = encode_operation(cluster.step(kind, 'x', cluster.next()));
+        EXPECT_EQ(encode_operation(test::must(decode_operations(bytes, 1)).at(0).operation), bytes);
+        EXPECT_FALSE(decode_operations(ByteView(bytes).first(bytes.size() - 1), 1));
+        bytes[1] = 4;
+        EXPECT_FALSE(decode_operations(bytes, 1));
+    }
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
