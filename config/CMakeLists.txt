@@ -1,7 +1,7 @@
 # loyal_config: the cluster file. Above crypto and consensus, whose types it fills in.
 loyal_library(loyal_config
     SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
-        description.cpp
+        description.cpp assemble.cpp
     PUBLIC loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
 
@@ -9,7 +9,7 @@ loyal_library(loyal_config
 loyal_library(loyal_scout SOURCES epoch_scout.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
 
 # loyal_processes: replicas as processes of this machine.
-loyal_library(loyal_processes SOURCES processes.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
+loyal_library(loyal_processes SOURCES processes.cpp cluster_folder.cpp PUBLIC loyal_config PRIVATE fmt::fmt)
 
 if(LOYAL_PROGRAMS)
     # loyal_local: a replica's local file.

@@ -59,11 +59,15 @@ struct Daemon {
     fs::path pid_file, log;
 };
 
-Daemon replica_daemon(const Cluster& cluster, std::uint16_t id) {
-    return {"loyald",
-            {{"--config", config_path_of(cluster)}, {"--id", std::to_string(id)}},
-            cluster.pid_path(id),
-            cluster.log_path(id)};
+Daemon replica_daemon(const Cluster& cluster, const FolderReplica& replica) {
+    Daemon daemon{"loyald", {{"--config", config_path_of(cluster)}}, replica.pid_file, replica.log};
+    if (replica.description.empty()) {
+        daemon.options.emplace_back("--id", std::to_string(replica.entry.id));
+    } else {
+        std::error_code ignored;
+        daemon.options.emplace_back("--join", fs::weakly_canonical(replica.description, ignored));
+    }
+    return daemon;
 }
 
 Daemon gateway_daemon(const Cluster& cluster) {
@@ -259,12 +263,16 @@ Result<fs::path> find_program(const std::string& name) {
     return fail(Errc::invalid_argument, name + " is neither beside this program nor in PATH");
 }
 
-std::optional<ProcessHandle> find_replica(const Cluster& cluster, std::uint16_t id) {
-    return find_daemon(replica_daemon(cluster, id));
+std::optional<ProcessHandle> find_replica(const Cluster& cluster, const FolderReplica& replica) {
+    return find_daemon(replica_daemon(cluster, replica));
 }
 
-Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, std::uint16_t id) {
-    return start_daemon(loyald, replica_daemon(cluster, id));
+Result<ProcessHandle> start_replica(const fs::path& loyald, const Cluster& cluster, const FolderReplica& replica) {
+    Daemon daemon = replica_daemon(cluster, replica);
+    if (cluster.as_changed || !replica.entry.name.empty()) {  // a number may not say which files are meant
+        daemon.options.insert(daemon.options.end(), {{"--key", replica.key}, {"--data", replica.data}});
+    }
+    return start_daemon(loyald, daemon);
 }
 
 fs::path gateway_file(const Cluster& cluster, const std::string& kind) {
@@ -285,9 +293,9 @@ Result<ProcessHandle> start_gateway(const Cluster& cluster, const fs::path& key,
     return start_daemon(program, daemon);
 }
 
-void remove_pid_file(const Cluster& cluster, std::uint16_t id) {
+void remove_pid_file(const FolderReplica& replica) {
     std::error_code ignored;
-    fs::remove(cluster.pid_path(id), ignored);
+    fs::remove(replica.pid_file, ignored);
 }
 
 std::vector<std::string> last_lines(const fs::path& file, std::size_t count) {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "config/cluster.h"
+#include "config/cluster_folder.h"
 
 namespace loyal::config {
 
@@ -54,12 +54,12 @@ class ClusterLock {
 // Beside this program, else in PATH.
 [[nodiscard]] Result<std::filesystem::path> find_program(const std::string& name);
 
-// The replica's process as its pid file says, if that process lives and really is loyald for this cluster and id.
-[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, std::uint16_t id);
+// The replica's process as its pid file says, if that process lives and really is loyald for this cluster and replica.
+[[nodiscard]] std::optional<ProcessHandle> find_replica(const Cluster& cluster, const FolderReplica& replica);
 // In a session of its own, with standard output and error appended to its log file, and its pid file written.
 [[nodiscard]] Result<ProcessHandle> start_replica(const std::filesystem::path& loyald, const Cluster& cluster,
-                                                  std::uint16_t id);
-void remove_pid_file(const Cluster& cluster, std::uint16_t id);
+                                                  const FolderReplica& replica);
+void remove_pid_file(const FolderReplica& replica);
 
 // The same of the one gateway that `loyal cluster up` may start. Its files: "pid", "log", and "url" once it listens.
 [[nodiscard]] std::filesystem::path gateway_file(const Cluster& cluster, const std::string& kind);

@@ -55,6 +55,7 @@ cli/terminal        :
 cli/records         : cli/terminal
 cli/data            : cli cli/terminal cli/records
 cli/cluster         : cli cli/terminal cli/data
+cli/members         : cli cli/terminal cli/cluster
 cli/bench           : cli cli/terminal
 cli/experiment      : cli cli/terminal cli/cluster cli/bench
 cli/shell           : cli cli/terminal cli/records

@@ -36,12 +36,14 @@ Json said_by(const client::ReplicaStatus& answer) {
 
 Json stages_between(const std::vector<client::ReplicaStatus>& before, const std::vector<client::ReplicaStatus>& after) {
     Json replicas = Json::array();
-    for (std::size_t i = 0; i < std::min(before.size(), after.size()); ++i) {
-        const Json earlier = said_by(before[i]), later = said_by(after[i]);
+    for (const client::ReplicaStatus& answer : after) {
+        const auto same = std::find_if(before.begin(), before.end(),
+                                       [&answer](const auto& each) { return each.replica == answer.replica; });
+        const Json earlier = same == before.end() ? Json() : said_by(*same), later = said_by(answer);
         if (!earlier.is_object() || !later.is_object()) {
             continue;
         }
-        Json row = {{"id", after[i].replica.value}, {"role", later.value("role", Json("unknown"))}};
+        Json row = {{"id", answer.replica.value}, {"role", later.value("role", Json("unknown"))}};
         for (const char* stage : stage_names) {
             const StageSum begin = sum_of(earlier, stage), end = sum_of(later, stage);
             if (end.count > begin.count && end.microseconds >= begin.microseconds) {

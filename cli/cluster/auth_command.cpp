@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/known_clients.h"
 #include "cli/cluster/new_client_key.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
@@ -93,21 +94,7 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
 
 Answer<Exit> list_clients(const Globals& globals, TextForm form) {
     Connection connection = TRY(connect_as_admin(globals));
-    std::vector<kvstore::ClientRecord> clients;
-    kvstore::ClientQuery query;
-    for (bool more = true; more;) {
-        const client::ReadResult page = connection.client->read_sync(query);
-        TRY(judge(page));
-        auto report = kvstore::decode_client_report(page.result);
-        if (!report || (report->more && report->clients.empty())) {
-            return refuse_malformed_answer();
-        }
-        more = report->more;
-        if (!report->clients.empty()) {
-            query.after = report->clients.back().name;
-        }
-        clients.insert(clients.end(), report->clients.begin(), report->clients.end());
-    }
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(*connection.client));
     print_clients(clients, globals, form);
     return Exit::done;
 }

@@ -7,11 +7,13 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/assemble_command.h"
 #include "cli/cluster/gateway_control.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/log_view.h"
 #include "cli/cluster/replica_control.h"
 #include "cli/command.h"
+#include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
 #include "kvstore/store/data_lock.h"
 
@@ -115,12 +117,15 @@ Answer<void> check_same(const config::Cluster& cluster, const InitArguments& ini
     return {};
 }
 
-void print_lines(const Globals& globals, const config::Cluster& cluster, const std::vector<ReplicaLine>& lines,
+void print_lines(const Globals& globals, const std::vector<ReplicaLine>& lines,
                  const std::optional<GatewayLine>& gateway, Json document) {
     if (globals.format == OutputFormat::json) {
         document["replicas"] = Json::array();
         for (const ReplicaLine& line : lines) {
-            Json row = address_json(cluster.replicas[line.id]);
+            Json row = address_json(line.entry);
+            if (!line.entry.name.empty()) {
+                row["name"] = line.entry.name;
+            }
             row["pid"] = line.pid ? Json(*line.pid) : Json();
             row["state"] = line.state;
             document["replicas"].push_back(row);
@@ -132,8 +137,9 @@ void print_lines(const Globals& globals, const config::Cluster& cluster, const s
         return;
     }
     for (const ReplicaLine& line : lines) {
-        print(fmt::format("replica {}  pid {:<8} {}  {}\n", line.id, line.pid ? std::to_string(*line.pid) : "-",
-                          addresses_of(cluster.replicas[line.id]), line.state));
+        print(fmt::format("replica {}  pid {:<8} {}  {}{}\n", line.entry.id, line.pid ? std::to_string(*line.pid) : "-",
+                          addresses_of(line.entry), line.state,
+                          line.entry.name.empty() ? "" : "  (" + line.entry.name + ")"));
     }
     if (gateway) {
         print(fmt::format("gateway    pid {:<8} {}\n", gateway->pid, gateway->url));
@@ -164,7 +170,7 @@ Answer<Exit> up(const Globals& globals, ClusterArguments& arguments) {
     if (arguments.gateway) {
         gateway = TRY(bring_gateway_up(cluster, globals, arguments.gateway_listen));
     }
-    print_lines(globals, cluster, result.replicas, gateway, Json{{"serving", result.serving}});
+    print_lines(globals, result.replicas, gateway, Json{{"serving", result.serving}});
     for (const std::string& death : result.deaths) {
         print_error(death);
     }
@@ -192,7 +198,7 @@ Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
         gateway = TRY(bring_gateway_down(cluster));
     }
     const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
-    print_lines(globals, cluster, lines, gateway, Json::object());
+    print_lines(globals, lines, gateway, Json::object());
     const bool left =
         std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.state == "does not end"; });
     return left ? Answer<Exit>(refuse(Exit::internal, "system", "a replica does not end, even after SIGKILL"))
@@ -213,7 +219,14 @@ Answer<void> remove_cluster(const config::Cluster& cluster, bool keep_keys) {
     if (!keep_keys) {
         doomed.push_back(cluster.directory / "keys");
     }
-    doomed.push_back(cluster.directory / "cluster.toml");
+    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
+        // No new cluster can use an erased key.
+        if (replica.standing != config::FolderReplica::Standing::member &&
+            replica.key.parent_path() != cluster.directory) {
+            doomed.push_back(replica.key);
+        }
+    }
+    doomed.insert(doomed.end(), {cluster.directory / "cluster.epochs", cluster.directory / "cluster.toml"});
     for (const fs::path& path : doomed) {
         std::error_code error;
         fs::remove_all(path, error);
@@ -235,12 +248,12 @@ Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     // Held until the files are gone, so that no replica starts meanwhile, by whatever means.
     std::vector<kvstore::DataLock> data_locks;
-    for (const config::ReplicaEntry& replica : cluster.replicas) {
-        Result<kvstore::DataLock> data = kvstore::DataLock::acquire(cluster.data_path(replica.id));
+    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
+        Result<kvstore::DataLock> data = kvstore::DataLock::acquire(replica.data);
         if (!data && data.error().code == Errc::conflict) {
             return refuse(Exit::usage, "conflict",
                           fmt::format("replica {} is running; stop the cluster first: loyal cluster down {}",
-                                      replica.id, cluster.directory.string()));
+                                      replica.entry.id, cluster.directory.string()));
         }
         if (data) {
             data_locks.push_back(std::move(*data));
@@ -268,17 +281,20 @@ Answer<Exit> logs(const Globals& globals, const LogArguments& arguments) {
     const std::string& number = arguments.second.empty() ? arguments.first : arguments.second;
     const config::Cluster cluster =
         TRY(load_cluster_of(folder_of(globals, arguments.second.empty() ? "" : arguments.first)));
-    std::uint16_t id = 0;
-    if (!CLI::detail::lexical_cast(number, id) || id >= cluster.replicas.size()) {
+    const std::vector<config::FolderReplica> all = config::replicas_of_folder(cluster);
+    const auto replica = std::find_if(all.begin(), all.end(), [&number](const auto& each) {
+        return std::to_string(each.entry.id) == number || each.entry.stem() == number;
+    });
+    if (replica == all.end()) {
         return refuse_input(
-            fmt::format("\"{}\" is no replica of this cluster; it has 0 to {}", number, cluster.replicas.size() - 1));
+            fmt::format("\"{}\" is no replica of this cluster; it has {}", number, span_of(numbers_of(cluster))));
     }
-    const fs::path path = cluster.log_path(id);
+    const fs::path& path = replica->log;
     std::error_code ignored;
     if (!fs::exists(path, ignored)) {
-        return refuse(
-            Exit::negative, "not_found",
-            fmt::format("replica {} has no log yet ({}); was it started by `loyal cluster up`?", id, path.string()));
+        return refuse(Exit::negative, "not_found",
+                      fmt::format("replica {} has no log yet ({}); was it started by `loyal cluster up`?", number,
+                                  path.string()));
     }
     return show_log(path, arguments.lines, arguments.follow);
 }
@@ -308,6 +324,8 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     add_directory(init_command, *init_arguments);
     add_init_options(init_command, init_arguments->init);
     when_chosen(init_command, context, [&context, init_arguments] { return init(context.globals, *init_arguments); });
+
+    add_assemble_commands(*group, context);
 
     auto up_arguments = std::make_shared<ClusterArguments>();
     CLI::App* up_command =
@@ -343,7 +361,8 @@ void add_cluster_commands(CLI::App& app, CommandContext& context) {
     CLI::App* logs_command = add_command(*group, "logs", "The end of a replica's log",
                                          "loyal cluster logs 0\n  loyal cluster logs ./loyal-cluster 2 -f");
     logs_command
-        ->add_option("dir", log_arguments->first, "[DIR] N: the cluster's folder (default: --cluster) and the replica")
+        ->add_option("dir", log_arguments->first,
+                     "[DIR] N: the cluster's folder (default: --cluster) and the replica's number or name")
         ->required();
     logs_command->add_option("n", log_arguments->second, "The replica, when a folder was given");
     logs_command->add_flag("-f,--follow", log_arguments->follow, "Go on with what is written from now on");

@@ -45,10 +45,8 @@ Answer<void> take_clients(InitArguments& arguments) {
     return {};
 }
 
-void add_init_options(CLI::App* command, InitArguments& init) {
-    config::InitOptions& options = init.options;
-    init.given = {
-        command->add_option("--replicas", options.replicas, "How many")->capture_default_str(),
+std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOptions& options) {
+    return {
         command->add_option("--fault-model", options.fault_model, "byzantine (default, n >= 3f+1) or crash (n >= 2f+1)")
             ->type_name("MODEL")
             ->transform(choice(std::map<std::string, consensus::FaultModel>{
@@ -59,17 +57,7 @@ void add_init_options(CLI::App* command, InitArguments& init) {
             ->type_name("MODE")
             ->transform(choice(std::map<std::string, config::CrashMode>{{"recovery", config::CrashMode::recovery},
                                                                         {"stop", config::CrashMode::stop}})),
-        command
-            ->add_option("--base-port", options.base_port,
-                         "Replica N listens on P+N (peers), P+100+N (clients), P+200+N (HTTP); 0: free ports")
-            ->capture_default_str(),
-        command->add_option("--hosts", options.hosts, "One a replica, separated by commas (default: all on 127.0.0.1)")
-            ->delimiter(','),
         command->add_flag("--experiments", options.experiments, "Allow injected faults"),
-        command
-            ->add_option("--client", init.clients,
-                         "One more client with its rights, such as app=read,write; repeatable")
-            ->type_name("NAME=PERMS"),
         command
             ->add_option("--history-revisions", options.history_revisions,
                          fmt::format("How many revisions are kept for `get --rev` and `history`; {} to {}",
@@ -83,9 +71,27 @@ void add_init_options(CLI::App* command, InitArguments& init) {
                                      checkpoint_interval_min, limits::checkpoint_interval_max))
             ->check(CLI::Range(checkpoint_interval_min, limits::checkpoint_interval_max))
             ->capture_default_str()};
-    // One argument an occurrence: what follows may be the folder.
-    init.given[4]->allow_extra_args(false);
-    init.given[6]->allow_extra_args(false);
+}
+
+void add_init_options(CLI::App* command, InitArguments& init) {
+    config::InitOptions& options = init.options;
+    // Lists take one argument an occurrence: what follows may be the folder.
+    init.given = {
+        command->add_option("--replicas", options.replicas, "How many")->capture_default_str(),
+        command
+            ->add_option("--base-port", options.base_port,
+                         "Replica N listens on P+N (peers), P+100+N (clients), P+200+N (HTTP); 0: free ports")
+            ->capture_default_str(),
+        command->add_option("--hosts", options.hosts, "One a replica, separated by commas (default: all on 127.0.0.1)")
+            ->delimiter(',')
+            ->allow_extra_args(false),
+        command
+            ->add_option("--client", init.clients,
+                         "One more client with its rights, such as app=read,write; repeatable")
+            ->type_name("NAME=PERMS")
+            ->allow_extra_args(false)};
+    const std::vector<CLI::Option*> rules = add_rule_options(command, options);
+    init.given.insert(init.given.end(), rules.begin(), rules.end());
 }
 
 }  // namespace loyal::cli

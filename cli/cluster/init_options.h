@@ -24,6 +24,8 @@ struct InitArguments {
     [[nodiscard]] bool has(const char* name) const;
 };
 
+// Those that do not say who its replicas and clients are; `cluster assemble` takes them, too.
+[[nodiscard]] std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOptions& options);
 void add_init_options(CLI::App* command, InitArguments& init);
 // What --client said, into the options.
 [[nodiscard]] Answer<void> take_clients(InitArguments& arguments);

@@ -6,13 +6,15 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
-#include <map>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/fatal.h"
+#include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
+#include "crypto/identity.h"
 
 namespace loyal::cli {
 
@@ -24,18 +26,31 @@ constexpr std::uint64_t up_timeout_ms = 30'000;
 constexpr std::uint64_t look_ms = 200;  // how long one look at the replicas may take
 constexpr std::size_t last_words = 8;   // lines of a dead replica's log
 
-Answer<std::vector<std::uint16_t>> chosen(const config::Cluster& cluster, const std::vector<std::uint16_t>& only) {
-    std::vector<std::uint16_t> ids;
+using FolderReplicas = std::vector<config::FolderReplica>;
+using FolderStanding = config::FolderReplica::Standing;
+
+// A number means all who have it, had it or are to have it.
+Answer<FolderReplicas> chosen(const config::Cluster& cluster, const std::vector<std::uint16_t>& only) {
+    FolderReplicas all = config::replicas_of_folder(cluster);
     for (const std::uint16_t id : only) {
-        if (id >= cluster.replicas.size()) {
-            return refuse_input(fmt::format("--only: there is no replica {}; this cluster has 0 to {}", id,
-                                            cluster.replicas.size() - 1));
-        }
-        if (std::find(ids.begin(), ids.end(), id) == ids.end()) {
-            ids.push_back(id);
+        if (std::none_of(all.begin(), all.end(), [id](const auto& each) { return each.entry.id == id; })) {
+            return refuse_input(
+                fmt::format("--only: there is no replica {}; this cluster has {}", id, span_of(numbers_of(cluster))));
         }
     }
-    return ids;
+    std::erase_if(all, [&only](const auto& each) {
+        return !only.empty() && std::find(only.begin(), only.end(), each.entry.id) == only.end();
+    });
+    return all;
+}
+
+bool is_to_run(const config::FolderReplica& replica, bool asked_for) {
+    std::error_code ignored;
+    if (replica.standing == FolderStanding::leaver) {  // its key is erased when it retires
+        return crypto::read_key_file(replica.key) && config::read_birth(replica.data);
+    }
+    const bool is_ours = replica.entry.name.empty() || std::filesystem::exists(replica.key, ignored);
+    return replica.standing != FolderStanding::gone && (asked_for || (is_ours && config::is_local(replica.entry)));
 }
 
 // The replicas that `up` watches: processes of this run, and those that already ran.
@@ -43,13 +58,14 @@ class Starting {
  public:
     Starting(const config::Cluster& cluster, const Globals& globals) : cluster_(cluster), globals_(globals) {}
 
-    Answer<void> start(const std::vector<std::uint16_t>& ids);
+    Answer<void> start(const FolderReplicas& wanted);
     // Until a quorum serves and every replica has answered or died, or the time is over.
     Answer<void> wait();
     UpResult take_result();
 
  private:
     struct Replica {
+        config::FolderReplica files;
         ProcessHandle process;
         bool ours = false;  // started by this run, so its exit code can be had
         bool dead = false;
@@ -64,45 +80,50 @@ class Starting {
 
     const config::Cluster& cluster_;
     const Globals& globals_;
-    std::map<std::uint16_t, Replica> replicas_;
+    std::vector<Replica> replicas_;
     UpResult result_;
 };
 
-Answer<void> Starting::start(const std::vector<std::uint16_t>& ids) {
+Answer<void> Starting::start(const FolderReplicas& wanted) {
     const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
-    for (const std::uint16_t id : ids) {
-        if (std::optional<ProcessHandle> running = config::find_replica(cluster_, id)) {
-            replicas_.emplace(id, Replica{std::move(*running), false, false, ""});
+    for (const config::FolderReplica& files : wanted) {
+        if (std::optional<ProcessHandle> running = config::find_replica(cluster_, files)) {
+            replicas_.push_back({files, std::move(*running), false, false, ""});
             continue;
         }
-        ProcessHandle started = TRY(config::start_replica(loyald, cluster_, id).map_error(failure_of));
-        replicas_.emplace(id, Replica{std::move(started), true, false, ""});
+        ProcessHandle started = TRY(config::start_replica(loyald, cluster_, files).map_error(failure_of));
+        replicas_.push_back({files, std::move(started), true, false, ""});
     }
     return {};
 }
 
 void Starting::look_for_deaths() {
-    for (auto& [id, replica] : replicas_) {
+    for (Replica& replica : replicas_) {
         if (replica.dead || !replica.process.wait_for_end(0)) {
             continue;
         }
         replica.dead = true;
         const std::string how = replica.ours ? replica.process.how_it_ended() : "it ended";
+        config::remove_pid_file(replica.files);
+        if (how == fmt::format("exit code {}", static_cast<int>(FatalCode::retired)) ||
+            replica.files.standing == FolderStanding::leaver) {
+            replica.role = "retired";
+            continue;
+        }
         replica.role = "died: " + how;
-        std::string text = fmt::format("replica {} died while starting, {}; the end of {}:\n", id, how,
-                                       cluster_.log_path(id).string());
-        for (const std::string& line : config::last_lines(cluster_.log_path(id), last_words)) {
+        std::string text = fmt::format("replica {} died while starting, {}; the end of {}:\n", replica.files.entry.id,
+                                       how, replica.files.log.string());
+        for (const std::string& line : config::last_lines(replica.files.log, last_words)) {
             text += "  " + line + "\n";
         }
         result_.deaths.push_back(text);
-        config::remove_pid_file(cluster_, id);
     }
 }
 
 // A moment, shorter when a replica ends in it.
 void Starting::pause() const {
     std::vector<pollfd> entries;
-    for (const auto& [id, replica] : replicas_) {
+    for (const Replica& replica : replicas_) {
         if (!replica.dead) {
             entries.push_back({replica.process.fd(), POLLIN, 0});
         }
@@ -111,31 +132,41 @@ void Starting::pause() const {
 }
 
 void Starting::ask_status(client::Client& client) {
-    for (const client::ReplicaStatus& answer : client.status_sync(look_ms)) {
-        const auto found = replicas_.find(answer.replica.value);
-        if (found == replicas_.end() || found->second.dead || !answer.reachable) {
+    const std::vector<client::ReplicaStatus> answers = client.status_sync(look_ms);
+    const config::Cluster now = client.cluster();
+    for (Replica& replica : replicas_) {
+        const config::ReplicaEntry& entry = replica.files.entry;
+        const config::ReplicaEntry* member = now.replica(entry.id);
+        if (!replica.dead && (member == nullptr || member->stem() != entry.stem())) {
+            replica.role = replica.files.standing == FolderStanding::newcomer ? "newcomer" : "leaver";
             continue;
         }
-        const nlohmann::json said = nlohmann::json::parse(answer.json, nullptr, false);
-        found->second.role = said.is_object() && said.contains("role") && said["role"].is_string()
-                                 ? said["role"].get<std::string>()
-                                 : "answering";
+        const auto answer = std::find_if(answers.begin(), answers.end(),
+                                         [&entry](const auto& each) { return each.replica.value == entry.id; });
+        if (answer == answers.end() || replica.dead || !answer->reachable) {
+            continue;
+        }
+        const nlohmann::json said = nlohmann::json::parse(answer->json, nullptr, false);
+        replica.role = said.is_object() && said.contains("role") && said["role"].is_string()
+                           ? said["role"].get<std::string>()
+                           : "answering";
     }
 }
 
 bool Starting::all_settled() const {
-    return std::all_of(replicas_.begin(), replicas_.end(),
-                       [](const auto& entry) { return !entry.second.role.empty(); });
+    return std::all_of(replicas_.begin(), replicas_.end(), [](const auto& each) { return !each.role.empty(); });
 }
 
 std::size_t Starting::living() const {
     return static_cast<std::size_t>(
-        std::count_if(replicas_.begin(), replicas_.end(), [](const auto& entry) { return !entry.second.dead; }));
+        std::count_if(replicas_.begin(), replicas_.end(), [](const auto& each) { return !each.dead; }));
 }
 
 Answer<void> Starting::wait() {
     const std::size_t quorum = cluster_.membership().quorum().q;
-    result_.quorum_possible = replicas_.size() >= quorum;
+    const auto members = std::count_if(replicas_.begin(), replicas_.end(),
+                                       [](const auto& each) { return each.files.standing == FolderStanding::member; });
+    result_.quorum_possible = static_cast<std::size_t>(members) >= quorum;
     const std::uint64_t timeout_ms = globals_.timeout_or(up_timeout_ms);
     auto client = sign_in(cluster_, key_path_of(globals_, cluster_, "default"), timeout_ms, false);
     if (!client) {
@@ -187,9 +218,9 @@ Answer<void> Starting::wait() {
 }
 
 UpResult Starting::take_result() {
-    for (const auto& [id, replica] : replicas_) {
+    for (const Replica& replica : replicas_) {
         ReplicaLine line;
-        line.id = id;
+        line.entry = replica.files.entry;
         if (!replica.dead) {
             line.pid = replica.process.pid();
         }
@@ -203,40 +234,33 @@ UpResult Starting::take_result() {
 
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                           const std::vector<std::uint16_t>& only) {
-    std::vector<std::uint16_t> ids = TRY(chosen(cluster, only));
-    if (ids.empty()) {
-        for (const config::ReplicaEntry& replica : cluster.replicas) {
-            if (config::is_local(replica)) {
-                ids.push_back(replica.id);
-            }
-        }
-    }
-    if (ids.empty()) {
-        return refuse_input(
-            "no replica of this cluster has an address of this machine; --only N starts one all the same");
+    FolderReplicas wanted = TRY(chosen(cluster, only));
+    std::erase_if(wanted, [&only](const auto& each) { return !is_to_run(each, !only.empty()); });
+    if (wanted.empty()) {
+        return refuse_input(only.empty() ? "no replica of this cluster has an address of this machine, and its key in "
+                                           "this folder; --only N starts one all the same"
+                                         : fmt::format("--only {}: no member any more", list_of(only)));
     }
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
     Starting starting(cluster, globals);
-    TRY(starting.start(ids));
+    TRY(starting.start(wanted));
     TRY(starting.wait());
     return starting.take_result();
 }
 
 Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, const std::vector<std::uint16_t>& only,
                                             std::uint64_t grace_ms) {
-    std::vector<std::uint16_t> ids = TRY(chosen(cluster, only));
-    if (ids.empty()) {
-        for (const config::ReplicaEntry& replica : cluster.replicas) {
-            ids.push_back(replica.id);
-        }
-    }
+    FolderReplicas wanted = TRY(chosen(cluster, only));
     const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+    std::erase_if(wanted, [&cluster](const auto& each) {
+        return each.standing > FolderStanding::newcomer && !config::find_replica(cluster, each);
+    });
     std::vector<ReplicaLine> lines;
     std::vector<std::optional<ProcessHandle>> processes;
-    for (const std::uint16_t id : ids) {
-        processes.push_back(config::find_replica(cluster, id));
+    for (const config::FolderReplica& replica : wanted) {
+        processes.push_back(config::find_replica(cluster, replica));
         ReplicaLine& line = lines.emplace_back();
-        line.id = id;
+        line.entry = replica.entry;
         line.state = processes.back() ? "stopped" : "was not running";
         if (processes.back()) {
             line.pid = processes.back()->pid();
@@ -255,7 +279,7 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
             }
         }
         if (lines[i].state != "does not end") {
-            config::remove_pid_file(cluster, lines[i].id);
+            config::remove_pid_file(wanted[i]);
         }
     }
     return lines;

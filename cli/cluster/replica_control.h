@@ -13,7 +13,7 @@
 namespace loyal::cli {
 
 struct ReplicaLine {
-    std::uint16_t id = 0;
+    config::ReplicaEntry entry;
     std::optional<std::int64_t> pid;
     std::string state;  // primary, backup, ..., starting, stopped, "died: exit code 64"
 };
@@ -26,7 +26,8 @@ struct UpResult {
     std::string why;                  // not serving
 };
 
-// `only` empty: every replica whose address is of this machine. Replicas that already run are left alone.
+// `only` empty: every replica whose address is of this machine, but not those of other parties. Newcomers are among
+// them, and who has left but not retired yet. Replicas that already run are left alone.
 [[nodiscard]] Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                                         const std::vector<std::uint16_t>& only);
 

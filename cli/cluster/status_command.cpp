@@ -22,7 +22,7 @@ Answer<Exit> show_status(const Globals& globals) {
         return refuse(Exit::not_allowed, "not_allowed",
                       "the replicas do not know this client's key; use --as or --key to name another");
     }
-    const Json document = status_document(connection.cluster, answers);
+    const Json document = status_document(connection.client->cluster(), answers);
     const bool healthy = document["healthy"] == true;
     if (globals.format == OutputFormat::json) {
         print_json(document);

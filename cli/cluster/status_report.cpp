@@ -147,16 +147,57 @@ std::string uptime_cell(const Json& seconds) {
                          : fmt::format("{:.0f} d", s / 86'400);
 }
 
+// The one that w replicas tell of, as the first of them does; null: none.
+Json change_told(const Json& rows, std::size_t believed) {
+    const auto id_in = [](const Json& row) {
+        return row.contains("change") && row["change"].is_object() ? row["change"].value("id", Json()) : Json();
+    };
+    for (const Json& row : rows) {
+        const auto alike =
+            std::count_if(rows.begin(), rows.end(), [&](const Json& each) { return id_in(each) == id_in(row); });
+        if (id_in(row).is_string() && static_cast<std::size_t>(alike) >= believed) {
+            return row["change"];
+        }
+    }
+    return {};
+}
+
+// Nothing for a cluster as `cluster init` made it.
+std::string members_lines(const Json& document) {
+    std::string names, text;
+    for (const Json& row : document["replicas"]) {
+        names += row.contains("name") ? fmt::format(", {} is {}", cell(row["id"]), cell(row["name"])) : "";
+    }
+    if (document["epoch"] != 0 || !names.empty()) {
+        text = fmt::format("epoch {}{}\n", cell(document["epoch"]), names);
+    }
+    if (const Json& change = document["change"]; change.is_object()) {
+        const Json waits_for = change.value("waits_for", Json::array());
+        text += shortened(fmt::format("change {} has waited {} for {}", cell(change["id"]),
+                                      uptime_cell(change.value("pending_s", Json())),
+                                      waits_for.empty() ? "approvals" : "replicas " + cell(waits_for)),
+                          alarm_bytes_max) +
+                "; `loyal members` shows it\n";
+    }
+    return text;
+}
+
 }  // namespace
 
 Json status_document(const config::Cluster& cluster, const std::vector<client::ReplicaStatus>& answers) {
     const consensus::Quorum quorum = consensus::Quorum::of(cluster.fault_model, cluster.replicas.size());
     Json rows = Json::array();
     for (const client::ReplicaStatus& answer : answers) {
-        rows.push_back(row_of(answer));
+        Json& row = rows.emplace_back(row_of(answer));
+        row.erase("name");  // not by its own word
+        if (const auto* entry = cluster.replica(answer.replica.value); entry != nullptr && !entry->name.empty()) {
+            row["name"] = entry->name;
+        }
     }
     const ClusterHealth health = cluster_health(quorum, rows);
     return Json{{"healthy", health.writes_commit},
+                {"epoch", cluster.membership().epoch().value},
+                {"change", change_told(rows, quorum.w)},
                 {"quorum", quorum.q},
                 {"fault_model", config::name_of(cluster.fault_model)},
                 {"n", quorum.n},
@@ -170,7 +211,7 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
 std::string status_table(const Json& document) {
     std::vector<std::vector<std::string>> rows = {
         {"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK", "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS"}};
-    std::string below;  // what would make a row too long for a terminal
+    std::string below = members_lines(document);  // and what would make a row too long for a terminal
     for (const Json& row : document["replicas"]) {
         const std::string name = "replica " + cell(row["id"]) + ": ";
         if (row["reachable"] != true) {

@@ -182,7 +182,11 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
         return get_with_proof(globals, range.begin, options.form, options.proof);
     }
     Connection connection = TRY(connect(globals, {.shared = true}));
-    if (options.replica && *options.replica >= connection.cluster.replicas.size()) {
+    const auto is_unknown = [&] { return options.replica && !connection.client->cluster().replica(*options.replica); };
+    if (is_unknown()) {
+        (void)connection.client->status_sync();  // it may have come since
+    }
+    if (is_unknown()) {
         return refuse_input(fmt::format("there is no replica {}", *options.replica));
     }
     std::optional<client::StaleSource> stale;

@@ -38,7 +38,7 @@ std::string line_of(const FaultOptions& options) {
 
 // Arguments that name replicas: they exist, and none is the traitor itself. Which behaviours those are, the list of
 // behaviours says.
-Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, std::size_t replicas) {
+Answer<void> check_named(const faults::Fault& fault, std::uint16_t traitor, const ReplicaNumbers& replicas) {
     const auto* lies = std::get_if<faults::Lies>(&fault);
     if (lies == nullptr) {
         return {};
@@ -79,7 +79,7 @@ void warn_of_too_many(Operator& told) {
     if (faulty.size() > f) {
         print_error(
             fmt::format("warning: {} of {} replicas are faulty now ({}), and {} is what this cluster tolerates\n",
-                        faulty.size(), told.replicas(), list_of(faulty), f));
+                        faulty.size(), told.replicas().size(), list_of(faulty), f));
     }
 }
 
@@ -153,8 +153,8 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
 Answer<Exit> list_faults(const Globals& globals) {
     Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true}));
-    const Json document =
-        status_document(connection.cluster, connection.client->status_sync(globals.timeout_or(2'000)));
+    const std::vector<client::ReplicaStatus> answers = connection.client->status_sync(globals.timeout_or(2'000));
+    const Json document = status_document(connection.client->cluster(), answers);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"ID", "FAULT"}};
     for (const Json& row : document["replicas"]) {

@@ -35,7 +35,7 @@ void add_both(std::set<NetLink>& links, std::uint16_t a, std::uint16_t b, bool o
 }  // namespace
 
 Answer<std::vector<NetLink>> links_between(const std::string& a, const std::string& b, bool one_way,
-                                           std::size_t replicas) {
+                                           const ReplicaNumbers& replicas) {
     const auto from = TRY(parse_replicas(a, replicas));
     std::set<NetLink> links;
     if (b == "clients") {
@@ -57,7 +57,7 @@ Answer<std::vector<NetLink>> links_between(const std::string& a, const std::stri
 }
 
 Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& words, bool one_way,
-                                                std::size_t replicas) {
+                                                const ReplicaNumbers& replicas) {
     const std::string text = fmt::format("{}", fmt::join(words, ""));
     std::vector<std::vector<std::uint16_t>> groups;
     std::set<std::uint16_t> named;

@@ -26,11 +26,11 @@ struct NetLink {
 // The links between A and B ("0", "0,1", "all"; B also "clients"), both ways unless `one_way`. Exit 2 when there is
 // none.
 [[nodiscard]] Answer<std::vector<NetLink>> links_between(const std::string& a, const std::string& b, bool one_way,
-                                                         std::size_t replicas);
+                                                         const ReplicaNumbers& replicas);
 // Groups between slashes: "0,1 / 2,3". Links between different groups; with `one_way` only from an earlier group to a
 // later one. Replicas in no group keep their links to all.
 [[nodiscard]] Answer<std::vector<NetLink>> links_of_partition(const std::vector<std::string>& words, bool one_way,
-                                                              std::size_t replicas);
+                                                              const ReplicaNumbers& replicas);
 // "30%" or "0.3".
 [[nodiscard]] Answer<double> parse_share(const std::string& text);
 // Bytes a second: "65536", "64kB/s", "64KiB/s", "1.5MB/s"; 0 or "unlimited": no bound.

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <chrono>
 #include <future>
-#include <numeric>
 #include <set>
 #include <thread>
 
@@ -19,7 +18,7 @@ namespace loyal::cli {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr std::uint64_t status_look_ms = 2'000;
+constexpr std::uint64_t status_look_ms = 2'000, epoch_look_ms = 250;
 constexpr std::chrono::milliseconds look_again_after{100};
 
 std::vector<std::uint16_t> targets_of(const std::vector<Order>& orders) {
@@ -56,17 +55,11 @@ Failure failure_of_order(const Order& order, const Error& error, const std::vect
 
 }  // namespace
 
-std::string list_of(const std::vector<std::uint16_t>& ids) {
-    return fmt::format("{}", fmt::join(ids, ", "));
-}
-
-Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, std::size_t replicas) {
-    std::vector<std::uint16_t> ids;
+Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, const ReplicaNumbers& replicas) {
     if (text == "all") {
-        ids.resize(replicas);
-        std::iota(ids.begin(), ids.end(), std::uint16_t{0});
-        return ids;
+        return replicas;
     }
+    std::vector<std::uint16_t> ids;
     for (std::size_t begin = 0; begin <= text.size();) {
         const std::size_t end = std::min(text.find(',', begin), text.size());
         const std::string word = text.substr(begin, end - begin);
@@ -81,13 +74,13 @@ Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, std::
         ids.push_back(id);
         begin = end + 1;
     }
-    if (ids.size() > replicas) {
+    if (ids.size() > replicas.size()) {
         return refuse_input(
-            fmt::format("{} replicas of {}: this cluster has only 0 to {}", ids.size(), replicas, replicas - 1));
+            fmt::format("{} replicas of {}: this cluster has only {}", ids.size(), replicas.size(), span_of(replicas)));
     }
     for (const std::uint16_t id : ids) {
-        if (id >= replicas) {
-            return refuse_input(fmt::format("there is no replica {}; this cluster has 0 to {}", id, replicas - 1));
+        if (std::find(replicas.begin(), replicas.end(), id) == replicas.end()) {
+            return refuse_input(fmt::format("there is no replica {}; this cluster has {}", id, span_of(replicas)));
         }
     }
     return ids;
@@ -108,6 +101,8 @@ Answer<Operator> Operator::open(const Globals& globals) {
             Exit::not_allowed, "experiments_off",
             "this cluster does not allow injected faults; make one with `loyal cluster init DIR --experiments`");
     }
+    (void)connection.client->status_sync(epoch_look_ms);  // "all" are the members of today
+    connection.cluster = connection.client->cluster();
     return Operator(std::move(connection), globals.timeout_or(default_timeout_ms));
 }
 
@@ -117,7 +112,7 @@ Answer<std::vector<std::uint16_t>> Operator::ids_of(const std::string& text) con
 
 Answer<void> Operator::check(const std::vector<Order>& orders) const {
     for (const Order& order : orders) {
-        if (const auto command = faults::parse_control(order.line, replicas()); !command) {
+        if (const auto command = faults::parse_control(order.line, replicas().back() + std::size_t{1}); !command) {
             return refuse_input(command.error().message);
         }
     }

@@ -10,6 +10,7 @@
 
 #include "cli/terminal/connection.h"
 #include "cli/terminal/failure.h"
+#include "cli/terminal/replica_numbers.h"
 
 namespace loyal::cli {
 
@@ -36,7 +37,7 @@ class Operator {
     [[nodiscard]] static Answer<Operator> open(const Globals& globals);
 
     [[nodiscard]] const config::Cluster& cluster() const { return connection_.cluster; }
-    [[nodiscard]] std::size_t replicas() const { return connection_.cluster.replicas.size(); }
+    [[nodiscard]] ReplicaNumbers replicas() const { return numbers_of(connection_.cluster); }
     // As parse_replicas.
     [[nodiscard]] Answer<std::vector<std::uint16_t>> ids_of(const std::string& text) const;
     // The answers in order. Exit 2: a line is wrong; 3: replicas are unreachable, and which; 5: not an admin. A failure
@@ -59,9 +60,8 @@ class Operator {
 };
 
 // "0", "0,2" or "all"; each of them one of the cluster.
-[[nodiscard]] Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text, std::size_t replicas);
-// "0, 2"
-[[nodiscard]] std::string list_of(const std::vector<std::uint16_t>& ids);
+[[nodiscard]] Answer<std::vector<std::uint16_t>> parse_replicas(const std::string& text,
+                                                                const ReplicaNumbers& replicas);
 // Exit 3 and their names, when there are any.
 [[nodiscard]] Answer<Exit> done_except(const Operator& told);
 

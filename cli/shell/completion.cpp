@@ -138,8 +138,8 @@ bool means_a_key(const CLI::Option& option) {
 bool means_a_path(const CLI::Option& option) {
     constexpr std::array<std::string_view, 7> positionals = {"file", "dir",      "directory", "folder",
                                                              "path", "scenario", "out"};
-    constexpr std::array<std::string_view, 10> options = {"value-file", "cluster", "key",         "file",    "out",
-                                                          "resume",     "proof",   "proof-state", "history", "record"};
+    constexpr std::array<std::string_view, 11> options = {
+        "add", "value-file", "cluster", "key", "file", "out", "resume", "proof", "proof-state", "history", "record"};
     return option.get_positional() ? is_one_of(positionals, option.get_name(true))
                                    : is_one_of(options, name_of_value(option));
 }

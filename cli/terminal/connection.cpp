@@ -15,11 +15,14 @@ std::uint64_t Globals::timeout_or(std::uint64_t default_ms) const {
 }
 
 Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
-    Result<config::Cluster> cluster = config::load_cluster(path);
+    const bool is_default = path == Globals().cluster;
+    std::error_code ignored;
+    const bool is_here =
+        is_default && !std::filesystem::exists(path, ignored) && std::filesystem::exists("cluster.toml", ignored);
+    Result<config::Cluster> cluster = config::load_cluster(is_here ? "cluster.toml" : path);
     if (!cluster) {
         Failure failure = input_failure_of(cluster.error());
         if (cluster.error().code == Errc::not_found) {
-            const bool is_default = path == Globals().cluster;
             const std::filesystem::path folder = path.extension() == ".toml" ? path.parent_path() : path;
             failure.message = fmt::format(
                 "there is no cluster at {}; name one with --cluster DIR (or LOYAL_CLUSTER), or start a new one with "
@@ -35,18 +38,28 @@ std::filesystem::path key_path_of(const Globals& globals, const config::Cluster&
     if (!globals.key.empty()) {
         return globals.key;
     }
-    if (!globals.as.empty()) {
-        return cluster.client_key_path(globals.as);
-    }
-    if (const char* variable = std::getenv("LOYAL_KEY"); variable != nullptr && *variable != '\0') {
+    if (const char* variable = std::getenv("LOYAL_KEY");
+        globals.as.empty() && variable != nullptr && *variable != '\0') {
         return variable;
     }
-    return cluster.client_key_path(fallback);
+    const std::string& name = globals.as.empty() ? fallback : globals.as;
+    const std::filesystem::path made = cluster.client_key_path(name), own = cluster.directory / (name + ".key");
+    std::error_code ignored;
+    return !std::filesystem::exists(made, ignored) && std::filesystem::exists(own, ignored) ? own : made;
+}
+
+Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster, const std::filesystem::path& key) {
+    return client::options_for(cluster, key).map_error([](Error error) {
+        if (error.code == Errc::not_found) {
+            error.message += "; name your key with --as NAME or --key FILE";
+        }
+        return input_failure_of(error);
+    });
 }
 
 Answer<std::unique_ptr<client::Client>> sign_in(const config::Cluster& cluster, const std::filesystem::path& key,
                                                 std::uint64_t timeout_ms, bool fail_fast) {
-    client::ClientOptions options = TRY(client::options_for(cluster, key).map_error(input_failure_of));
+    client::ClientOptions options = TRY(client_options_of(cluster, key));
     options.timeout_ms = timeout_ms;
     options.fail_fast = fail_fast;
     return client::Client::open(std::move(options)).map_error(failure_of);

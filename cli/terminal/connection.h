@@ -36,10 +36,15 @@ struct Connection {
     std::shared_ptr<client::Client> client;
 };
 
+// Where there is no ./loyal-cluster, which is the default, it is ./cluster.toml.
 [[nodiscard]] Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path);
-// --key, else --as, else LOYAL_KEY, else the key of client `fallback`.
+// --key, else --as, else LOYAL_KEY, else the key of client `fallback`. A client's is keys/client-NAME.key, or NAME.key
+// beside the cluster file.
 [[nodiscard]] std::filesystem::path key_path_of(const Globals& globals, const config::Cluster& cluster,
                                                 const std::string& fallback);
+
+[[nodiscard]] Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster,
+                                                              const std::filesystem::path& key);
 
 struct ConnectOptions {
     std::string fallback_key = "default";

@@ -70,7 +70,9 @@ Failure refusal_of(kvstore::Status status, kvstore::Revision revision) {
             return {Exit::negative, "exists", "a client of that name, or with that key, is known already"};
         case Status::last_operator:
             return {Exit::negative, "last_operator",
-                    "nobody would be left who may change rights; make another client admin of all keys first"};
+                    "nobody would be left who may change rights, or that client approves changes of members; make "
+                    "another client admin of all keys first, or take it from the approvers with `loyal members set "
+                    "approvers=...`"};
         case Status::too_large:
             return {
                 Exit::negative, "too_large",

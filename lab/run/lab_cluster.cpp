@@ -92,7 +92,8 @@ Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::strin
 }
 
 Result<void> LabCluster::start(std::uint16_t id) {
-    config::ProcessHandle started = TRY(config::start_replica(loyald_, cluster_, id));
+    config::ProcessHandle started =
+        TRY(config::start_replica(loyald_, cluster_, config::in_folder(cluster_, cluster_.replicas[id])));
     processes_.insert_or_assign(id, std::move(started));
     return {};
 }
@@ -198,7 +199,7 @@ void LabCluster::stop() {
             (void)process.wait_for_end(kill_grace_ms);
         }
         (void)process.how_it_ended();
-        config::remove_pid_file(cluster_, id);
+        config::remove_pid_file(config::in_folder(cluster_, cluster_.replicas[id]));
     }
     processes_.clear();
 }

@@ -181,20 +181,20 @@ TEST_F(ExperimentCommands, help_lists_every_behaviour) {
 // ---- net's words
 
 TEST(NetWords, links_go_both_ways_unless_told_otherwise) {
-    EXPECT_THAT(*links_between("0", "1", false, 4), ElementsAre(NetLink{0, 1}, NetLink{1, 0}));
-    EXPECT_THAT(*links_between("0", "1", true, 4), ElementsAre(NetLink{0, 1}));
-    EXPECT_THAT(*links_between("0", "1,2", true, 4), ElementsAre(NetLink{0, 1}, NetLink{0, 2}));
-    EXPECT_EQ(links_between("all", "all", false, 4)->size(), 12U);
-    EXPECT_EQ(links_between("0", "all", false, 4)->size(), 6U);
-    EXPECT_THAT(*links_between("0,3", "clients", false, 4),
+    EXPECT_THAT(*links_between("0", "1", false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}));
+    EXPECT_THAT(*links_between("0", "1", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}));
+    EXPECT_THAT(*links_between("0", "1,2", true, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{0, 2}));
+    EXPECT_EQ(links_between("all", "all", false, {0, 1, 2, 3})->size(), 12U);
+    EXPECT_EQ(links_between("0", "all", false, {0, 1, 2, 3})->size(), 6U);
+    EXPECT_THAT(*links_between("0,3", "clients", false, {0, 1, 2, 3}),
                 ElementsAre(NetLink{0, std::nullopt}, NetLink{3, std::nullopt}));
 }
 
 TEST(NetWords, a_partition_cuts_between_groups_and_nowhere_else) {
-    EXPECT_EQ(links_of_partition({"0,1", "/", "2,3"}, false, 4)->size(), 8U);
-    EXPECT_THAT(*links_of_partition({"0/1"}, false, 4), ElementsAre(NetLink{0, 1}, NetLink{1, 0}))
+    EXPECT_EQ(links_of_partition({"0,1", "/", "2,3"}, false, {0, 1, 2, 3})->size(), 8U);
+    EXPECT_THAT(*links_of_partition({"0/1"}, false, {0, 1, 2, 3}), ElementsAre(NetLink{0, 1}, NetLink{1, 0}))
         << "2 and 3 hear all: a partial partition";
-    EXPECT_THAT(*links_of_partition({"1", "/", "0", "/2"}, true, 4),
+    EXPECT_THAT(*links_of_partition({"1", "/", "0", "/2"}, true, {0, 1, 2, 3}),
                 ElementsAre(NetLink{0, 2}, NetLink{1, 0}, NetLink{1, 2}));
 }
 

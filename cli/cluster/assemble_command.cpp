@@ -1,0 +1,224 @@
+#include "cli/cluster/assemble_command.h"
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+#include "base/files.h"
+#include "cli/cluster/init_options.h"
+#include "cli/terminal/replica_numbers.h"
+#include "config/assemble.h"
+#include "config/validate.h"
+#include "crypto/identity.h"
+
+namespace loyal::cli {
+namespace {
+
+struct AssembleArguments {
+    std::string directory;
+    std::vector<std::string> files, clients;
+    std::optional<unsigned> approvals;
+    config::InitOptions options;
+};
+
+// To be read aloud.
+std::string spoken(const crypto::Digest& id) {
+    std::string text;
+    for (std::size_t at = 0; at < id.bytes.size(); at += 4) {
+        text += (at == 0 ? "" : " ") + to_hex(id.view().subspan(at, 4));
+    }
+    return text;
+}
+
+// All that a party should look at before it lets its replica in.
+void print_charter(const Globals& globals, const config::Cluster& cluster, const Json& more, const std::string& last) {
+    const consensus::Membership membership = cluster.membership();
+    const consensus::Quorum quorum = membership.quorum();
+    const consensus::Roster& roster = membership.roster();
+    Json replicas = Json::array(), clients = Json::array();
+    std::vector<std::vector<std::string>> rows;
+    for (const config::ReplicaEntry& each : cluster.replicas) {
+        replicas.push_back({{"id", each.id},
+                            {"name", each.stem()},
+                            {"advertise", each.advertise},
+                            {"peer_port", each.peer_port},
+                            {"client_port", each.client_port},
+                            {"http_port", each.http_port},
+                            {"public_key", to_hex(each.public_key.bytes)}});
+        rows.push_back({fmt::format("replica {}", each.id), each.stem(), peer_address_of(each)});
+    }
+    for (const config::ClientEntry& each : cluster.clients) {
+        const std::vector<std::string> rights = config::names_of_rights(each.rights);
+        clients.push_back({{"name", each.name}, {"rights", rights}, {"public_key", to_hex(each.public_key.bytes)}});
+        rows.push_back({"client", each.name, fmt::format("{}", fmt::join(rights, ","))});
+    }
+    if (globals.format == OutputFormat::json) {
+        Json document = {{"cluster_id", cluster.cluster_id.hex()},
+                         {"epoch", membership.epoch().value},
+                         {"fault_model", config::name_of(cluster.fault_model)},
+                         {"n", quorum.n},
+                         {"f", quorum.f},
+                         {"quorum", quorum.q},
+                         {"approvals", roster.approvals_needed()},
+                         {"experiments", cluster.experiments},
+                         {"replicas", replicas},
+                         {"clients", clients}};
+        document.update(more);
+        print_json(document);
+        return;
+    }
+    print(table(rows));
+    print(fmt::format("tolerates {} faulty {} ({} fault model); a change of members needs {} of {} approvals\n",
+                      quorum.f, quorum.f == 1 ? "replica" : "replicas", config::name_of(cluster.fault_model),
+                      roster.approvals_needed(), roster.approvers.size()));
+    print(cluster.experiments ? "experiments are allowed: any admin key can make any replica lie or crash\n" : "");
+    print(fmt::format("cluster {}\n{}\n", spoken(cluster.cluster_id), last));
+}
+
+Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
+    config::Parties parties;
+    for (const std::string& file : arguments.files) {
+        parties.replicas.push_back(TRY(config::load_description(file).map_error(input_failure_of)));
+    }
+    for (const std::string& text : arguments.clients) {
+        const std::size_t equals = text.rfind('=');
+        const auto rights = config::parse_rights(equals == std::string::npos ? "" : text.substr(equals + 1));
+        if (!rights) {
+            return refuse_input(fmt::format(
+                "--client {}: write FILE=RIGHTS with some of read, write and admin, such as alice.toml=read,write",
+                text));
+        }
+        auto description = TRY(config::load_description(text.substr(0, equals)).map_error(input_failure_of));
+        parties.clients.push_back({std::move(description), *rights});
+    }
+    if (arguments.approvals) {
+        parties.approvals = static_cast<std::uint8_t>(*arguments.approvals);
+    }
+    return parties;
+}
+
+Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments) {
+    const std::filesystem::path folder = arguments.directory, file = folder / "cluster.toml";
+    if (folder.extension() == ".toml") {
+        return refuse_input("the folder for cluster.toml comes first: loyal cluster assemble DIR FILE...");
+    }
+    const config::Parties parties = TRY(parties_in(arguments));
+    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).map_error(failure_of));
+    const std::string text = config::render_cluster(cluster);
+    const auto there = config::load_cluster(file);
+    if (!there || config::render_cluster(there->founded()) != text) {
+        TRY(make_folders(folder).map_error(input_failure_of));
+        TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
+    }
+    for (const std::string& warning : config::warnings_about(cluster.fault_model, cluster.replicas.size())) {
+        print_error("warning: " + warning + "\n");
+    }
+    if (cluster.approvals == cluster.membership().roster().approvers.size()) {
+        print_error("warning: a change needs every admin key: once one is lost, members can never be changed\n");
+    }
+    print_charter(globals, cluster, {{"file", file.string()}}, "wrote " + file.string());
+    return Exit::done;
+}
+
+// ---- check
+
+struct CheckArguments {
+    std::string file;
+    std::vector<std::string> descriptions;
+};
+
+// Names and addresses are no part of the id.
+Answer<void> check_described(const config::Cluster& cluster, const std::string& file) {
+    const config::Description said = TRY(config::load_description(file).map_error(input_failure_of));
+    const auto is_client = [&cluster](const std::string& name, const crypto::PublicKey& key, std::uint8_t rights) {
+        return std::any_of(cluster.clients.begin(), cluster.clients.end(), [&](const auto& each) {
+            return each.name == name && each.public_key == key && (each.rights & rights) == rights;
+        });
+    };
+    const auto is_it = [&said](const config::ReplicaEntry& each) {
+        return each.public_key == said.key && each.name == said.name &&
+               said.address == consensus::Address{each.advertise, each.peer_port, each.client_port, each.http_port};
+    };
+    const auto& founders = cluster.founded().replicas;
+    const bool fits = said.is_client() ? is_client(said.name, said.key, 0)
+                                       : std::any_of(founders.begin(), founders.end(), is_it) &&
+                                             (!said.admin_key || is_client(config::admin_name_of(said.name),
+                                                                           *said.admin_key, config::right_admin));
+    if (!fits) {
+        return refuse(Exit::integrity, "not_authentic",
+                      fmt::format("the cluster file does not have {} with the keys and the address that {} gives",
+                                  said.name, file));
+    }
+    return {};
+}
+
+Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesystem::path& path, Json& more) {
+    const crypto::PublicKey key = TRY(crypto::read_key_file(path).map_error(input_failure_of)).identity.public_key();
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        if (replica.public_key == key) {
+            more["key"] = {{"replica", replica.id}, {"name", replica.stem()}};
+            return fmt::format("replica {} ({})", replica.id, replica.stem());
+        }
+    }
+    for (const config::ClientEntry& client : cluster.clients) {
+        if (client.public_key == key) {
+            more["key"] = {{"client", client.name}};
+            return "client " + client.name;
+        }
+    }
+    return refuse(
+        Exit::not_allowed, "not_allowed",
+        fmt::format("{} is not in this cluster file: it is the key of none of its replicas or clients", path.string()));
+}
+
+Answer<Exit> check_cluster_file(const Globals& globals, const CheckArguments& arguments) {
+    Answer<config::Cluster> cluster = load_cluster_of(arguments.file.empty() ? globals.cluster : arguments.file);
+    if (!cluster && cluster.error().message.find("does not belong to the other fields") != std::string::npos) {
+        return refuse(Exit::integrity, "not_authentic", cluster.error().message);
+    }
+    TRY(cluster);
+    Json more = {{"key", nullptr}};
+    std::string holder;
+    if (!globals.key.empty() || !globals.as.empty()) {
+        holder = "this key is " + TRY(holder_of(*cluster, key_path_of(globals, *cluster, ""), more)) + "; ";
+    }
+    for (const std::string& file : arguments.descriptions) {
+        TRY(check_described(*cluster, file));
+    }
+    print_charter(globals, *cluster, more, holder + "read the cluster's id to the others: all must have the same");
+    return Exit::done;
+}
+
+}  // namespace
+
+void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
+    auto parts = std::make_shared<AssembleArguments>();
+    CLI::App* command = add_command(
+        cluster, "assemble", "Write the cluster.toml of parties that made their own keys with `loyal key new`",
+        "loyal cluster assemble shared org-a.toml org-b.toml org-c.toml org-d.toml --client "
+        "alice.toml=read,write");
+    command->add_option("dir", parts->directory, "The folder to write it into")->required();
+    command->add_option("file", parts->files, "The replicas' public descriptions; they are numbered in this order")
+        ->required();
+    command->add_option("--client", parts->clients, "A client's public description and its rights; repeatable")
+        ->type_name("FILE=RIGHTS")
+        ->allow_extra_args(false);
+    command
+        ->add_option("--approvals", parts->approvals,
+                     "How many admin keys a change of members needs (default: a quorum, such as 3 of 4)")
+        ->check(CLI::Range(std::size_t{1}, limits::approvers_max));
+    (void)add_rule_options(command, parts->options);
+    when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });
+
+    auto checked = std::make_shared<CheckArguments>();
+    command = add_command(cluster, "check",
+                          "Show what a cluster.toml says, and that your key is in it; exit code 5 if it is not, 6 if "
+                          "the file was changed",
+                          "loyal cluster check cluster.toml --key org-b.key\n"
+                          "  loyal cluster check cluster.toml org-b.toml --key org-b.key");
+    command->add_option("path", checked->file, "The file or its folder (default: --cluster)");
+    command->add_option("file", checked->descriptions, "Public descriptions that it must have been assembled from");
+    when_chosen(command, context, [&context, checked] { return check_cluster_file(context.globals, *checked); });
+}
+
+}  // namespace loyal::cli

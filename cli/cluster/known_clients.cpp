@@ -1,0 +1,24 @@
+#include "cli/cluster/known_clients.h"
+
+namespace loyal::cli {
+
+Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client) {
+    std::vector<kvstore::ClientRecord> clients;
+    kvstore::ClientQuery query;
+    for (bool more = true; more;) {
+        const client::ReadResult page = client.read_sync(query);
+        TRY(judge(page));
+        auto report = kvstore::decode_client_report(page.result);
+        if (!report || (report->more && report->clients.empty())) {
+            return refuse_malformed_answer();
+        }
+        more = report->more;
+        if (!report->clients.empty()) {
+            query.after = report->clients.back().name;
+        }
+        clients.insert(clients.end(), report->clients.begin(), report->clients.end());
+    }
+    return clients;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,192 @@
+#include "cli/members/approver_client.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include <fmt/format.h>
+#include <boost/asio/io_context.hpp>
+
+#include "cli/members/change_text.h"
+#include "config/epoch_scout.h"
+#include "config/epochs.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr std::uint64_t member_look_ms = 2'000;
+// --timeout is for a whole change, which may take days.
+constexpr std::uint64_t members_step_ms = 15'000;
+
+Result<config::EpochAnswer> scout_at(const config::ReplicaEntry& entry, const config::Cluster& cluster) {
+    boost::asio::io_context loop;
+    config::EpochScout scout;
+    Result<config::EpochAnswer> result = fail(Errc::unavailable, "no answer");
+    scout.ask(loop, entry.advertise, entry.client_port, {cluster.cluster_id, cluster.membership().epoch()},
+              member_look_ms, [&](const Result<config::EpochAnswer>& answer) {
+                  result = answer;
+                  loop.stop();
+              });
+    loop.run();
+    return result;
+}
+
+}  // namespace
+
+const consensus::Proposal* Outlook::proposal(const consensus::Roster& next) const {
+    const auto found =
+        std::find_if(proposals.begin(), proposals.end(), [&](const auto& each) { return each.roster == next; });
+    return found == proposals.end() ? nullptr : &*found;
+}
+
+Answer<ApproverClient> ApproverClient::open(const Globals& globals) {
+    const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
+    const std::filesystem::path key = key_path_of(globals, cluster, "admin");
+    client::ClientOptions options = TRY(client_options_of(cluster, key));
+    options.timeout_ms = std::min(globals.timeout_or(members_step_ms), members_step_ms);
+    auto signer = TRY(client_options_of(cluster, key)).identity;
+    auto opened = TRY(client::Client::open(options).map_error(failure_of));
+    return ApproverClient(std::move(options), std::move(signer), std::move(opened));
+}
+
+Outlook ApproverClient::ask_members() {
+    Outlook outlook;
+    for (const client::ReplicaStatus& answer : client_->status_sync(member_look_ms)) {
+        outlook.members.push_back(member_status_of(answer));
+    }
+    outlook.cluster = client_->cluster();
+    outlook.roster = roster_in_force(outlook.cluster, outlook.members);
+    return outlook;
+}
+
+Answer<void> ApproverClient::ask_proposals(Outlook& outlook) {
+    const ReplicaNumbers older = of_older_releases(outlook.members);
+    const consensus::Quorum quorum = outlook.cluster.membership().quorum();
+    if (older.size() > quorum.n - quorum.q) {
+        return refuse_older_releases(older);
+    }
+    consensus::Governance governance;
+    // It takes a block to make a proposal expire, and a read in order is one.
+    for (const bool in_order : {false, true}) {
+        const client::ReadResult read = in_order ? client_->read_in_order_sync(kvstore::MembersQuery{})
+                                                 : client_->read_sync(kvstore::MembersQuery{});
+        if (const Answer<void> judged = judge(read); !judged) {
+            return older.empty() || judged.error().exit == Exit::not_allowed ? judged : refuse_older_releases(older);
+        }
+        auto decoded = consensus::decode_governance(read.result);
+        if (!decoded) {
+            return refuse_malformed_answer();
+        }
+        governance = std::move(*decoded);
+        if (std::none_of(governance.proposals.begin(), governance.proposals.end(),
+                         [](const auto& each) { return each.roster.expires < hlc_in(0); })) {
+            break;
+        }
+    }
+    if (client_->cluster().membership().epoch() != outlook.roster.epoch) {
+        outlook = ask_members();
+    }
+    if (governance.epoch() == outlook.roster.epoch) {  // the state is of an epoch until the first block of the next
+        outlook.proposals = std::move(governance.proposals);
+        outlook.decided = governance.decision.has_value();
+    }
+    return {};
+}
+
+Answer<Outlook> ApproverClient::look() {
+    Outlook outlook = ask_members();
+    TRY(ask_proposals(outlook));
+    return outlook;
+}
+
+Answer<kvstore::Status> ApproverClient::propose(const consensus::Roster& next) {
+    return take_step(kvstore::MembersStep::Kind::propose, next);
+}
+
+Answer<kvstore::Status> ApproverClient::approve(const consensus::Roster& next) {
+    return take_step(kvstore::MembersStep::Kind::approve, next);
+}
+
+Answer<kvstore::Status> ApproverClient::withdraw(const consensus::Roster& next) {
+    return take_step(kvstore::MembersStep::Kind::withdraw, next);
+}
+
+Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kind, const consensus::Roster& next) {
+    kvstore::MembersStep step;
+    step.kind = kind;
+    if (kind == kvstore::MembersStep::Kind::propose) {
+        step.roster = consensus::encode_roster(next);
+    } else {
+        step.change = next.id();
+    }
+    if (kind != kvstore::MembersStep::Kind::withdraw) {
+        step.approval = signer_->sign(consensus::approval_bytes(options_.cluster.cluster_id, next.id()));
+    }
+    const client::WriteResult result = client_->write_sync(step);
+    const kvstore::Status status = result.outcome.status;
+    if (result.certainty == client::Certainty::maybe_applied) {
+        return refuse(Exit::maybe_applied, "timed_out",
+                      result.why + "; `loyal members` shows whether it arrived, and the same command again is safe");
+    }
+    if (status == kvstore::Status::denied) {
+        return refuse_no_approver(client_->cluster().membership().roster());
+    }
+    if (status == kvstore::Status::invalid && result.certainty == client::Certainty::done) {
+        return refuse_input("the replicas find this change invalid; is the clock of this machine right?");
+    }
+    if (status != kvstore::Status::exists && status != kvstore::Status::mismatch &&
+        status != kvstore::Status::not_found) {
+        TRY(judge(result));
+    }
+    return status;
+}
+
+MemberStatus ApproverClient::ask_stranger(const config::ReplicaEntry& entry) const {
+    client::ClientOptions options = options_;
+    options.identity = signer_;  // this thread waits meanwhile
+    options.cluster = options_.cluster.founded();
+    options.cluster.directory.clear();  // what it says is not to be cached
+    options.cluster.replicas = {entry};
+    const auto stranger = client::Client::open(std::move(options));
+    return stranger ? member_status_of((*stranger)->status_sync(member_look_ms).front()) : MemberStatus();
+}
+
+std::optional<crypto::PublicKey> ApproverClient::key_at(const config::ReplicaEntry& entry) const {
+    const auto answer = scout_at(entry, client_->cluster());
+    return answer ? std::optional(answer->key) : std::nullopt;
+}
+
+void ApproverClient::vouch_for(const consensus::Roster& next) {
+    const config::Cluster known = client_->cluster();
+    for (const consensus::Member& member : next.members) {
+        const auto later = scout_at(config::entry_of(known, member), known).and_then([&](const auto& answer) {
+            return config::with_handovers(known, answer.handovers, {.roster = next.id()});
+        });
+        if (later && later->membership().epoch() >= next.epoch) {
+            client_->close();
+            options_.cluster = *later;
+            if (auto opened = client::Client::open(options_)) {
+                client_ = std::move(*opened);
+            }
+            return;
+        }
+    }
+}
+
+tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {
+    return refuse(Exit::negative, "upgrade_first",
+                  fmt::format("replica {} runs a release that knows no changes of members; upgrade it first. `loyal "
+                              "status` shows the versions",
+                              fmt::join(numbers, " and replica ")));
+}
+
+tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster) {
+    return refuse(Exit::not_allowed, "not_allowed",
+                  fmt::format("this key is no approver's; name one of {} with --as or --key", approver_names(roster)));
+}
+
+consensus::Hlc hlc_in(std::uint64_t ms) {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return {static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count()) + ms, 0};
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,271 @@
+#include "cli/members/change_progress.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <thread>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/members/change_text.h"
+#include "cli/members/local_newcomers.h"
+#include "cli/terminal/interrupt.h"
+#include "config/epochs.h"
+
+namespace loyal::cli {
+namespace {
+
+std::string why_newcomer_lags(const ApproverClient& approver, const Outlook& outlook, const consensus::Member& member) {
+    const config::ReplicaEntry entry = config::entry_of(outlook.cluster, member);
+    const consensus::Member* before = outlook.roster.member(member.number);
+    const std::optional<crypto::PublicKey> key = approver.key_at(entry);
+    if (!key) {
+        return fmt::format("does not answer at {}; does `loyald --join` run there?", peer_address_of(entry));
+    }
+    if (before != nullptr && *key == before->key) {
+        return "has yet to answer with its new key; `loyal key next` puts that beside the old one";
+    }
+    if (*key != member.key) {
+        return fmt::format("is not at {}: another replica answers there", peer_address_of(entry));
+    }
+    const std::optional<std::uint64_t> percent = approver.ask_stranger(entry).copied_percent;
+    return percent ? fmt::format("copies the state, {} %", *percent / 10 * 10) : "catches up";
+}
+
+// "the old replica 2", "the old replicas 2, 5"; empty: nobody. A next key is no other machine.
+std::string leavers_text(const consensus::Roster& now, const consensus::Roster& next) {
+    ReplicaNumbers numbers;
+    for (const consensus::Member& member : now.members_not_in(next)) {
+        const consensus::Member* after = next.member(member.number);
+        if (after == nullptr || after->name != member.name || after->address != member.address) {
+            numbers.push_back(member.number);
+        }
+    }
+    return numbers.empty() ? "" : fmt::format("the old replica{} {}", numbers.size() > 1 ? "s" : "", list_of(numbers));
+}
+
+class ChangeFollower {
+ public:
+    ChangeFollower(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
+                   const Waiting& waiting)
+        : approver_(approver), now_(now), next_(next), waiting_(waiting) {}
+
+    [[nodiscard]] Answer<Exit> follow() {
+        using namespace std::chrono_literals;
+        const std::atomic<bool>& interrupted = catch_interrupt(SecondInterrupt::ends_program);
+        for (auto pause = 50ms;; pause = std::min(pause + 10ms, 1000ms)) {
+            TRY(look());
+            if (progress_.state == "done") {
+                return finish();
+            }
+            if (!hindrance_.empty() || interrupted || std::chrono::steady_clock::now() >= waiting_.deadline) {
+                return leave();
+            }
+            std::this_thread::sleep_for(pause);
+        }
+    }
+
+ private:
+    [[nodiscard]] bool is_unsigned() const { return now_ != next_ && now_.approver(approver_.key()) == nullptr; }
+
+    [[nodiscard]] Answer<void> look() {
+        if (is_unsigned() && now_.approvals == 0 && progress_.state != "in_force") {
+            approver_.vouch_for(next_);
+        }
+        Outlook outlook = approver_.ask_members();
+        if (outlook.roster.epoch < next_.epoch) {
+            if (const Answer<void> asked = approver_.ask_proposals(outlook); !asked) {
+                tell({"the cluster does not answer now; still waiting"});
+                return asked.error().exit == Exit::not_allowed ? asked : Answer<void>();
+            }
+        }
+        if (outlook.roster.epoch >= next_.epoch) {
+            return take_new_epoch(outlook);
+        }
+        const consensus::Proposal* proposal = outlook.proposal(next_);
+        if (proposal == nullptr) {
+            const bool lost = !outlook.proposals.empty() && outlook.proposals.front().approved;
+            return over(lost ? "change " + change_id(outlook.proposals.front().roster) + " was approved instead"
+                        : next_.expires < hlc_in(0) ? "it has expired"
+                                                    : "it was withdrawn");
+        }
+        progress_ = progress_of(approver_, outlook, *proposal);
+        tell(progress_lines(now_, next_, progress_));
+        hindrance_ = end_of_local_newcomer(outlook.cluster, next_);
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook) {
+        const consensus::Membership membership = outlook.cluster.membership();
+        if (membership.roster(next_.epoch).id() != next_.id()) {
+            return over("another change came first");
+        }
+        if (now_ != next_) {
+            const consensus::Handover& handover = *membership.handovers[next_.epoch.value - 1];
+            progress_.approved_by.clear();
+            for (const consensus::Approval& approval : handover.decision.approvals) {
+                progress_.approved_by.push_back(approver_name(now_, approval.key));
+            }
+            tell({fmt::format("epoch {} since height {}", next_.epoch.value, handover.last.height.value + 1)});
+        }
+        progress_.waits_for.clear();
+        progress_.confirmed = confirming(outlook.cluster, outlook.members);
+        progress_.state = progress_.confirmed.size() >= membership.quorum().q ? "done" : "in_force";
+        if (progress_.state == "done") {
+            config::cache_epochs(outlook.cluster);
+        }
+        return {};
+    }
+
+    [[nodiscard]] tl::unexpected<Failure> over(const std::string& why) const {
+        return refuse(Exit::negative, "change_over",
+                      fmt::format("change {} is over, and has changed nothing: {}", change_id(next_), why));
+    }
+
+    // Those that are news.
+    void tell(const std::vector<std::string>& lines) {
+        for (const std::string& line : lines) {
+            if (waiting_.format != OutputFormat::json && std::find(told_.begin(), told_.end(), line) == told_.end()) {
+                print(line + "\n");
+            }
+        }
+        told_ = lines;
+        (void)std::fflush(stdout);
+    }
+
+    void print_document() {
+        if (waiting_.format == OutputFormat::json) {
+            print_json(change_json(approver_.client().cluster(), now_, next_, progress_));
+        }
+    }
+
+    [[nodiscard]] Exit finish() {
+        const std::string leavers = leavers_text(now_, next_);
+        tell({"confirmed by " + list_of(progress_.confirmed),
+              leavers.empty() ? "done" : "done: " + leavers + " may be switched off for good"});
+        for (const consensus::Approver& each : now_.approvers) {
+            if (next_.approver(each.key) == nullptr && !is_unsigned()) {
+                print_error(fmt::format(
+                    "note: {0} keeps its rights as a client until somebody runs: loyal auth remove-client {0}\n",
+                    each.name));
+            }
+        }
+        if (is_unsigned() && now_.approvals == 0) {
+            print_error(
+                "note: no approver of cluster.toml has signed this change, so other clients cannot follow it; "
+                "give them the file that `loyal members export` writes here\n");
+        }
+        print_document();
+        return Exit::done;
+    }
+
+    [[nodiscard]] tl::unexpected<Failure> leave() {
+        print_document();
+        const std::string leavers = leavers_text(now_, next_);
+        const std::string where =
+            progress_.state == "in_force"
+                ? fmt::format("epoch {} has begun, but no quorum has confirmed it", next_.epoch.value)
+                : fmt::format("change {} is not in force yet", change_id(next_));
+        return refuse(Exit::maybe_applied, "change_under_way",
+                      fmt::format("{}{}. It goes on by itself: `loyal members` shows where it is, and the same command "
+                                  "again joins it{}",
+                                  where, leavers.empty() ? "" : "; do not switch off " + leavers + " yet", hindrance_));
+    }
+
+    ApproverClient& approver_;
+    const consensus::Roster &now_, &next_;
+    const Waiting& waiting_;
+    ChangeProgress progress_;
+    std::vector<std::string> told_;
+    std::string hindrance_;  // that no waiting mends
+};
+
+}  // namespace
+
+ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outlook,
+                           const consensus::Proposal& proposal) {
+    ChangeProgress progress;
+    progress.state = outlook.decided ? "decided" : proposal.approved ? "approved" : "proposed";
+    progress.withdrawals = proposal.withdrawals.size();
+    for (const consensus::Approval& approval : proposal.approvals) {
+        progress.approved_by.push_back(approver_name(outlook.roster, approval.key));
+    }
+    if (!proposal.approved) {
+        return progress;
+    }
+    ReplicaNumbers silent;
+    for (const consensus::Member& member : proposal.roster.members) {
+        if (proposal.is_ready(member.key, hlc_in(0))) {
+            progress.ready.push_back(member.number);
+        } else if (outlook.roster.member(member.key) != nullptr) {
+            silent.push_back(member.number);
+        } else if (!outlook.decided) {
+            progress.waits_for[member.number] = "(new) " + why_newcomer_lags(approver, outlook, member);
+        }
+    }
+    const auto quorum = consensus::Quorum::of(outlook.cluster.fault_model, proposal.roster.members.size());
+    if (!outlook.decided && silent.size() > quorum.n - quorum.q) {
+        for (const MemberStatus& member : outlook.members) {
+            if (std::find(silent.begin(), silent.end(), member.number) != silent.end()) {
+                progress.waits_for[member.number] = member.reachable ? "is not ready" : "does not answer";
+            }
+        }
+    }
+    return progress;
+}
+
+std::vector<std::string> progress_lines(const consensus::Roster& now, const consensus::Roster& next,
+                                        const ChangeProgress& progress) {
+    std::vector<std::string> lines{
+        fmt::format("approvals {} of {}: {}{}", progress.approved_by.size(), now.approvals_needed(),
+                    fmt::join(progress.approved_by, ", "),
+                    progress.state == "proposed" ? "; the others run: loyal members approve " + change_id(next) : "")};
+    if (progress.withdrawals > 0) {
+        lines.push_back(fmt::format("withdrawals {} of {}", progress.withdrawals, now.approvals_needed()));
+    }
+    for (const auto& [number, why] : progress.waits_for) {
+        lines.push_back(fmt::format("replica {} {}", number, why));
+    }
+    if (!progress.ready.empty()) {
+        lines.push_back("ready: " + list_of(progress.ready));
+    }
+    if (progress.state == "decided") {
+        lines.emplace_back("decided: the members hand over");
+    }
+    return lines;
+}
+
+std::string change_text(const config::Cluster& cluster, const consensus::Roster& now, const consensus::Roster& next) {
+    return fmt::format(
+        "change {} of epoch {}, open until {}:\n  {}\n{}", change_id(next), now.epoch.value,
+        rfc3339(next.expires.wall_ms()), fmt::join(differences(cluster, now, next), "\n  "),
+        now.epoch.value > 0 ? "" : "  from then on, whatever the files say: " + settings_text(next) + "\n");
+}
+
+Json change_json(const config::Cluster& cluster, const consensus::Roster& now, const consensus::Roster& next,
+                 const ChangeProgress& progress) {
+    const bool is_change = now != next;
+    Json waits_for = Json::array();
+    for (const auto& [number, why] : progress.waits_for) {
+        waits_for.push_back({{"id", number}, {"why", why}});
+    }
+    Json document = {{"change", is_change ? Json(change_id(next)) : Json()},
+                     {"state", progress.state},
+                     {"expires", is_change ? Json(rfc3339(next.expires.wall_ms())) : Json()},
+                     {"differences", is_change ? differences(cluster, now, next) : std::vector<std::string>()},
+                     {"approvals_needed", now.approvals_needed()},
+                     {"approved_by", progress.approved_by},
+                     {"withdrawals", progress.withdrawals},
+                     {"ready", progress.ready},
+                     {"waits_for", waits_for},
+                     {"confirmed_by", progress.confirmed}};
+    document.update(roster_json(cluster, next));
+    return document;
+}
+
+Answer<Exit> follow_change(ApproverClient& approver, const consensus::Roster& now, const consensus::Roster& next,
+                           const Waiting& waiting) {
+    return ChangeFollower(approver, now, next, waiting).follow();
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,338 @@
+#include "cli/members/change_steps.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <iostream>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "base/duration.h"
+#include "cli/cluster/known_clients.h"
+#include "cli/members/change_progress.h"
+#include "cli/members/change_text.h"
+#include "config/assemble.h"
+#include "config/epochs.h"
+#include "config/processes.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr std::size_t change_id_digits_min = 4;
+// The replicas measure the longest life of a proposal by their clocks.
+constexpr std::uint64_t proposal_margin_ms = 600'000;
+
+Waiting waiting_of(const Globals& globals, bool no_wait) {
+    Waiting waiting{globals.format};
+    if (no_wait || !globals.timeout.empty()) {
+        waiting.deadline =
+            std::chrono::steady_clock::now() + std::chrono::milliseconds(no_wait ? 0 : globals.timeout_or(0));
+    }
+    return waiting;
+}
+
+bool has_approved(const consensus::Proposal& proposal, const crypto::PublicKey& key) {
+    return std::any_of(proposal.approvals.begin(), proposal.approvals.end(),
+                       [&](const auto& each) { return each.key == key; });
+}
+
+// The first, so that all who want the same gather at one. Null: none.
+const consensus::Proposal* same_change_in(const Outlook& outlook, const consensus::Roster& next) {
+    const auto found = std::find_if(outlook.proposals.begin(), outlook.proposals.end(),
+                                    [&](const auto& each) { return is_same_change(each.roster, next); });
+    return found == outlook.proposals.end() ? nullptr : &*found;
+}
+
+tl::unexpected<Failure> refuse_second_change(const std::string& which) {
+    return refuse(Exit::negative, "another_change",
+                  which +
+                      " is approved already, and there is one change at a time; `loyal members` shows it, and "
+                      "`loyal members withdraw` ends it");
+}
+
+// G3: where cluster.toml asks for no approvals, its approvers may have lost their rights; if all have, any operator is
+// one.
+Answer<std::vector<consensus::Approver>> approvers_in_office(const consensus::Roster& roster,
+                                                             const std::vector<kvstore::ClientRecord>& clients,
+                                                             const crypto::PublicKey& own) {
+    const auto operator_with = [&clients](const crypto::PublicKey& key) {
+        return std::find_if(clients.begin(), clients.end(),
+                            [&](const auto& each) { return each.key == key && kvstore::is_operator(each); });
+    };
+    std::vector<consensus::Approver> in_office = roster.approvers;
+    std::erase_if(in_office, [&](const auto& each) { return operator_with(each.key) == clients.end(); });
+    if (in_office.empty() && roster.approvals == 0 && operator_with(own) != clients.end()) {
+        in_office.push_back({operator_with(own)->name, own});
+    }
+    if (std::none_of(in_office.begin(), in_office.end(), [&](const auto& each) { return each.key == own; })) {
+        return refuse_no_approver(roster);
+    }
+    return in_office;
+}
+
+// Who leaves has no say: a liar could hinder its own removal.
+Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& next, bool old_clients_may_break) {
+    ReplicaNumbers older = of_older_releases(outlook.members);
+    std::erase_if(older, [&](std::uint16_t number) {
+        const consensus::Member* member = outlook.roster.member(number);
+        return member == nullptr || next.member(member->key) == nullptr;
+    });
+    if (!older.empty()) {
+        return refuse_older_releases(older);
+    }
+    const bool any_old = std::any_of(outlook.members.begin(), outlook.members.end(),
+                                     [](const MemberStatus& each) { return each.old_clients > 0; });
+    if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.roster) &&
+        !serves_old_clients(outlook.cluster, next)) {
+        return refuse(Exit::negative, "old_clients",
+                      "clients of a release that cannot follow changes of members are connected, and after this one "
+                      "they would believe too few replicas, or find too few; upgrade them first, or give "
+                      "--old-clients-may-break");
+    }
+    return {};
+}
+
+// A member that moves is ready wherever it is, so nothing but this notices a typing error in its new host.
+Answer<void> check_moves(const ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next) {
+    for (const consensus::Member& member : next.members) {
+        const config::ReplicaEntry* was = outlook.cluster.replica(member.number);
+        const config::ReplicaEntry is = config::entry_of(outlook.cluster, member);
+        if (was == nullptr || was->public_key != member.key || was->advertise == is.advertise) {
+            continue;
+        }
+        config::ReplicaEntry on_old_ports = *was;
+        on_old_ports.advertise = is.advertise;
+        if (approver.key_at(is) != member.key && approver.key_at(on_old_ports) != member.key) {
+            return refuse(Exit::negative, "not_there",
+                          fmt::format("replica {} does not answer at {}, so nothing was proposed; start it there "
+                                      "first (`loyald --listen`), or give --unchecked-address",
+                                      member.number, is.advertise));
+        }
+    }
+    return {};
+}
+
+void show_change(const Globals& globals, const Outlook& outlook, const consensus::Roster& next) {
+    const consensus::Roster in_file = outlook.cluster.membership().roster();
+    if (in_file != outlook.roster) {
+        print_error(
+            fmt::format("warning: the cluster file here says {}; the replicas run with {}, which is what counts\n",
+                        settings_text(in_file), settings_text(outlook.roster)));
+    }
+    for (const std::string& warning : warnings_of_change(outlook.cluster.fault_model, outlook.roster, next)) {
+        print_error("warning: " + warning + "\n");
+    }
+    if (globals.format != OutputFormat::json) {
+        print(change_text(outlook.cluster, outlook.roster, next));
+        (void)std::fflush(stdout);
+    }
+}
+
+void note_unused_admin_keys(const Wish& wish, const consensus::Roster& next) {
+    std::vector<config::Description> newcomers = wish.add;
+    for (const auto& replacement : wish.replace) {
+        newcomers.push_back(replacement.second);
+    }
+    for (const config::Description& each : newcomers) {
+        if (each.admin_key && next.approver(*each.admin_key) == nullptr) {
+            print_error(
+                fmt::format("note: {} gets no rights; `loyal members set approvers=...` can make it an approver\n",
+                            config::admin_name_of(each.name)));
+        }
+    }
+}
+
+// The proposal that is followed: `next`, or the same of somebody who was a moment faster.
+Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus::Roster& next) {
+    const kvstore::Status status = TRY(approver.propose(next));
+    if (status == kvstore::Status::mismatch) {
+        return refuse(Exit::negative, "another_change", "the members have just changed; look at `loyal members` again");
+    }
+    const Answer<Outlook> outlook = approver.look();
+    const consensus::Proposal* first = outlook ? same_change_in(*outlook, next) : nullptr;
+    if (first != nullptr && first->roster != next) {
+        TRY(approver.withdraw(next));
+        TRY(approver.approve(first->roster));
+        return first->roster;
+    }
+    return status == kvstore::Status::ok ? Answer<consensus::Roster>(next) : refuse_second_change("another change");
+}
+
+// Nothing: there is none.
+Answer<std::optional<consensus::Proposal>> chosen_proposal(const Outlook& outlook, const std::string& id) {
+    std::vector<std::string> ids;
+    std::optional<consensus::Proposal> chosen;
+    for (const consensus::Proposal& proposal : outlook.proposals) {
+        if (proposal.roster.id().hex().starts_with(id)) {
+            ids.push_back(change_id(proposal.roster));
+            chosen = proposal;
+        }
+    }
+    if (ids.size() > 1) {
+        return refuse_input(fmt::format("name one of {}; `loyal members` shows them", fmt::join(ids, ", ")));
+    }
+    return chosen;
+}
+
+// Of the change that made it.
+std::optional<consensus::Epoch> epoch_made_by(const consensus::Membership& membership, const std::string& id) {
+    for (const auto& handover : membership.handovers) {
+        if (!id.empty() && handover->decision.roster.id().hex().starts_with(id)) {
+            return handover->decision.roster.epoch;
+        }
+    }
+    return std::nullopt;
+}
+
+Answer<void> check_change_id(const std::string& id) {
+    if (!id.empty() && (id.size() < change_id_digits_min || id.find_first_not_of("0123456789abcdef") != id.npos)) {
+        return refuse_input(
+            fmt::format("\"{}\" is no id of a change: give at least {} of the hexadecimal digits that "
+                        "`loyal members` shows",
+                        id, change_id_digits_min));
+    }
+    return {};
+}
+
+tl::unexpected<Failure> refuse_unknown_change(const std::string& id) {
+    return refuse(Exit::negative, "not_found",
+                  id.empty()
+                      ? "no change is under way"
+                      : fmt::format("no change {} is under way: it was withdrawn, has expired, or never was", id));
+}
+
+Answer<void> ask_for_approval(const Globals& globals, const Outlook& outlook, const consensus::Roster& next) {
+    if (!input_is_terminal()) {
+        return refuse_input(fmt::format(
+            "nothing was approved: without a terminal it takes `loyal members approve {} --yes`", change_id(next)));
+    }
+    print_error((globals.format == OutputFormat::json ? change_text(outlook.cluster, outlook.roster, next) : "") +
+                "Approve it? Type \"yes\": ");
+    std::string typed;
+    if (!std::getline(std::cin, typed) || typed != "yes") {
+        return refuse(Exit::negative, "declined", "nothing was approved");
+    }
+    return {};
+}
+
+}  // namespace
+
+Answer<Exit> propose_change(const Globals& globals, const ChangeArguments& arguments) {
+    const Waiting waiting = waiting_of(globals, arguments.no_wait);
+    const auto within_ms = parse_duration_ms(arguments.within, limits::proposal_ms_max);
+    if (!within_ms || *within_ms < 1'000) {
+        return refuse_input(fmt::format("--within {}: give a time from 1s to 30d", arguments.within));
+    }
+    Wish wish = TRY(read_wish(arguments.words));
+    ApproverClient approver = TRY(ApproverClient::open(globals));
+    const Outlook outlook = TRY(approver.look());
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
+    const auto in_office = TRY(approvers_in_office(outlook.roster, clients, approver.key()));
+    LocalNewcomers newcomers(outlook.cluster);
+    TRY(complete_wish(wish, arguments.words, outlook.cluster, clients, newcomers));
+
+    const consensus::Proposal* approved =
+        !outlook.proposals.empty() && outlook.proposals.front().approved ? &outlook.proposals.front() : nullptr;
+    std::optional<consensus::Roster> next = TRY(next_roster(outlook.cluster, outlook.roster, in_office, wish));
+    if (!next) {
+        print(globals.format == OutputFormat::json
+                  ? ""
+                  : fmt::format("nothing to change: it is so in epoch {}\n", outlook.roster.epoch.value));
+        return follow_change(approver, outlook.roster, outlook.roster, waiting);
+    }
+    if (const consensus::Proposal* same = same_change_in(outlook, *next)) {
+        next = same->roster;
+        if (!same->approved && !has_approved(*same, approver.key())) {
+            TRY(approver.approve(*next));
+        }
+    } else if (approved != nullptr) {
+        return refuse_second_change("change " + change_id(approved->roster));
+    } else {
+        TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
+        TRY(arguments.unchecked_address ? Answer<void>() : check_moves(approver, outlook, *next));
+        next->expires = hlc_in(std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms));
+        Answer<consensus::Roster> proposed = put_forward(approver, *next);
+        if (proposed || proposed.error().exit == Exit::maybe_applied) {
+            newcomers.keep();
+        }
+        next = TRY(std::move(proposed));
+        for (const consensus::Proposal& earlier : outlook.proposals) {
+            if (earlier.author == approver.key()) {
+                print_error(fmt::format("note: it takes the place of your change {}\n", change_id(earlier.roster)));
+            }
+        }
+    }
+    note_unused_admin_keys(wish, *next);
+    show_change(globals, outlook, *next);
+    TRY(start_local_newcomers(outlook.cluster, *next));
+    return follow_change(approver, outlook.roster, *next, waiting);
+}
+
+Answer<Exit> approve_change(const Globals& globals, const ChangeChoice& choice) {
+    TRY(check_change_id(choice.id));
+    ApproverClient approver = TRY(ApproverClient::open(globals));
+    const Outlook outlook = TRY(approver.look());
+    const std::optional<consensus::Proposal> proposal = TRY(chosen_proposal(outlook, choice.id));
+    if (!proposal) {
+        const consensus::Membership membership = outlook.cluster.membership();
+        const std::optional<consensus::Epoch> made = epoch_made_by(membership, choice.id);
+        return made ? follow_change(approver, membership.roster(made->minus(1)), membership.roster(*made),
+                                    waiting_of(globals, choice.no_wait))
+                    : refuse_unknown_change(choice.id);
+    }
+    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(approver.client()));
+    TRY(approvers_in_office(outlook.roster, clients, approver.key()));
+    const consensus::Roster& next = proposal->roster;
+    show_change(globals, outlook, next);
+    if (!proposal->approved && !has_approved(*proposal, approver.key())) {
+        TRY(check_members_differ(outlook.cluster, next));
+        TRY(choice.yes ? Answer<void>() : ask_for_approval(globals, outlook, next));
+        TRY(approver.approve(next));
+    }
+    TRY(start_local_newcomers(outlook.cluster, next));
+    return follow_change(approver, outlook.roster, next, waiting_of(globals, choice.no_wait));
+}
+
+Answer<Exit> withdraw_change(const Globals& globals, const ChangeChoice& choice) {
+    TRY(check_change_id(choice.id));
+    ApproverClient approver = TRY(ApproverClient::open(globals));
+    const Outlook before = TRY(approver.look());
+    const std::optional<consensus::Proposal> proposal = TRY(chosen_proposal(before, choice.id));
+    const auto too_late = refuse(Exit::negative, "too_late", "that change is decided; only another one can undo it");
+    if (!proposal) {
+        return epoch_made_by(before.cluster.membership(), choice.id) ? too_late : refuse_unknown_change(choice.id);
+    }
+    const std::string id = change_id(proposal->roster);
+    const kvstore::Status status = TRY(approver.withdraw(proposal->roster));
+    const Outlook after = TRY(approver.look());
+    if (status == kvstore::Status::exists || epoch_made_by(after.cluster.membership(), id)) {
+        return too_late;
+    }
+    const consensus::Proposal* left = after.proposal(proposal->roster);
+    if (left == nullptr) {
+        std::set<crypto::PublicKey> unwanted;
+        for (const consensus::Member& member : proposal->roster.members_not_in(after.roster)) {
+            if (std::none_of(after.proposals.begin(), after.proposals.end(),
+                             [&](const auto& each) { return each.roster.member(member.key) != nullptr; })) {
+                unwanted.insert(member.key);
+            }
+        }
+        remove_local_newcomers(after.cluster, unwanted);
+    } else if (left->approved) {
+        return refuse(Exit::maybe_applied, "change_under_way",
+                      fmt::format("withdrawals {} of {}: change {} is approved, and goes on until the others run: "
+                                  "loyal members withdraw {}",
+                                  left->withdrawals.size(), after.roster.approvals_needed(), id, id));
+    }
+    if (globals.format == OutputFormat::json) {
+        print_json({{"change", id}, {"state", left == nullptr ? "withdrawn" : "proposed"}});
+    } else if (left == nullptr) {
+        print(fmt::format("change {} is withdrawn\n", id));
+    } else {
+        print(fmt::format("change {} does not have your approval any more; only {} can end it\n", id,
+                          approver_name(after.roster, left->author)));
+    }
+    return Exit::done;
+}
+
+}  // namespace loyal::cli

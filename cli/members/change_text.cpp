@@ -1,0 +1,169 @@
+#include "cli/members/change_text.h"
+
+#include <set>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "cli/members/wish.h"
+#include "cli/terminal/replica_numbers.h"
+#include "config/epochs.h"
+#include "config/validate.h"
+
+namespace loyal::cli {
+namespace {
+
+std::string whereabouts(const config::ReplicaEntry& replica) {
+    return fmt::format("{}, clients {}, http {}", peer_address_of(replica), replica.client_port, replica.http_port);
+}
+
+// Empty: none.
+std::string member_difference(const config::Cluster& cluster, const consensus::Member* before,
+                              const consensus::Member& after) {
+    const config::ReplicaEntry is = config::entry_of(cluster, after);
+    const std::string who = fmt::format("{} ({}; key {})", is.stem(), whereabouts(is), key_prefix(after.key));
+    if (before == nullptr) {
+        return fmt::format("replica {} is added: {}", after.number, who);
+    }
+    const config::ReplicaEntry was = config::entry_of(cluster, *before);
+    if (*before == after) {
+        return "";
+    }
+    if (before->name == after.name && before->address == after.address) {
+        return fmt::format("replica {} ({}) has the key {} instead of {}", after.number, is.stem(),
+                           key_prefix(after.key), key_prefix(before->key));
+    }
+    if (before->name == after.name && before->key == after.key) {
+        return fmt::format("replica {} ({}) moves to {} from {}", after.number, is.stem(), whereabouts(is),
+                           peer_address_of(was));
+    }
+    return fmt::format("replica {} is {} instead of {} (key {})", after.number, who, was.stem(),
+                       key_prefix(before->key));
+}
+
+void add_approver_differences(std::vector<std::string>& lines, const consensus::Roster& now,
+                              const consensus::Roster& next) {
+    for (const consensus::Approver& each : next.approvers) {
+        const consensus::Approver* before = now.approver(each.key);
+        if (before == nullptr) {
+            lines.push_back(fmt::format("{} (key {}) becomes an approver, and a client with all rights", each.name,
+                                        key_prefix(each.key)));
+        } else if (before->name != each.name) {
+            lines.push_back(fmt::format("approver {} is called {}", before->name, each.name));
+        }
+    }
+    for (const consensus::Approver& each : now.approvers) {
+        if (next.approver(each.key) == nullptr) {
+            lines.push_back(fmt::format("{} (key {}) is no approver any more", each.name, key_prefix(each.key)));
+        }
+    }
+    if (now.approvals_needed() != next.approvals_needed() || now.approvers.size() != next.approvers.size()) {
+        lines.push_back(fmt::format("later changes need {} of {} approvals instead of {} of {}",
+                                    next.approvals_needed(), next.approvers.size(), now.approvals_needed(),
+                                    now.approvers.size()));
+    }
+}
+
+}  // namespace
+
+std::string change_id(const consensus::Roster& roster) {
+    return roster.id().hex().substr(0, 16);
+}
+
+std::string key_prefix(const crypto::PublicKey& key) {
+    return to_hex(ByteView(key.bytes).first(8));
+}
+
+std::string approver_name(const consensus::Roster& roster, const crypto::PublicKey& key) {
+    const consensus::Approver* approver = roster.approver(key);
+    return approver != nullptr ? approver->name : "key " + key_prefix(key);
+}
+
+std::string approver_names(const consensus::Roster& roster) {
+    std::set<std::string> names;
+    for (const consensus::Approver& approver : roster.approvers) {
+        names.insert(approver.name);
+    }
+    return fmt::format("{}", fmt::join(names, ", "));
+}
+
+std::string settings_text(const consensus::Roster& roster) {
+    std::string text;
+    for (const RosterSetting& setting : roster_settings) {
+        text += fmt::format("{}{} = {}", text.empty() ? "" : ", ", setting.name, roster.*setting.value);
+    }
+    return text;
+}
+
+std::vector<std::string> differences(const config::Cluster& cluster, const consensus::Roster& now,
+                                     const consensus::Roster& next) {
+    std::vector<std::string> lines;
+    for (const consensus::Member& member : next.members) {
+        if (std::string line = member_difference(cluster, now.member(member.number), member); !line.empty()) {
+            lines.push_back(std::move(line));
+        }
+    }
+    for (const consensus::Member& member : now.members) {
+        if (next.member(member.number) == nullptr) {
+            lines.push_back(
+                fmt::format("replica {} ({}) is removed", member.number, config::entry_of(cluster, member).stem()));
+        }
+    }
+    for (const RosterSetting& setting : roster_settings) {
+        if (now.*setting.value != next.*setting.value) {
+            lines.push_back(
+                fmt::format("{} is {} instead of {}", setting.name, next.*setting.value, now.*setting.value));
+        }
+    }
+    add_approver_differences(lines, now, next);
+    const auto before = consensus::Quorum::of(cluster.fault_model, now.members.size());
+    const auto after = consensus::Quorum::of(cluster.fault_model, next.members.size());
+    lines.push_back(fmt::format(
+        "n = {}, tolerates {}: {}", after.n, after.f,
+        after.n == before.n ? "as before" : fmt::format("it was n = {}, and tolerated {}", before.n, before.f)));
+    return lines;
+}
+
+std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
+                                            const consensus::Roster& next) {
+    std::vector<std::string> warnings;
+    if (now.members.size() != next.members.size()) {
+        warnings = config::warnings_about(model, next.members.size());
+    }
+    // The one admin key of `cluster init` is no news.
+    if (next.approvals_needed() == next.approvers.size() && (next.approvers.size() > 1 || now.approvers.size() > 1)) {
+        warnings.emplace_back("later changes need every approver: once one key is lost, members can never be changed");
+    }
+    return warnings;
+}
+
+Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster) {
+    const auto quorum = consensus::Quorum::of(cluster.fault_model, roster.members.size());
+    Json members = Json::array(), settings = Json::object(), approvers = Json::array();
+    for (const consensus::Member& member : roster.members) {
+        const config::ReplicaEntry entry = config::entry_of(cluster, member);
+        members.push_back({{"id", entry.id},
+                           {"name", entry.stem()},
+                           {"advertise", entry.advertise},
+                           {"peer_port", entry.peer_port},
+                           {"client_port", entry.client_port},
+                           {"http_port", entry.http_port},
+                           {"public_key", to_hex(member.key.bytes)}});
+    }
+    for (const RosterSetting& setting : roster_settings) {
+        settings[setting.name] = roster.*setting.value;
+    }
+    for (const consensus::Approver& approver : roster.approvers) {
+        approvers.push_back({{"name", approver.name}, {"public_key", to_hex(approver.key.bytes)}});
+    }
+    return {{"epoch", roster.epoch.value},
+            {"n", quorum.n},
+            {"f", quorum.f},
+            {"quorum", quorum.q},
+            {"members", members},
+            {"settings", settings},
+            {"approvals", roster.approvals_needed()},
+            {"approvers", approvers}};
+}
+
+}  // namespace loyal::cli

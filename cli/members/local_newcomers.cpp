@@ -1,0 +1,116 @@
+#include "cli/members/local_newcomers.h"
+
+#include <signal.h>
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "cli/members/own_keys.h"
+#include "config/processes.h"
+
+namespace loyal::cli {
+namespace {
+
+constexpr int newcomer_end_ms = 10'000;
+constexpr std::size_t newcomer_last_words = 4;
+
+std::vector<config::FolderReplica> newcomers_here(const config::Cluster& cluster) {
+    std::vector<config::FolderReplica> all = config::replicas_of_folder(cluster);
+    std::erase_if(all, [](const auto& each) { return each.standing != config::FolderReplica::Standing::newcomer; });
+    return all;
+}
+
+// The ports of a replica that is down look free.
+Answer<consensus::Address> unused_address(const config::Cluster& cluster) {
+    std::set<std::uint16_t> used;
+    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
+        used.insert({replica.entry.peer_port, replica.entry.client_port, replica.entry.http_port});
+    }
+    for (int tries = 0; tries < 100; ++tries) {
+        const auto at = TRY(config::address_at(cluster.replicas.front().advertise, 0).map_error(failure_of));
+        if (!used.contains(at.peer_port) && !used.contains(at.client_port) && !used.contains(at.http_port)) {
+            return at;
+        }
+    }
+    return refuse(Exit::internal, "system", "no free ports were found for a newcomer");
+}
+
+}  // namespace
+
+LocalNewcomers::~LocalNewcomers() {
+    if (!made_.empty()) {
+        remove_local_newcomers(cluster_, made_);
+    }
+}
+
+Answer<config::Description> LocalNewcomers::describe(std::uint16_t number) {
+    std::error_code ignored;
+    const auto is_here = [&](const config::ReplicaEntry& each) {
+        return std::filesystem::exists(cluster_.replica_key_path(each.id), ignored);
+    };
+    if (std::none_of(cluster_.replicas.begin(), cluster_.replicas.end(), is_here) ||
+        !std::all_of(cluster_.replicas.begin(), cluster_.replicas.end(), config::is_local)) {
+        return refuse_input(
+            "this folder does not hold the whole cluster, so the newcomer's public description is needed; `loyal key "
+            "new NAME --host HOST` writes it on the new machine");
+    }
+    const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster_).map_error(failure_of));
+    const std::string name = config::newcomer_name(cluster_, number);
+    const KeyFiles files{
+        cluster_.directory / "keys" / (name + ".key"), config::newcomer_description(cluster_, name), {}};
+    if (std::filesystem::exists(files.description, ignored)) {
+        return config::load_description(files.description).map_error(input_failure_of);
+    }
+    std::filesystem::remove(files.key, ignored);  // nobody was told of it, or its cluster was wiped
+    const consensus::Address address = TRY(unused_address(cluster_));
+    config::Description description = TRY(make_keys(name, address, files));
+    made_.insert(description.key);
+    return description;
+}
+
+Answer<void> start_local_newcomers(const config::Cluster& cluster, const consensus::Roster& next) {
+    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+        if (next.member(newcomer.entry.public_key) != nullptr) {
+            const config::ClusterLock lock = TRY(config::ClusterLock::take(cluster).map_error(failure_of));
+            if (!config::find_replica(cluster, newcomer)) {
+                const std::filesystem::path loyald = TRY(config::find_program("loyald").map_error(failure_of));
+                TRY(config::start_replica(loyald, cluster, newcomer).map_error(failure_of));
+            }
+        }
+    }
+    return {};
+}
+
+std::string end_of_local_newcomer(const config::Cluster& cluster, const consensus::Roster& next) {
+    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+        if (next.member(newcomer.entry.public_key) == nullptr) {
+            continue;
+        }
+        if (const auto lock = config::ClusterLock::take(cluster); !config::find_replica(cluster, newcomer)) {
+            return fmt::format(". The new replica {} has ended; the end of {}:\n  {}", newcomer.entry.id,
+                               newcomer.log.string(),
+                               fmt::join(config::last_lines(newcomer.log, newcomer_last_words), "\n  "));
+        }
+    }
+    return "";
+}
+
+void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypto::PublicKey>& keys) {
+    for (const config::FolderReplica& newcomer : newcomers_here(cluster)) {
+        if (!keys.contains(newcomer.entry.public_key)) {
+            continue;
+        }
+        const auto lock = config::ClusterLock::take(cluster);
+        const auto process = config::find_replica(cluster, newcomer);
+        if (process && process->signal(SIGKILL) && !process->wait_for_end(newcomer_end_ms)) {
+            continue;
+        }
+        std::error_code ignored;
+        for (const auto& path : {newcomer.data, newcomer.pid_file, newcomer.log, newcomer.description, newcomer.key}) {
+            std::filesystem::remove_all(path, ignored);
+        }
+    }
+}
+
+}  // namespace loyal::cli

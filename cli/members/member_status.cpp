@@ -1,0 +1,94 @@
+#include "cli/members/member_status.h"
+
+#include <algorithm>
+
+#include <nlohmann/json.hpp>
+
+#include "cli/members/wish.h"
+#include "cli/terminal/output.h"
+
+namespace loyal::cli {
+namespace {
+
+const Json& part_of(const Json& said, const char* field) {
+    static const Json none;
+    return said.is_object() && said.contains(field) ? said[field] : none;
+}
+
+std::optional<std::uint64_t> whole_number_of(const Json& said, const char* field) {
+    const Json& value = part_of(said, field);
+    return value.is_number_unsigned() ? std::optional(value.get<std::uint64_t>()) : std::nullopt;
+}
+
+}  // namespace
+
+MemberStatus member_status_of(const client::ReplicaStatus& answer) {
+    const Json said = Json::parse(answer.json, nullptr, false);
+    MemberStatus status;
+    status.number = answer.replica.value;
+    status.reachable = answer.reachable && said.is_object();
+    status.denied = answer.denied;
+    const auto rules = whole_number_of(said, "execution_rules");
+    status.knows_changes = rules ? *rules >= consensus::execution_rules_members : part_of(said, "epoch").is_number();
+    status.epoch = whole_number_of(said, "epoch").value_or(0);
+    status.executed = whole_number_of(said, "executed").value_or(0);
+    status.old_clients = whole_number_of(said, "old_clients").value_or(0);
+    const Json& transfer = part_of(said, "transfer");
+    if (const std::uint64_t all = whole_number_of(transfer, "of").value_or(0); all > 0) {
+        status.copied_percent = std::min(whole_number_of(transfer, "buckets").value_or(0), all) * 100 / all;
+    }
+    for (const RosterSetting& setting : roster_settings) {
+        if (const auto value = whole_number_of(part_of(said, "settings"), setting.name)) {
+            status.settings[setting.name] = *value;
+        }
+    }
+    return status;
+}
+
+ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const consensus::Membership membership = cluster.membership();
+    ReplicaNumbers numbers;
+    for (const MemberStatus& member : members) {
+        if (member.reachable && cluster.replica(member.number) != nullptr && member.epoch == membership.epoch().value &&
+            member.executed >= membership.first_block().height.value) {
+            numbers.push_back(member.number);
+        }
+    }
+    return numbers;
+}
+
+ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {
+    ReplicaNumbers numbers;
+    for (const MemberStatus& member : members) {
+        if (member.reachable && !member.knows_changes) {
+            numbers.push_back(member.number);
+        }
+    }
+    return numbers;
+}
+
+consensus::Roster roster_in_force(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const consensus::Membership membership = cluster.membership();
+    consensus::Roster roster = membership.roster();
+    if (roster.epoch.value > 0) {
+        return roster;
+    }
+    for (const RosterSetting& setting : roster_settings) {
+        std::map<std::uint64_t, std::size_t> told;
+        for (const MemberStatus& member : members) {
+            if (const auto value = member.settings.find(setting.name); value != member.settings.end()) {
+                ++told[value->second];
+            }
+        }
+        std::size_t most = std::max(told[roster.*setting.value], membership.quorum().w - 1);
+        for (const auto& [value, replicas] : told) {
+            if (replicas > most) {
+                most = replicas;
+                roster.*setting.value = value;
+            }
+        }
+    }
+    return roster;
+}
+
+}  // namespace loyal::cli

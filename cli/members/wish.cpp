@@ -1,0 +1,253 @@
+#include "cli/members/wish.h"
+
+#include <algorithm>
+#include <cctype>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "cli/terminal/replica_numbers.h"
+#include "config/assemble.h"
+#include "config/epochs.h"
+
+namespace loyal::cli {
+namespace {
+
+class RosterDraft {
+ public:
+    RosterDraft(const config::Cluster& cluster, const consensus::Roster& now, consensus::Roster unchanged,
+                const Wish& wish)
+        : cluster_(cluster), now_(now), wish_(wish), next_(std::move(unchanged)) {
+        approvers_follow_ = !wish.keep_approvers && !wish.approvers &&
+                            std::any_of(now.approvers.begin(), now.approvers.end(), [](const auto& each) {
+                                return each.name.ends_with(config::admin_name_of(""));
+                            });
+    }
+
+    [[nodiscard]] Answer<consensus::Roster> write() {
+        for (const auto& [number, description] : wish_.replace) {
+            TRY(replace(number, description));
+        }
+        for (const auto& [number, address] : wish_.move) {
+            TRY(move(number, address));
+        }
+        for (const std::uint16_t number : wish_.remove) {
+            TRY(remove(number));
+        }
+        for (const config::Description& description : wish_.add) {
+            TRY(add(description));
+        }
+        TRY(settle_approvers());
+        for (const RosterSetting& setting : roster_settings) {
+            if (const auto given = wish_.settings.find(setting.name); given != wish_.settings.end()) {
+                next_.*setting.value = given->second;
+            }
+        }
+        return next_;
+    }
+
+ private:
+    [[nodiscard]] Answer<consensus::Member*> take(std::uint16_t number) {
+        if (!named_.insert(number).second) {
+            return refuse_input(fmt::format("replica {} is named twice", number));
+        }
+        const auto found = std::find_if(next_.members.begin(), next_.members.end(),
+                                        [number](const auto& each) { return each.number == number; });
+        if (found == next_.members.end()) {
+            return refuse_input(
+                fmt::format("there is no replica {}; this cluster has {}", number, span_of(numbers_of(cluster_))));
+        }
+        return &*found;
+    }
+
+    [[nodiscard]] Answer<void> replace(std::uint16_t number, const config::Description& description) {
+        consensus::Member& member = *TRY(take(number));
+        if (member.key == description.key) {
+            return {};
+        }
+        if (description.previous_key == member.key) {
+            member.key = description.key;
+            return {};
+        }
+        const consensus::Member newcomer = TRY(newcomer_of(number, description));
+        if (description.admin_key) {
+            dismiss_admin_of(member);
+            appoint_admin_of(description);
+        }
+        member = newcomer;
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> move(std::uint16_t number, const consensus::Address& address) {
+        consensus::Member& member = *TRY(take(number));
+        const config::ReplicaEntry at = config::entry_of(cluster_, member);
+        if (address != consensus::Address{at.advertise, at.peer_port, at.client_port, at.http_port}) {
+            member.address = address;
+        }
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> remove(std::uint16_t number) {
+        if (now_.member(number) != nullptr || number >= now_.unused_number) {
+            dismiss_admin_of(*TRY(take(number)));
+            std::erase_if(next_.members, [number](const auto& each) { return each.number == number; });
+        }
+        return {};
+    }
+
+    [[nodiscard]] Answer<void> add(const config::Description& description) {
+        if (now_.member(description.key) == nullptr) {
+            next_.members.push_back(TRY(newcomer_of(next_.unused_number++, description)));
+            appoint_admin_of(description);
+        }
+        return {};
+    }
+
+    [[nodiscard]] Answer<consensus::Member> newcomer_of(std::uint16_t number,
+                                                        const config::Description& description) const {
+        if (description.previous_key) {
+            const consensus::Member* holder = now_.member(*description.previous_key);
+            return refuse_input(
+                holder != nullptr
+                    ? fmt::format("that is the next key of replica {0}: loyal members replace {0} FILE", holder->number)
+                    : "that is the next key of a replica that is no member");
+        }
+        if (!description.address) {
+            return refuse_input(
+                fmt::format("{} is a client; `loyal key new NAME --host HOST` describes a replica", description.name));
+        }
+        if (const consensus::Member* member = next_.member(description.key)) {
+            return refuse_input(fmt::format("{} is replica {} already", description.name, member->number));
+        }
+        return consensus::Member{number, description.name, description.key, *description.address};
+    }
+
+    void dismiss_admin_of(const consensus::Member& member) {
+        if (approvers_follow_) {
+            std::erase_if(next_.approvers,
+                          [&](const auto& each) { return each.name == config::admin_name_of(member.name); });
+        }
+    }
+
+    void appoint_admin_of(const config::Description& description) {
+        if (approvers_follow_ && description.admin_key) {
+            next_.approvers.push_back({config::admin_name_of(description.name), *description.admin_key});
+        }
+    }
+
+    [[nodiscard]] Answer<void> settle_approvers() {
+        next_.approvers = wish_.approvers.value_or(next_.approvers);
+        std::sort(next_.approvers.begin(), next_.approvers.end(),
+                  [](const auto& a, const auto& b) { return a.key < b.key; });
+        const auto usual = [this](const consensus::Roster& roster) {
+            return config::usual_approvals(cluster_.fault_model, roster.approvers.size());
+        };
+        std::uint64_t approvals = approvers_follow_ && now_.approvals == usual(now_) ? usual(next_) : next_.approvals;
+        if (const auto given = wish_.settings.find("approvals"); given != wish_.settings.end()) {
+            approvals = given->second;
+        }
+        if (approvals == 0 || approvals > next_.approvers.size()) {
+            return refuse_input(fmt::format(
+                "a change would need {} approvals of {} approvers; `loyal members change --set approvals=N` "
+                "sets their number in the same change, and --keep-approvers leaves them as they are",
+                approvals, next_.approvers.size()));
+        }
+        next_.approvals = static_cast<std::uint8_t>(approvals);
+        return {};
+    }
+
+    const config::Cluster& cluster_;
+    const consensus::Roster& now_;
+    const Wish& wish_;
+    consensus::Roster next_;
+    std::set<std::uint16_t> named_;
+    bool approvers_follow_ = false;
+};
+
+Answer<void> check_tolerance(consensus::FaultModel model, std::size_t now, std::size_t next, bool fewer_faults) {
+    const std::size_t least = model == consensus::FaultModel::byzantine ? 4 : 3;
+    if (next < now && next < least) {
+        return refuse(Exit::negative, "too_few",
+                      fmt::format("{} replicas would be left, and it takes {} to tolerate a fault; replace a replica "
+                                  "instead, or add one first",
+                                  next, least));
+    }
+    const std::size_t before = consensus::Quorum::of(model, now).f, after = consensus::Quorum::of(model, next).f;
+    if (after < before && !fewer_faults) {
+        return refuse(Exit::negative, "fewer_faults",
+                      fmt::format("{} replicas tolerate {} faulty, not {} as today; --fewer-faults accepts that", next,
+                                  after, before));
+    }
+    return {};
+}
+
+std::string machine_named(std::string host) {
+    std::transform(host.begin(), host.end(), host.begin(),
+                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    return host == "localhost" ? "127.0.0.1" : host;
+}
+
+}  // namespace
+
+Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& cluster, const consensus::Roster& now,
+                                                     const std::vector<consensus::Approver>& in_office,
+                                                     const Wish& wish) {
+    consensus::Roster unchanged = now.successor();
+    unchanged.approvers = in_office;
+    const consensus::Roster next = TRY(RosterDraft(cluster, now, unchanged, wish).write());
+    if (next == unchanged) {
+        return std::optional<consensus::Roster>();
+    }
+    TRY(check_tolerance(cluster.fault_model, now.members.size(), next.members.size(), wish.fewer_faults));
+    TRY(check_members_differ(cluster, next));
+    TRY(consensus::check_successor(cluster.fault_model, now, next).map_error(failure_of));
+    return std::optional(next);
+}
+
+Answer<void> check_members_differ(const config::Cluster& cluster, const consensus::Roster& next) {
+    const consensus::Membership membership = cluster.membership();
+    std::map<std::string, std::uint16_t> taken;
+    for (const consensus::Member& member : next.members) {
+        const config::ReplicaEntry entry = config::entry_of(cluster, member);
+        if (membership.roster().member(member.key) == nullptr && membership.was_ever_member(member.key)) {
+            return refuse_input(fmt::format(
+                "the key of {} was a member's before, and none comes back; make a new one with `loyal key new`",
+                entry.stem()));
+        }
+        std::vector<std::string> own{"the name " + entry.stem()};
+        for (const std::uint16_t port : {entry.peer_port, entry.client_port, entry.http_port}) {
+            own.push_back(fmt::format("port {} of {}", port, machine_named(entry.advertise)));
+        }
+        for (const std::string& what : own) {
+            if (const auto [other, is_free] = taken.emplace(what, member.number); !is_free) {
+                return refuse_input(
+                    fmt::format("replicas {} and {} would both have {}", other->second, member.number, what));
+            }
+        }
+    }
+    std::set<std::string> names;
+    for (const consensus::Approver& approver : next.approvers) {
+        if (!names.insert(approver.name).second) {
+            return refuse_input("two approvers would have the name " + approver.name);
+        }
+    }
+    return {};
+}
+
+bool serves_old_clients(const config::Cluster& cluster, const consensus::Roster& roster) {
+    const config::Cluster& founded = cluster.founded();
+    const auto known = std::count_if(roster.members.begin(), roster.members.end(), [&](const auto& each) {
+        const config::ReplicaEntry* founder = founded.replica(each.number);
+        return founder != nullptr && founder->public_key == each.key && each.address.host.empty();
+    });
+    const std::size_t believed = consensus::Quorum::of(cluster.fault_model, founded.replicas.size()).w;
+    return consensus::Quorum::of(cluster.fault_model, roster.members.size()).w <= believed &&
+           static_cast<std::size_t>(known) >= believed;
+}
+
+bool is_same_change(consensus::Roster a, const consensus::Roster& b) {
+    a.expires = b.expires;
+    return a == b;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,169 @@
+#include "cli/members/wish_words.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "cli/terminal/replica_numbers.h"
+#include "config/assemble.h"
+
+namespace loyal::cli {
+namespace {
+
+struct WordHalves {
+    std::string left;
+    std::optional<std::string> right;
+};
+
+WordHalves halves_of(const std::string& word, char between) {
+    const std::size_t at = word.find(between);
+    return {word.substr(0, at), at == std::string::npos ? std::nullopt : std::optional(word.substr(at + 1))};
+}
+
+template <class Number>
+Answer<Number> typed_number(const std::string& word, const std::string& what) {
+    Number number = 0;
+    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+    if (error != std::errc() || end != word.data() + word.size()) {
+        return refuse_input(fmt::format("\"{}\" is no {}", word, what));
+    }
+    return number;
+}
+
+Answer<std::uint16_t> typed_replica(const std::string& word) {
+    return typed_number<std::uint16_t>(word, "replica's number; `loyal members` shows them");
+}
+
+Answer<config::Description> typed_description(const std::string& file) {
+    return config::load_description(file).map_error(input_failure_of);
+}
+
+Answer<void> read_setting(Wish& wish, const std::string& word) {
+    const WordHalves setting = halves_of(word, '=');
+    const bool is_number = setting.left == "approvals" ||
+                           std::any_of(roster_settings.begin(), roster_settings.end(),
+                                       [&](const RosterSetting& each) { return setting.left == each.name; });
+    if (!setting.right || (!is_number && setting.left != "approvers")) {
+        return refuse_input(fmt::format(
+            "\"{}\": write NAME=VALUE with one of window, checkpoint_interval, history_revisions, approvals, approvers",
+            word));
+    }
+    if (is_number ? wish.settings.contains(setting.left) : wish.approvers.has_value()) {
+        return refuse_input(setting.left + " is set twice");
+    }
+    if (is_number) {
+        wish.settings[setting.left] = TRY(typed_number<std::uint64_t>(*setting.right, "number for " + setting.left));
+    } else {
+        wish.approvers.emplace();
+    }
+    return {};
+}
+
+Answer<std::pair<std::uint16_t, consensus::Address>> read_move(const std::string& word,
+                                                               const config::Cluster& cluster) {
+    const WordHalves move = halves_of(word, '='), to = halves_of(move.right.value_or(""), '/');
+    const std::uint16_t number = TRY(typed_replica(move.left));
+    const config::ReplicaEntry* entry = cluster.replica(number);
+    if (entry == nullptr) {
+        return refuse_input(
+            fmt::format("there is no replica {}; this cluster has {}", number, span_of(numbers_of(cluster))));
+    }
+    if (to.left.empty() && !to.right) {
+        return refuse_input(fmt::format("say where replica {} moves to: a host, a base port, or both", number));
+    }
+    const std::uint16_t port = TRY(typed_number<std::uint16_t>(to.right.value_or("1"), "port"));
+    if (port == 0) {
+        return refuse_input("0 is no port");
+    }
+    const std::string host = to.left.empty() ? entry->advertise : to.left;
+    const consensus::Address address = TRY(config::address_at(host, port).map_error(failure_of));
+    return std::pair(
+        number, to.right ? address : consensus::Address{host, entry->peer_port, entry->client_port, entry->http_port});
+}
+
+Answer<consensus::Approver> read_approver(const std::string& word, const consensus::Roster& roster,
+                                          const std::vector<kvstore::ClientRecord>& clients) {
+    if (word.ends_with(".toml")) {
+        const config::Description description = TRY(typed_description(word));
+        if (description.admin_key) {
+            return consensus::Approver{config::admin_name_of(description.name), *description.admin_key};
+        }
+        if (!description.is_client()) {
+            return refuse_input(word + " names no admin key");
+        }
+        return consensus::Approver{description.name, description.key};
+    }
+    const auto has_name = [&word](const auto& each) { return each.name == word; };
+    const auto approver = std::find_if(roster.approvers.begin(), roster.approvers.end(), has_name);
+    if (approver != roster.approvers.end()) {
+        return *approver;
+    }
+    const auto client = std::find_if(clients.begin(), clients.end(), has_name);
+    if (client == clients.end()) {
+        return refuse_input(fmt::format(
+            "approvers: \"{}\" is neither a client (`loyal auth list`) nor a description, FILE.toml", word));
+    }
+    return consensus::Approver{client->name, client->key};
+}
+
+}  // namespace
+
+Answer<Wish> read_wish(const WishWords& words) {
+    if (words.replace.size() + words.add.size() + words.add_here + words.remove.size() + words.move.size() +
+            words.set.size() ==
+        0) {
+        return refuse_input("say what is to change: --replace, --add, --remove, --move or --set");
+    }
+    Wish wish;
+    wish.keep_approvers = words.keep_approvers;
+    wish.fewer_faults = words.fewer_faults;
+    for (const std::string& word : words.replace) {
+        const WordHalves replacement = halves_of(word, '=');
+        const std::uint16_t number = TRY(typed_replica(replacement.left));
+        if (replacement.right) {
+            wish.replace.emplace_back(number, TRY(typed_description(*replacement.right)));
+        }
+    }
+    for (const std::string& file : words.add) {
+        wish.add.push_back(TRY(typed_description(file)));
+    }
+    for (const std::string& word : words.remove) {
+        wish.remove.push_back(TRY(typed_replica(word)));
+    }
+    for (const std::string& word : words.set) {
+        TRY(read_setting(wish, word));
+    }
+    return wish;
+}
+
+Answer<void> complete_wish(Wish& wish, const WishWords& words, const config::Cluster& cluster,
+                           const std::vector<kvstore::ClientRecord>& clients, LocalNewcomers& newcomers) {
+    const consensus::Roster roster = cluster.membership().roster();
+    for (const std::string& word : words.move) {
+        wish.move.push_back(TRY(read_move(word, cluster)));
+    }
+    for (const std::string& word : words.set) {
+        const WordHalves setting = halves_of(word, '=');
+        for (auto rest = setting.right; setting.left == "approvers" && rest;) {
+            const WordHalves list = halves_of(*rest, ',');
+            wish.approvers->push_back(TRY(read_approver(list.left, roster, clients)));
+            rest = list.right;
+        }
+    }
+    for (const std::string& word : words.replace) {
+        if (!halves_of(word, '=').right) {
+            const std::uint16_t number = TRY(typed_replica(word));
+            wish.replace.emplace_back(number, TRY(newcomers.describe(number)));
+        }
+    }
+    const auto from_files = std::count_if(wish.add.begin(), wish.add.end(),
+                                          [&](const auto& each) { return roster.member(each.key) == nullptr; });
+    auto number = static_cast<std::uint16_t>(roster.unused_number + from_files);
+    for (std::size_t i = 0; i < words.add_here; ++i) {
+        wish.add.push_back(TRY(newcomers.describe(number++)));
+    }
+    return {};
+}
+
+}  // namespace loyal::cli

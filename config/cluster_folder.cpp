@@ -1,0 +1,115 @@
+#include "config/cluster_folder.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+
+#include "config/description.h"
+#include "config/epochs.h"
+
+namespace loyal::config {
+namespace {
+
+using Standing = FolderReplica::Standing;
+
+struct Intended {
+    std::uint32_t epoch = 0;
+    std::uint16_t number = 0;
+    friend auto operator<=>(const Intended&, const Intended&) = default;
+};
+
+std::string name_for(const Intended& intended) {
+    return fmt::format("replica-{}.{}", intended.number, intended.epoch);
+}
+
+// A name has one text: whatever was misread here shows when it is written again.
+std::optional<Intended> intended_by(const std::string& name) {
+    Intended intended;
+    const char* end = name.data() + name.size();
+    (void)std::from_chars(name.data() + (name.find('-') + 1), end, intended.number);
+    (void)std::from_chars(name.data() + (name.find('.') + 1), end, intended.epoch);
+    return name_for(intended) == name ? std::optional(intended) : std::nullopt;
+}
+
+std::map<Intended, ReplicaEntry> made_here(const Cluster& cluster) {
+    std::map<Intended, ReplicaEntry> made;
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(cluster.directory / "data", error), end; !error && at != end;
+         at.increment(error)) {
+        const std::string name = at->path().stem().string();
+        const auto intended = at->path().extension() == ".toml" ? intended_by(name) : std::nullopt;
+        const auto description = intended ? load_description(at->path()) : fail(Errc::not_found, "");
+        if (description && description->address) {
+            made[*intended] = entry_of(cluster, {intended->number, name, description->key, *description->address});
+        }
+    }
+    return made;
+}
+
+bool is_present(const std::filesystem::path& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(path, ignored);
+}
+
+}  // namespace
+
+// Who made their own key has it, and its description, beside cluster.toml.
+FolderReplica in_folder(const Cluster& cluster, const ReplicaEntry& entry) {
+    const std::filesystem::path& folder = cluster.directory;
+    const std::string stem = entry.stem();
+    FolderReplica replica{entry,
+                          Standing::member,
+                          folder / "keys" / (stem + ".key"),
+                          folder / "data" / stem,
+                          folder / "run" / (stem + ".pid"),
+                          folder / "run" / (stem + ".log"),
+                          {}};
+    if (!is_present(replica.key) && is_present(folder / (stem + ".key"))) {
+        replica.key = folder / (stem + ".key");
+    }
+    const ReplicaEntry* founder = cluster.founded().replica(entry.id);
+    for (const auto& path : {folder / (stem + ".toml"), newcomer_description(cluster, stem)}) {
+        if ((founder == nullptr || founder->name != entry.name) && is_present(path)) {
+            replica.description = path;
+        }
+    }
+    return replica;
+}
+
+std::vector<FolderReplica> replicas_of_folder(const Cluster& cluster) {
+    std::vector<FolderReplica> all;
+    const auto add = [&](const ReplicaEntry& entry, Standing standing) {
+        if (std::none_of(all.begin(), all.end(), [&](const auto& each) { return each.entry.stem() == entry.stem(); })) {
+            all.push_back(in_folder(cluster, entry));
+            all.back().standing = standing;
+        }
+    };
+    for (const ReplicaEntry& entry : cluster.replicas) {
+        add(entry, Standing::member);
+    }
+    const consensus::Membership membership = cluster.membership();
+    const std::uint32_t now = membership.epoch().value;
+    for (std::uint32_t epoch = now; epoch-- > 0;) {
+        for (const consensus::Member& member : membership.roster(consensus::Epoch(epoch)).members) {
+            add(entry_of(cluster, member), epoch + 1 == now ? Standing::leaver : Standing::gone);
+        }
+    }
+    for (const auto& [intended, entry] : made_here(cluster)) {
+        add(entry, intended.epoch > now ? Standing::newcomer : Standing::gone);
+    }
+    std::stable_sort(all.begin(), all.end(), [](const auto& a, const auto& b) { return a.standing < b.standing; });
+    return all;
+}
+
+std::string newcomer_name(const Cluster& cluster, std::uint16_t number) {
+    return name_for({cluster.membership().epoch().value + 1, number});
+}
+
+// With the data, not with the keys: those may outlive the cluster.
+std::filesystem::path newcomer_description(const Cluster& cluster, const std::string& name) {
+    return cluster.directory / "data" / (name + ".toml");
+}
+
+}  // namespace loyal::config
