@@ -6,6 +6,8 @@
 #include <cstdio>
 #include <ctime>
 
+#include "base/daemon.h"
+
 namespace loyal {
 namespace {
 
@@ -28,7 +30,7 @@ std::string time_now() {
 // One write(2) a line, so that lines of several threads do not mix.
 void print_line(std::string_view name, int code, const std::string& message) noexcept {
     try {
-        std::string line = time_now();
+        std::string line = (stderr_is_journal() ? "<2>" : "") + time_now();
         line.append("fatal: ").append(name).append(" (exit ").append(std::to_string(code)).append("): ");
         for (const char letter : message) {
             line.push_back(letter == '\n' || letter == '\r' ? ' ' : letter);

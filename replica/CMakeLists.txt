@@ -19,8 +19,10 @@ loyal_library(loyal_replica
         links/link_set.cpp links/listener.cpp links/peer_transport.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
         workers/verify_pool.cpp host.cpp replica_epochs.cpp links/epoch_watch.cpp
-    PUBLIC loyal_node loyal_control loyal_config loyal_scout loyal_crypto Boost::headers Threads::Threads
-    PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
+        operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/local_setup.cpp
+        operations/log.cpp operations/operations.cpp check.cpp
+    PUBLIC loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads
+    PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 
 add_executable(loyald main.cpp)
 target_link_libraries(loyald PRIVATE loyal_replica CLI11::CLI11 spdlog::spdlog loyal_flags)

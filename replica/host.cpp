@@ -10,6 +10,7 @@
 
 #include "base/files.h"
 #include "config/epochs.h"
+#include "config/ports.h"
 
 namespace loyal::replica {
 namespace {
@@ -194,6 +195,9 @@ std::optional<consensus::Member> Host::last_as(const crypto::PublicKey& key) con
 
 config::ReplicaEntry Host::entry_as(const consensus::Member& member) const {
     config::ReplicaEntry entry = config::entry_of(cluster_, member);
+    if (entry.http_listen.empty() && config::is_loopback(entry.listen)) {
+        entry.http_listen = entry.listen;  // --listen opens no HTTP
+    }
     entry.listen = listen_.empty() ? entry.listen : listen_;
     return entry;
 }

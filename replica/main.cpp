@@ -1,6 +1,5 @@
 // loyald: one replica. Start-up checks everything that can be checked and says what is wrong and what to do about it,
 // each kind of failure with its own exit code (base/fatal.h).
-#include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/prctl.h>
 
@@ -16,8 +15,10 @@
 
 #include "base/daemon.h"
 #include "base/fast_paths.h"
+#include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
+#include "replica/operations/log.h"
 #include "replica/replica.h"
 
 namespace {
@@ -25,16 +26,19 @@ namespace {
 using loyal::fatal;
 using loyal::FatalCode;
 using loyal::replica::Host;
+using loyal::replica::log_as;
+using loyal::replica::Operations;
 
 [[maybe_unused]] constexpr long memory_kept_ms = 2'000;
 
 struct Arguments {
     std::string config = ".";
     loyal::replica::HostOptions host;
+    loyal::replica::LocalOptions local;
     bool init = false;
+    bool check = false;
     std::string fault;
     std::string start_after;
-    std::string log_level = "info";
     std::vector<std::string> all;  // the program's name first
 };
 
@@ -49,27 +53,30 @@ void define(CLI::App& app, Arguments& arguments) {
         "names it, and then takes part. Right for every later start, too");
     app.add_option("--listen", arguments.host.listen,
                    "address to bind (default: `listen` in cluster.toml; else its own address, or all for a host name)");
-    app.add_flag("--init", arguments.init, "create the data folder of a replica that never ran, and exit")
-        ->excludes(join);
+    app.add_option("--local", arguments.local.file,
+                   "this machine's settings for log, audit log and HTTP, which SIGHUP reads again (default: "
+                   "NAME.local.toml beside cluster.toml, for the key NAME.key)");
+    CLI::Option* init =
+        app.add_flag("--init", arguments.init, "create the data folder of a replica that never ran, and exit")
+            ->excludes(join);
+    app.add_flag("--check", arguments.check,
+                 "say everything that is wrong with these options and files, and whether peers answer; change nothing")
+        ->excludes(init);
     app.add_option("--fault", arguments.fault,
                    "experiments: misbehave from the start, as in \"byzantine silent\" (see `loyal fault set --help`)");
     app.add_option("--start-after", arguments.start_after,
                    "experiments: be down for so long first, as in 3s, holding neither ports nor the data folder");
-    app.add_option("--log-level", arguments.log_level, "trace, debug, info, warn, error")
+    app.add_option("--log-file", arguments.local.log_file,
+                   "append the log to this file, which SIGHUP opens anew (default: standard error)");
+    app.add_option("--log-level", arguments.local.log_level, "trace, debug, info (default), warn, error")
         ->check(CLI::IsMember({"trace", "debug", "info", "warn", "error"}));
     app.set_version_flag("--version", std::string("loyald ") + LOYAL_VERSION);
     app.footer("Example: loyald --config loyal-cluster/cluster.toml --id 0");
 }
 
-void log_as(const std::string& replica) {
-    spdlog::set_pattern(loyal::log_pattern("replica=" + replica));
-}
-
 void start_logging(const Arguments& arguments) {
-    auto logger = spdlog::stderr_logger_mt("loyald");
-    logger->set_level(spdlog::level::from_str(arguments.log_level));
-    logger->flush_on(spdlog::level::info);
-    spdlog::set_default_logger(std::move(logger));
+    loyal::replica::start_log();
+    loyal::replica::set_log_level(arguments.local.log_level.empty() ? "info" : arguments.local.log_level);
     log_as(arguments.host.id ? std::to_string(*arguments.host.id) : "?");
 }
 
@@ -101,8 +108,11 @@ loyal::config::Cluster load(const Arguments& arguments) {
 }
 
 template <class T>
-T or_fatal(loyal::replica::StartResult<T> result) {
+T or_fatal(loyal::replica::StartResult<T> result, Operations* running = nullptr) {
     if (!result) {
+        if (running != nullptr) {
+            running->stop(std::string(name_of(result.error().code)));
+        }
         fatal(result.error().code, result.error().message);
     }
     if constexpr (!std::is_void_v<T>) {
@@ -143,34 +153,35 @@ void stay_down(const Arguments& arguments) {
     std::this_thread::sleep_for(std::chrono::milliseconds(*down_ms));
 }
 
-[[noreturn]] void end(const Host& host, FatalCode code, const std::string& why) {
+[[noreturn]] void end(const Host& host, Operations& operations, FatalCode code, const std::string& why) {
     loyal::replica::mark_stopped(host.data());
+    operations.stop(std::string(name_of(code)));
     fatal(code, why);
 }
 
 // One Replica for each epoch.
-void serve(const Arguments& arguments, Host& host, loyal::replica::OpenedData& data) {
+void serve(const Arguments& arguments, Host& host, Operations& operations, loyal::replica::OpenedData& data) {
     auto [fault, source] = choose_fault(arguments, host);
     loyal::replica::hold_signals(true);
     for (;;) {
         if (host.is_long_gone()) {
-            end(host, FatalCode::retired, host.retire());
+            end(host, operations, FatalCode::retired, host.retire());
         }
         log_as(host.label());
-        auto replica =
-            std::make_unique<loyal::replica::Replica>(loyal::replica::ReplicaOptions{fault, arguments.all}, host, data);
+        auto replica = std::make_unique<loyal::replica::Replica>(loyal::replica::ReplicaOptions{fault, arguments.all},
+                                                                 host, operations, data);
         if (const auto begun = replica->begin_first_fault(); !begun && !source.empty()) {
-            end(host, FatalCode::config, source + ": " + begun.error().message);
+            end(host, operations, FatalCode::config, source + ": " + begun.error().message);
         } else if (!begun) {
             spdlog::warn("event=fault_ended why=\"{}\"", begun.error().message);
         }
         if (const auto listening = replica->listen(); !listening) {
-            end(host, FatalCode::port_in_use, listening.error().message);
+            end(host, operations, FatalCode::port_in_use, listening.error().message);
         }
         loyal::replica::Ending ending = replica->run();
         replica.reset();
         if (ending.retired) {
-            end(host, FatalCode::retired, host.retire());
+            end(host, operations, FatalCode::retired, host.retire());
         }
         if (!ending.next) {
             return loyal::replica::mark_stopped(host.data());
@@ -178,13 +189,16 @@ void serve(const Arguments& arguments, Host& host, loyal::replica::OpenedData& d
         fault = ending.fault;
         source.clear();
         host.enter(std::move(*ending.next));
-        or_fatal(loyal::replica::reopen_data_folder(host.cluster(), data, ending.state_is_whole));
+        or_fatal(loyal::replica::reopen_data_folder(host.cluster(), data, ending.state_is_whole), &operations);
     }
 }
 
 int run(const Arguments& arguments) {
     if (const auto known = loyal::leave_out_fast_paths(); !known) {
         fatal(FatalCode::config, known.error().message);
+    }
+    if (arguments.check) {
+        return loyal::replica::check_start(arguments.config, arguments.host, arguments.local);
     }
     Host host = or_fatal(Host::find(load(arguments), arguments.host));
     log_as(host.label());
@@ -198,12 +212,17 @@ int run(const Arguments& arguments) {
         std::printf("created %s for replica %s; start it without --init\n", host.data().c_str(), host.label().c_str());
         return 0;
     }
-    auto data = or_fatal(loyal::replica::open_data_folder(host.cluster(), host.birth(), host.data()));
+    const std::unique_ptr<Operations> operations =
+        or_fatal(Operations::start(arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path()}));
+    auto data =
+        or_fatal(loyal::replica::open_data_folder(host.cluster(), host.birth(), host.data(), &operations->audit()),
+                 operations.get());
     if (const auto kept = host.keep(host.cluster().membership()); !kept) {
-        end(host, loyal::replica::fatal_code_of(kept.error().code), kept.error().message);
+        end(host, *operations, loyal::replica::fatal_code_of(kept.error().code), kept.error().message);
     }
     host.enter(host.cluster());
-    serve(arguments, host, data);
+    serve(arguments, host, *operations, data);
+    operations->stop("signal");
     return 0;
 }
 
@@ -221,6 +240,7 @@ int main(int argc, char** argv) {
         return code == 0 ? 0 : static_cast<int>(FatalCode::config);
     }
     loyal::prepare_to_serve();
+    loyal::replica::hold_hangups();
     keep_memory_for_a_while();
     loyal::crypto::initialize();
     start_logging(arguments);

@@ -381,9 +381,26 @@ void add_health(Page& page, const Report& report) {
                static_cast<double>(report.oldest_request_ms.value_or(0)) / 1'000);
 }
 
+void add_operations(Page& page, const OperationsReport& report) {
+    if (report.certificate_expiry_s) {
+        page.gauge("loyal_http_certificate_expiry_timestamp_seconds",
+                   "When the first certificate of this port's chain ends; absent without TLS.",
+                   *report.certificate_expiry_s);
+    }
+    if (report.key_expiry_s) {
+        page.gauge("loyal_key_expiry_timestamp_seconds",
+                   "When the replica's key is as old as max_age; absent without one.", *report.key_expiry_s);
+    }
+    page.gauge("loyal_reload_failed", "1 while the last SIGHUP has met a mistake.", report.reload_failed ? 1 : 0);
+    page.counter("loyal_audit_entries_total", "Entries written to the audit log.", report.audit.entries);
+    page.counter("loyal_audit_suppressed_total", "Refusals that the audit log has only counted.",
+                 report.audit.suppressed);
+    page.counter("loyal_audit_lost_total", "Entries of the audit log that could not be written.", report.audit.lost);
+}
+
 }  // namespace
 
-std::string metrics_text(const Report& report) {
+std::string metrics_text(const Report& report, const OperationsReport& operations) {
     Page page(report);
     add_protocol(page, report);
     add_members(page, report);
@@ -394,6 +411,7 @@ std::string metrics_text(const Report& report) {
     add_links(page, report);
     add_resources(page, report);
     add_health(page, report);
+    add_operations(page, operations);
     return page.text();
 }
 

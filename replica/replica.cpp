@@ -62,16 +62,6 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     return result;
 }
 
-// A terminal that closes sends it, and who rotates logs: no reason to end.
-void note_hangups(asio::signal_set& hangups) {
-    hangups.async_wait([&hangups](const boost::system::error_code& error, int) {
-        if (!error) {
-            spdlog::info("event=hangup text=\"SIGHUP changes nothing here; SIGTERM ends the replica\"");
-            note_hangups(hangups);
-        }
-    });
-}
-
 std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
     std::vector<std::uint16_t> numbers;
     for (const config::ReplicaEntry& member : cluster.replicas) {
@@ -88,15 +78,16 @@ constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
 void hold_signals(bool held) {
     sigset_t signals;
     ::sigemptyset(&signals);
-    for (const int signal : {SIGTERM, SIGINT, SIGHUP}) {
+    for (const int signal : {SIGTERM, SIGINT}) {
         ::sigaddset(&signals, signal);
     }
     ::pthread_sigmask(held ? SIG_BLOCK : SIG_UNBLOCK, &signals, nullptr);
 }
 
-Replica::Replica(ReplicaOptions options, Host& host, OpenedData& data)
+Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, OpenedData& data)
     : options_(std::move(options)),
       host_(host),
+      operations_(operations),
       cluster_(host.cluster()),
       identity_(host.key()),
       data_(data),
@@ -119,8 +110,16 @@ Replica::Replica(ReplicaOptions options, Host& host, OpenedData& data)
                             [this](Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
                                 on_client_frames(link, client, std::move(frames));
                             },
-                            [this](LinkId link) { on_client_down(link); }}),
-      http_(loop_, [this](const std::string& path) { return http_answer(path); }),
+                            [this](LinkId link) { on_client_down(link); },
+                            [this](const std::string& address, const std::string& why) {
+                                operations_.audit().handshake_failed("client", address, why);
+                            }}),
+      http_(
+          loop_, [this](const std::string& path) { return http_answer(path); },
+          HttpDoor{[this] { return operations_.http_access(); },
+                   [this](const std::string& address, const std::string& why) {
+                       operations_.audit().turned_away("http", address, why);
+                   }}),
       epochs_(loop_, membership_, identity_.public_key(), own_.peer_port,
               [this](ByteView handovers) { take_handovers(handovers); }),
       first_fault_(first_model()),
@@ -145,6 +144,7 @@ Replica::Replica(ReplicaOptions options, Host& host, OpenedData& data)
             },
             [this] { flush(); });
     }
+    workers_.executor_options.witness = data_.witness;
     if (data_.state.machine) {
         clients_.set_clients(data_.state.machine->clients());
         workers_.open_state(data_.state);
@@ -156,12 +156,10 @@ Result<void> Replica::listen() {
     close_other_ports();
     TRY(peers_.listen(own_, &host_.ports));
     TRY(clients_.listen(own_, &host_.ports));
-    return http_.listen(own_.http_listen.empty() ? own_.listen : own_.http_listen, own_.http_port);
+    return http_.listen(operations_.http_host(own_), own_.http_port, &host_.ports);
 }
 
 Ending Replica::run() {
-    asio::signal_set hangups(loop_, SIGHUP);
-    note_hangups(hangups);
     signals_.add(SIGTERM);
     signals_.add(SIGINT);
     signals_.async_wait([this](const boost::system::error_code& error, int signal) {

@@ -38,6 +38,7 @@
 #include "replica/links/refusal_news.h"
 #include "replica/node/node.h"
 #include "replica/node/serve_committed.h"
+#include "replica/operations/operations.h"
 #include "replica/pace.h"
 #include "replica/report.h"
 #include "replica/stage_times.h"
@@ -60,13 +61,13 @@ struct Ending {
     std::string fault = "none";  // the lies or crashes in force
 };
 
-// SIGTERM, SIGINT and SIGHUP wait while no Replica runs. Threads that are started meanwhile never get them.
+// SIGTERM and SIGINT wait while no Replica runs. Threads that are started meanwhile never get them.
 void hold_signals(bool held);
 
 class Replica final : private NodePort {
  public:
     // `host` and `data` outlive it.
-    Replica(ReplicaOptions options, Host& host, OpenedData& data);
+    Replica(ReplicaOptions options, Host& host, Operations& operations, OpenedData& data);
     ~Replica() override = default;
     Replica(const Replica&) = delete;
     Replica& operator=(const Replica&) = delete;
@@ -209,6 +210,7 @@ class Replica final : private NodePort {
     // ---- Operators (replica_report.cpp)
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
+    [[nodiscard]] AuditLog::Caller caller_of(LinkId link, const consensus::ClientId& client) const;
     void watch_progress();
     void watch_clock();
     void keep_clock();
@@ -247,6 +249,7 @@ class Replica final : private NodePort {
 
     ReplicaOptions options_;
     Host& host_;
+    Operations& operations_;
     const config::Cluster& cluster_;
     const crypto::Identity& identity_;
     OpenedData& data_;

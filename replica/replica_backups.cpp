@@ -8,7 +8,11 @@ namespace loyal::replica {
 
 void Replica::serve_client(LinkId link, const consensus::ClientId& client, ServeClient task) {
     const std::uint64_t nonce = task.nonce;
+    if (clients_.is_operator(client) && !task.request) {
+        operations_.audit().served(caller_of(link, client), "backup");
+    }
     if (!clients_.is_operator(client)) {
+        operations_.audit().denied(caller_of(link, client), "backup");
         answer_operator(link, wire::Refusal{self_,
                                             wire::RefusalCode::not_allowed,
                                             true,
@@ -26,6 +30,9 @@ void Replica::serve_client(LinkId link, const consensus::ClientId& client, Serve
 void Replica::prove_to_client(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
     const kvstore::ClientRecord* record = clients_.clients().find(client);
     const bool may_read = record != nullptr && kvstore::may(*record, {ask.key, std::nullopt}, kvstore::right_read);
+    if (!may_read) {
+        operations_.audit().denied(caller_of(link, client), "proof", kvstore::Range{ask.key});
+    }
     if (may_read && workers_.background.submit_client({link, ask.nonce, std::nullopt, std::move(ask.key)})) {
         return;
     }

@@ -309,6 +309,7 @@ void Replica::answer_control(LinkId link, const consensus::ClientId& client, con
         answer_operator(link, wire::Refusal{self_, code, true, {}, request.nonce, std::move(why)});
     };
     if (!clients_.is_operator(client)) {
+        operations_.audit().denied(caller_of(link, client), "order");
         refuse_with(wire::RefusalCode::not_allowed, "only a client with the admin right may give orders to a replica");
         return;
     }
@@ -321,6 +322,9 @@ void Replica::answer_control(LinkId link, const consensus::ClientId& client, con
     if (!experiments_ && faults::is_experiment(*command)) {
         refuse_with(wire::RefusalCode::not_allowed, "this cluster was not initialised with --experiments");
         return;
+    }
+    if (faults::is_experiment(*command)) {
+        operations_.audit().served(caller_of(link, client), "order", request.command);
     }
     const Result<std::string> done = answer(*command);
     if (!done) {

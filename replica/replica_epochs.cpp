@@ -129,7 +129,8 @@ Result<void> Replica::listen_as(const config::ReplicaEntry& next) {
 void Replica::close_other_ports() {
     std::erase_if(host_.ports, [this](const auto& kept) {
         const auto& [address, port] = kept.first;
-        return address != own_.listen || (port != own_.peer_port && port != own_.client_port);
+        const bool is_of_links = address == own_.listen && (port == own_.peer_port || port == own_.client_port);
+        return !is_of_links && kept.first != std::pair(operations_.http_host(own_), own_.http_port);
     });
 }
 

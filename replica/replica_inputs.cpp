@@ -23,6 +23,11 @@ constexpr std::size_t turns_max = 128;                    // of a batch: the pro
 // Longer messages always go to a worker: votes and small envelopes are shorter.
 constexpr std::size_t check_here_bytes_max = 1024;
 
+bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
+    return answer && !answer->result.empty() &&
+           answer->result.front() == static_cast<std::uint8_t>(kvstore::Status::denied);
+}
+
 bool take_one(std::size_t& left) {
     const bool any = left > 0;
     left -= any ? 1 : 0;
@@ -56,6 +61,7 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
 }
 
 void Replica::on_peer_refused(const std::string& address, const std::string& why) {
+    operations_.audit().handshake_failed("peer", address, why);
     if (callers_refused_.is_new(address, why, RefusalNews::Clock::now())) {
         // Not everybody goes through a change of members at the same moment.
         const bool is_usual = why.starts_with("wrong epoch") || node_.standing().change() != nullptr;
@@ -268,8 +274,16 @@ void Replica::on_executor_result(ExecutorResult result) {
         if (!answer->answer && answer->answer.error().code == Errc::io) {
             alarms_.set("state", "the state store cannot be read: " + answer->answer.error().message);
         }
+        if (const auto client = is_denial(answer->answer) ? client_of_.find(answer->link) : client_of_.end();
+            client != client_of_.end()) {
+            operations_.audit().denied(caller_of(answer->link, client->second), "", answer->request.query);
+        }
         node_.read_done(answer->link, answer->request, answer->lock, answer->answer);
     } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
+        if (changes->denied) {
+            operations_.audit().denied(caller_of(0, changes->denied->client), "watch",
+                                       range_of(changes->denied->query));
+        }
         node_.changes_read(changes->ticket, changes->page, changes->revision);
     } else if (const auto* failed = std::get_if<StateFailed>(&result)) {
         lose_state(failed->error.message);

@@ -174,7 +174,7 @@ void Replica::install(StateRebuilt whole) {
     remove_other_generations(data_.path, whole.state.generation);
     data_.state = std::move(whole.state);
     // What was committed since the background thread looked.
-    const auto again = execute_again(*data_.state.machine, *data_.log);
+    const auto again = execute_again(*data_.state.machine, *data_.log, data_.witness);
     must(again, "the blocks of the consensus log cannot be executed");
     auto recovered = recover_with(data_.state, *data_.log);
     must(recovered, "the consensus log cannot be read");

@@ -210,9 +210,15 @@ Report Replica::report() const {
     return r;
 }
 
+AuditLog::Caller Replica::caller_of(LinkId link, const consensus::ClientId& client) const {
+    const Link* from = clients_.find(link);
+    return {clients_.clients().find(client),
+            from == nullptr ? "" : from->remote().substr(0, from->remote().rfind(':'))};
+}
+
 HttpAnswer Replica::http_answer(const std::string& path) const {
     if (path == "/metrics") {
-        return {200, "text/plain; version=0.0.4", metrics_text(report())};
+        return {200, "text/plain; version=0.0.4", metrics_text(report(), operations_.report())};
     }
     if (path == "/health") {
         const Report now = report();

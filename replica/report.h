@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "replica/node/node.h"
+#include "replica/operations/operations_report.h"
 #include "replica/pace.h"
 #include "replica/stage_times.h"
 #include "replica/workers/durations.h"
@@ -96,7 +97,7 @@ struct Report {
 // "fetching the state of height 640, 31 %".
 [[nodiscard]] std::string progress_text(const KeeperStatus& state);
 
-[[nodiscard]] std::string metrics_text(const Report& report);
+[[nodiscard]] std::string metrics_text(const Report& report, const OperationsReport& operations = {});
 [[nodiscard]] std::string status_json(const Report& report);
 [[nodiscard]] std::string health_json(const Report& report);
 

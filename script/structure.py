@@ -44,6 +44,7 @@ replica/node        :
 replica/disk        :
 replica/links       :
 replica/workers     : replica/node replica/disk
+replica/operations  : replica/disk replica/links
 sim                 : base crypto consensus kvstore wire faults client replica/node
 lab                 : base crypto consensus config faults client sim
 lab/plan            :

@@ -355,7 +355,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
         data.state.machine.reset();
         return {};
     }
-    const auto again = execute_again(*data.state.machine, *data.log);
+    const auto again = execute_again(*data.state.machine, *data.log, data.witness);
     if (!again) {
         return lose_state(data, again.error());
     }
@@ -448,7 +448,7 @@ StartResult<void> create_data_folder(const config::Birth& birth, const fs::path&
 }
 
 StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
-                                         const fs::path& given) {
+                                         const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
     const auto begun = std::chrono::steady_clock::now();
     std::vector<std::string> warnings;
@@ -459,6 +459,7 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
                       lock.error().message);
     }
     OpenedData data{path, std::move(*lock)};
+    data.witness = witness;
     data.warnings = std::move(warnings);
     TRY(check_marks(cluster, path, data.crashed_before));
     DiskReserve(path).leave_room_to_start();
@@ -480,7 +481,7 @@ StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData&
     data.log->set_checkpoints(cluster.membership().grid());
     const auto resume = [&]() -> Result<void> {
         TRY(open_machine(state_setup(cluster, data.path, data.disk_faults), data.state));
-        data.executed_again = TRY(execute_again(*data.state.machine, *data.log));
+        data.executed_again = TRY(execute_again(*data.state.machine, *data.log, data.witness));
         data.recovered = TRY(recover_with(data.state, *data.log));
         data.recovered.votes_lost.clear();  // of this process' start; whether that still holds the voting state says
         return {};

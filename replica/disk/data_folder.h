@@ -53,13 +53,15 @@ struct OpenedData {
     std::uint64_t opened_in_ms = 0;
     std::uint64_t executed_again = 0;        // blocks above the state on disk
     std::vector<std::string> warnings = {};  // worth a line each in the log of the process
+    ExecutionWitness* witness = nullptr;     // of all that the state in force executes
 };
 
 // `--init`: makes the folder (0700) and its birth record. An error when it is there already.
 [[nodiscard]] StartResult<void> create_data_folder(const config::Birth& birth, const std::filesystem::path& path);
 // What was lost is made anew, except under crash_mode = stop (FatalCode::data_missing).
 [[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
-                                                       const std::filesystem::path& path);
+                                                       const std::filesystem::path& path,
+                                                       ExecutionWitness* witness = nullptr);
 // For the next epoch, after every thread that used it has ended in order. With `state_is_whole` log and store stay
 // open, which takes no time that grows with them.
 [[nodiscard]] StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data,

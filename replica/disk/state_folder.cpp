@@ -184,14 +184,17 @@ Result<void> open_machine(const StateSetup& setup, OpenState& state) {
 }
 
 Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
-                                    std::uint64_t blocks_max) {
+                                    ExecutionWitness* witness, std::uint64_t blocks_max) {
+    if (witness != nullptr) {
+        witness->begins_at(machine);
+    }
     std::uint64_t blocks = 0;
     for (; blocks < blocks_max; ++blocks) {
         const auto block = log.committed_block(machine.executed().next());
         if (!block || !*block) {
             break;  // from here on the peers have it: damage of the log is not damage of the state
         }
-        const auto executed = machine.execute(***block, kvstore::Changes::left_out);
+        const auto executed = execute_before(witness, machine, ***block, kvstore::Changes::left_out);
         if (!executed) {
             return tl::unexpected(executed.error());
         }

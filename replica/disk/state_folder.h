@@ -13,6 +13,7 @@
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
+#include "replica/disk/execution_witness.h"
 #include "replica/disk/faulty_store.h"
 
 namespace loyal::replica {
@@ -62,8 +63,9 @@ void remove_other_generations(const std::filesystem::path& data, std::uint64_t i
 // Machine and checkpoints of `state.store`. Errc::unavailable: it is under construction; corrupted: it is damaged.
 [[nodiscard]] Result<void> open_machine(const StateSetup& setup, OpenState& state);
 // Executes what the log holds above the machine's state again, one block at a time, at most `blocks_max`, and writes
-// generations as it goes. Gives how many blocks there were.
+// generations as it goes. Gives how many blocks there were. `witness` may be null.
 [[nodiscard]] Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
+                                                  ExecutionWitness* witness,
                                                   std::uint64_t blocks_max = ~std::uint64_t{0});
 // What a core begins with, for a machine that is whole (Recovered).
 [[nodiscard]] Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore::ConsensusLog& log);

@@ -65,6 +65,12 @@ void ClientLinks::link_down(Link& link, const std::string& /*why*/) {
     events_.down(link.id());
 }
 
+void ClientLinks::handshake_failed(const Link& link, const std::string& why) {
+    if (events_.refused) {
+        events_.refused(link.remote().substr(0, link.remote().rfind(':')), why);
+    }
+}
+
 Link* ClientLinks::find(std::uint64_t link) const {
     const auto found = links().find(link);
     return found == links().end() ? nullptr : found->second.get();

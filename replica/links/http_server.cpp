@@ -1,8 +1,10 @@
 #include "replica/links/http_server.h"
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ssl/stream.hpp>
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
+#include <set>
 #include <utility>
 
 #include "replica/links/listener.h"
@@ -16,58 +18,143 @@ namespace http = beast::http;
 using asio::ip::tcp;
 
 constexpr std::size_t connections_max = 64;
+constexpr std::size_t connections_of_host_max = 16;  // but of this one
 constexpr std::uint32_t header_bytes_max = 8U << 10U;
 constexpr std::uint64_t body_bytes_max = 1024;
-constexpr std::chrono::seconds request_timeout{10};
+constexpr std::chrono::seconds request_timeout{10}, tls_handshake_timeout{5};
+// Each costs the loop a signature.
+constexpr std::chrono::milliseconds tls_handshake_spacing{40};
+
+// Nothing: no such header.
+std::optional<std::string_view> bearer_of(std::string_view authorization) {
+    constexpr std::string_view scheme = "Bearer ";
+    if (!beast::iequals(authorization.substr(0, scheme.size()), scheme)) {
+        return std::nullopt;
+    }
+    return authorization.substr(std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
+}
+
+// Digests have one length, so the time says nothing of the token's either.
+bool is_token(std::string_view shown, const crypto::Digest& token) {
+    return CRYPTO_memcmp(HttpAccess::digest_of_token(shown).bytes.data(), token.bytes.data(), token.bytes.size()) == 0;
+}
 
 }  // namespace
 
 struct HttpServer::State {
-    State(asio::io_context& io, std::function<HttpAnswer(const std::string&)> on_get)
-        : loop(io), answer(std::move(on_get)) {}
+    State(asio::io_context& io, std::function<HttpAnswer(const std::string&)> on_get, HttpDoor its_door)
+        : loop(io), answer(std::move(on_get)), door(std::move(its_door)) {}
+
+    [[nodiscard]] std::shared_ptr<const HttpAccess> access() const { return door.access ? door.access() : for_anybody; }
+
     asio::io_context& loop;
     std::function<HttpAnswer(const std::string&)> answer;
+    HttpDoor door;
+    const std::shared_ptr<const HttpAccess> for_anybody = std::make_shared<const HttpAccess>();
     std::shared_ptr<Listener> listener;
-    std::size_t connections = 0;
+    std::multiset<asio::ip::address> connections;
+    std::chrono::steady_clock::time_point next_handshake;
     bool stopped = false;
 };
 
 // Lives as long as an operation of it is under way.
 class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
  public:
-    Connection(std::shared_ptr<State> server, tcp::socket socket)
-        : server_(std::move(server)), stream_(std::move(socket)) {
-        ++server_->connections;
-    }
-    ~Connection() { --server_->connections; }
+    Connection(std::shared_ptr<State> server, tcp::socket socket, const asio::ip::address& from)
+        : server_(std::move(server)),
+          counted_(server_->connections.insert(from)),
+          stream_(std::move(socket)),
+          turn_(server_->loop) {}
+    ~Connection() { server_->connections.erase(counted_); }
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
+
+    void start() {
+        begun_with_ = server_->access();
+        if (!begun_with_->tls) {
+            return read();
+        }
+        server_->next_handshake = std::max(server_->next_handshake, std::chrono::steady_clock::now());
+        turn_.expires_at(server_->next_handshake);
+        server_->next_handshake += tls_handshake_spacing;
+        turn_.async_wait([self = shared_from_this()](const beast::error_code&) { self->shake_hands(); });
+    }
+
+ private:
+    void shake_hands() {
+        SSL* const session = server_->stopped ? nullptr : SSL_new(begun_with_->tls->get());
+        if (session == nullptr) {
+            return;
+        }
+        tls_.emplace(stream_, session);
+        stream_.expires_after(tls_handshake_timeout);
+        tls_->async_handshake(asio::ssl::stream_base::server, [self =
+                                                                   shared_from_this()](const beast::error_code& error) {
+            if (!error) {
+                self->read();
+            } else if (const long verdict = SSL_get_verify_result(self->tls_->native_handle()); verdict != X509_V_OK) {
+                self->tell_refused(std::string("certificate: ") + X509_verify_cert_error_string(verdict));
+            }
+        });
+    }
 
     void read() {
         parser_.emplace();
         parser_->header_limit(header_bytes_max);
         parser_->body_limit(body_bytes_max);
         stream_.expires_after(request_timeout);
-        http::async_read(stream_, buffer_, *parser_,
-                         [self = shared_from_this()](const beast::error_code& error, std::size_t) {
-                             if (!error && !self->server_->stopped) {
-                                 self->respond();
-                             } else if (error != http::error::end_of_stream && error != beast::error::timeout) {
-                                 self->refuse(error);
-                             }
-                         });
+        auto then = [self = shared_from_this()](const beast::error_code& error, std::size_t) {
+            if (!error && !self->server_->stopped) {
+                self->respond();
+            } else if (error != http::error::end_of_stream && error != beast::error::timeout) {
+                self->refuse(error);
+            }
+        };
+        if (tls_) {
+            http::async_read(*tls_, buffer_, *parser_, std::move(then));
+        } else {
+            http::async_read(stream_, buffer_, *parser_, std::move(then));
+        }
     }
 
- private:
+    // Null: it may.
+    [[nodiscard]] const char* why_not_in(const HttpAccess& access) {
+        if (!access.has_login() || (tls_ && SSL_get0_peer_certificate(tls_->native_handle()) != nullptr)) {
+            return nullptr;
+        }
+        const auto shown = bearer_of(parser_->get()[http::field::authorization]);
+        if (!shown) {
+            return "no login";
+        }
+        return access.token && is_token(*shown, *access.token) ? nullptr : "wrong token";
+    }
+
     void respond() {
+        if (server_->access() != begun_with_ && has_served_) {
+            return;  // as an idle connection may end: the caller makes a new one, by the new settings
+        }
+        has_served_ = true;
         const auto& request = parser_->get();
+        const bool is_head = request.method() == http::verb::head;
+        if (const char* why = why_not_in(*begun_with_)) {
+            tell_refused(why);
+            return write({401, "text/plain", "a bearer token or a client certificate is needed here\n"},
+                         request.version(), false, is_head);
+        }
         HttpAnswer answer{405, "text/plain", "only GET is answered here\n"};
-        if (request.method() == http::verb::get || request.method() == http::verb::head) {
+        if (request.method() == http::verb::get || is_head) {
             const std::string target(request.target());
             answer = server_->answer(target.substr(0, target.find('?')));
         }
-        write(std::move(answer), request.version(), request.keep_alive(), request.method() == http::verb::head);
+        write(std::move(answer), request.version(), request.keep_alive(), is_head);
     }
+
+    void tell_refused(const std::string& why) {
+        if (server_->door.refused && !server_->stopped) {
+            server_->door.refused(counted_->to_string(), why);
+        }
+    }
+
     void refuse(const beast::error_code& error) {
         const bool too_large = error == http::error::header_limit || error == http::error::body_limit ||
                                error == http::error::buffer_overflow;
@@ -77,50 +164,79 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
             write({400, "text/plain", "this is no HTTP request\n"}, 11, false, false);
         }
     }
+
     void write(HttpAnswer answer, unsigned version, bool keep_alive, bool head) {
         response_ = {};
         response_.result(answer.status);
         response_.version(version);
         response_.set(http::field::content_type, answer.content_type);
         response_.set(http::field::cache_control, "no-store");
+        if (response_.result() == http::status::unauthorized) {
+            response_.set(http::field::www_authenticate, "Bearer");
+        }
         response_.keep_alive(keep_alive);
         const std::size_t size = answer.body.size();
         response_.body() = head ? std::string() : std::move(answer.body);
         response_.content_length(size);
         stream_.expires_after(request_timeout);
-        http::async_write(stream_, response_,
-                          [self = shared_from_this(), keep_alive](const beast::error_code& error, std::size_t) {
-                              if (!error && keep_alive && !self->server_->stopped) {
-                                  self->read();
-                                  return;
-                              }
-                              beast::error_code ignored;
-                              self->stream_.socket().shutdown(tcp::socket::shutdown_send, ignored);
-                          });
+        auto then = [self = shared_from_this(), keep_alive](const beast::error_code& error, std::size_t) {
+            if (!error && keep_alive && !self->server_->stopped) {
+                self->read();
+            } else {
+                self->close();
+            }
+        };
+        if (tls_) {
+            http::async_write(*tls_, response_, std::move(then));
+        } else {
+            http::async_write(stream_, response_, std::move(then));
+        }
+    }
+
+    void close() {
+        if (tls_) {
+            stream_.expires_after(std::chrono::seconds(1));
+            tls_->async_shutdown([self = shared_from_this()](const beast::error_code&) {});
+        } else {
+            beast::error_code ignored;
+            stream_.socket().shutdown(tcp::socket::shutdown_send, ignored);
+        }
     }
 
     std::shared_ptr<State> server_;
+    std::multiset<asio::ip::address>::iterator counted_;
+    std::shared_ptr<const HttpAccess> begun_with_;
+    bool has_served_ = false;
     beast::tcp_stream stream_;
+    asio::steady_timer turn_;
+    std::optional<asio::ssl::stream<beast::tcp_stream&>> tls_;
     beast::flat_buffer buffer_{2 * header_bytes_max};
     std::optional<http::request_parser<http::string_body>> parser_;
     http::response<http::string_body> response_;
 };
 
-HttpServer::HttpServer(asio::io_context& loop, std::function<HttpAnswer(const std::string& path)> answer)
-    : state_(std::make_shared<State>(loop, std::move(answer))) {}
+HttpServer::HttpServer(asio::io_context& loop, std::function<HttpAnswer(const std::string& path)> answer, HttpDoor door)
+    : state_(std::make_shared<State>(loop, std::move(answer), std::move(door))) {}
 
 HttpServer::~HttpServer() {
     stop();
 }
 
-Result<void> HttpServer::listen(const std::string& address, std::uint16_t port) {
-    state_->listener = TRY(
-        Listener::open(state_->loop, "HTTP", address, port, [weak = std::weak_ptr<State>(state_)](tcp::socket socket) {
-            const auto state = weak.lock();
-            if (state && state->connections < connections_max) {
-                std::make_shared<Connection>(state, std::move(socket))->read();
-            }
-        }));
+Result<void> HttpServer::listen(const std::string& address, std::uint16_t port, KeptPorts* kept) {
+    const auto accepted = [weak = std::weak_ptr<State>(state_)](tcp::socket socket) {
+        beast::error_code gone;
+        asio::ip::address from = socket.remote_endpoint(gone).address();
+        if (from.is_v6() && from.to_v6().is_v4_mapped()) {
+            from = asio::ip::make_address_v4(asio::ip::v4_mapped, from.to_v6());
+        }
+        const auto state = weak.lock();
+        if (state && !gone && state->connections.size() < connections_max &&
+            (from.is_loopback() || state->connections.count(from) < connections_of_host_max)) {
+            socket.set_option(tcp::no_delay(true), gone);  // by TLS head and body are two writes
+            std::make_shared<Connection>(state, std::move(socket), from)->start();
+        }
+    };
+    state_->listener = TRY(Listener::open(state_->loop, "HTTP", address, port, accepted, kept));
     state_->listener->start();
     return {};
 }

@@ -190,7 +190,7 @@ void Executor::handle(ExecuteTask& task) {
     }
     const auto begin = std::chrono::steady_clock::now();
     const std::size_t bytes_before = machine_.overlay_bytes();
-    Result<kvstore::ExecutedBlock> executed = machine_.execute(*task.block, task.changes);
+    Result<kvstore::ExecutedBlock> executed = execute_before(options_.witness, machine_, *task.block, task.changes);
     if (!executed) {
         state_failed("a committed block cannot be executed", executed.error());
         return;
@@ -246,7 +246,7 @@ void Executor::handle(ReadTask& task) {
 
 void Executor::handle(ChangesTask& task) {
     if (!machine_.may_ask(task.client, range_of(task.query))) {
-        finish(ChangesDone{task.ticket, fail(Errc::permission, "this client has no right to read that"), {}});
+        finish(ChangesDone{task.ticket, fail(Errc::permission, "this client has no right to read that"), {}, task});
         return;
     }
     Result<kvstore::ChangePage> page =

@@ -14,6 +14,7 @@
 #include "crypto/verified.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
+#include "replica/disk/execution_witness.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/durations.h"
 #include "replica/workers/inbox.h"
@@ -59,6 +60,7 @@ struct ChangesDone {
     std::uint64_t ticket = 0;
     Result<kvstore::ChangePage> page;
     kvstore::Revision revision;  // of the state that was read
+    std::optional<ChangesTask> denied = {};
 };
 // The state is damaged. Told once; reads that are asked for afterwards are Errc::unavailable.
 struct StateFailed {
@@ -76,6 +78,7 @@ struct ExecutorOptions {
     bool short_tasks_here = true;       // false: run_here() does nothing
     consensus::CheckpointGrid checkpoints;
     const std::atomic<bool>* keeper_works = nullptr;  // StateKeeper::works
+    ExecutionWitness* witness = nullptr;              // it knows where the machine is
 };
 
 class Executor {

@@ -365,7 +365,7 @@ void StateKeeper::open_rebuilt() {
 }
 
 void StateKeeper::execute_step() {
-    const auto blocks = execute_again(*next_.machine, log_, blocks_per_step);
+    const auto blocks = execute_again(*next_.machine, log_, nullptr, blocks_per_step);
     if (!blocks) {
         const Error& error = blocks.error();
         if (error.code == Errc::io) {

@@ -14,3 +14,5 @@ loyal_test(replica_test
             links/peer_bans_test.cpp links/refusal_news_test.cpp experiments_test.cpp links/link_faults_test.cpp pace_test.cpp stage_times_test.cpp
     LINK loyal_replica loyal_config nlohmann_json::nlohmann_json rapidcheck rapidcheck_gtest
     LABELS unit memory)
+# What the audit log says of a block.
+loyal_test(audit_test SOURCES audit_test.cpp LINK loyal_replica nlohmann_json::nlohmann_json LABELS unit memory)

@@ -1,0 +1,264 @@
+#include "replica/check.h"
+
+#include <fmt/format.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <boost/asio/io_context.hpp>
+#include <cerrno>
+#include <cstring>
+
+#include "config/epoch_scout.h"
+#include "config/epochs.h"
+#include "config/validate.h"
+#include "replica/disk/fatal_of.h"
+
+namespace loyal::replica {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::uint64_t peer_answer_ms = 3'000;
+
+// 0 or errno. A socket that does not listen keeps nobody else from the port.
+int try_to_bind(const std::string& host, std::uint16_t port) {
+    addrinfo hints{};
+    hints.ai_flags = AI_PASSIVE;
+    hints.ai_socktype = SOCK_STREAM;
+    addrinfo* found = nullptr;
+    if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) {
+        return EADDRNOTAVAIL;
+    }
+    const FileHandle socket(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const int yes = 1;
+    const bool bound = socket.valid() && ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+                       ::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0;
+    const int error = bound ? 0 : errno;
+    ::freeaddrinfo(found);
+    return error == EAFNOSUPPORT && host == "::" ? try_to_bind("0.0.0.0", port) : error;
+}
+
+std::string host_and_port(const std::string& host, std::uint16_t port) {
+    return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", port);
+}
+
+class StartCheck {
+ public:
+    StartCheck(const HostOptions& host, const LocalOptions& local) : host_(host), local_(local) {}
+
+    [[nodiscard]] int run(const fs::path& cluster_file) {
+        check_cluster_file(cluster_file);
+        find_replica();
+        check_data();
+        check_local_file();
+        const std::vector<Result<config::EpochAnswer>> answers = ask_replicas();
+        check_ports(answers);
+        judge_peers(answers);
+        fmt::print("{} error{}, {} warning{}\n", errors_, errors_ == 1 ? "" : "s", warnings_,
+                   warnings_ == 1 ? "" : "s");
+        return code_;
+    }
+
+ private:
+    static void ok(const std::string& text) { fmt::print("ok: {}\n", text); }
+    void warning(const std::string& text) {
+        ++warnings_;
+        fmt::print("warning: {}\n", text);
+    }
+    void error(const StartError& found) {
+        code_ = errors_++ == 0 ? static_cast<int>(found.code) : code_;
+        fmt::print("error: {}\n", found.message);
+    }
+
+    void check_cluster_file(const fs::path& path) {
+        config::ExaminedCluster examined = config::examine_cluster(path);
+        for (const config::Problem& problem : examined.problems) {
+            error({FatalCode::config, problem_text(examined.file, problem)});
+        }
+        file_is_sound_ = examined.problems.empty();
+        cluster_ = file_is_sound_ ? config::with_cached_epochs(examined.cluster) : std::move(examined.cluster);
+        cluster_.directory = examined.file.parent_path();
+        if (file_is_sound_) {
+            ok(fmt::format("{}: cluster {}, {} replicas in epoch {}", examined.file.string(),
+                           cluster_.cluster_id.short_hex(), cluster_.replicas.size(),
+                           cluster_.membership().epoch().value));
+        }
+    }
+
+    // Where that fails, the command line may still say enough to look at the rest.
+    void find_replica() {
+        if (!host_.id && host_.key.empty() && host_.join.empty()) {
+            return;
+        }
+        key_ = host_.key;
+        data_ = host_.data;
+        if (cluster_.replicas.empty()) {
+            if (const auto key = crypto::read_key_file(key_); !key && !key_.empty()) {
+                error({FatalCode::key, key.error().message});
+            }
+            return;
+        }
+        if (const StartResult<Host> found = Host::find(cluster_, host_)) {
+            cluster_ = found->cluster();
+            own_ = found->entry();
+            key_ = found->key_path();
+            data_ = found->data();
+            birth_ = found->birth();
+            ok(fmt::format("{} is the key of replica {}", key_.string(), found->label()));
+            const auto next = crypto::read_key_file(key_.string() + ".next");
+            if (!next && next.error().code != Errc::not_found) {
+                warning(next.error().message);
+            }
+        } else {
+            error(found.error());
+            const auto id = static_cast<std::uint16_t>(host_.id.value_or(0));
+            if (const config::ReplicaEntry* named = host_.id == id ? cluster_.replica(id) : nullptr) {
+                own_ = *named;
+                own_->listen = host_.listen.empty() ? own_->listen : host_.listen;
+                key_ = key_.empty() ? cluster_.replica_key_path(id) : key_;
+                data_ = data_.empty() ? cluster_.data_path(id) : data_;
+            }
+        }
+    }
+
+    void check_data() {
+        if (data_.empty()) {
+            return;
+        }
+        const Result<config::Birth> found = config::read_birth(data_);
+        const Result<void> fits = birth_ ? config::check_birth(data_, *birth_) : found.map([](const config::Birth&) {});
+        if (!fits && fits.error().code == Errc::not_found) {
+            judge_missing_data();
+        } else if (!fits) {
+            const Errc code = fits.error().code;
+            error({code == Errc::conflict ? FatalCode::data_foreign : fatal_code_of(code), fits.error().message});
+        } else if (!cluster_.cluster_id.is_zero() && found && found->cluster_id != cluster_.cluster_id) {
+            error(
+                {FatalCode::data_foreign, data_.string() + " belongs to another cluster; name the right data folder"});
+        } else if (::access(data_.c_str(), R_OK | W_OK | X_OK) != 0) {
+            error({FatalCode::system, fail_errno("cannot write to", data_, errno).value().message});
+        } else {
+            ok(data_.string() + " is a data folder of " + (birth_ ? "this replica" : "a replica"));
+        }
+    }
+
+    void judge_missing_data() {
+        const std::string none = data_.string() + " is no data folder yet";
+        if (!host_.join.empty()) {
+            ok(none + "; --join makes it");
+        } else if (cluster_.crash_mode == config::CrashMode::stop) {
+            error({FatalCode::data_missing, none + "; make it with --init if this replica has never run"});
+        } else {
+            warning(none + "; make it with --init if this replica has never run, or a start takes it for a lost disk");
+        }
+    }
+
+    void check_local_file() {
+        if (key_.empty() && local_.file.empty()) {
+            return;
+        }
+        LocalSetup setup = read_local_setup(local_, config::local_file_of(cluster_, key_));
+        if (own_) {
+            judge_http(setup, *own_, setup.settings.http_listen);
+            http_host_ = http_host_of(*own_, setup.settings.http_listen);
+        }
+        judge_key(setup, key_);
+        for (const StartError& each : setup.errors) {
+            error(each);
+        }
+        for (const std::string& each : setup.warnings) {
+            warning(each);
+        }
+        if (setup.file_is_there && setup.errors.empty()) {
+            ok(setup.file.string() + ", and the files that it names");
+        }
+    }
+
+    // All at once; by place.
+    [[nodiscard]] std::vector<Result<config::EpochAnswer>> ask_replicas() const {
+        const std::size_t n = cluster_.replicas.size();
+        std::vector<Result<config::EpochAnswer>> answers(n, fail(Errc::invalid_argument, "it has no address"));
+        boost::asio::io_context loop;
+        std::vector<config::EpochScout> scouts(n);
+        for (std::size_t i = 0; i < n; ++i) {
+            const config::ReplicaEntry& replica = cluster_.replicas[i];
+            if (config::is_valid_host(replica.advertise) && replica.peer_port != 0) {
+                scouts[i].ask(loop, replica.advertise, replica.peer_port,
+                              {cluster_.cluster_id, cluster_.membership().epoch(), 0}, peer_answer_ms,
+                              [&answers, i](const Result<config::EpochAnswer>& answer) { answers[i] = answer; });
+            }
+        }
+        loop.run();
+        return answers;
+    }
+
+    void check_ports(const std::vector<Result<config::EpochAnswer>>& answers) {
+        if (!own_) {
+            return;
+        }
+        std::error_code ignored;
+        // The mark is also what a crash leaves; but a newcomer, and an earlier release, answer no question here.
+        const bool may_run =
+            fs::exists(data_ / "running", ignored) ||
+            std::ranges::any_of(answers, [&](const auto& each) { return each && each->key == own_->public_key; });
+        for (const auto& [what, host, port] : {std::tuple("peers", own_->listen, own_->peer_port),
+                                               std::tuple("clients", own_->listen, own_->client_port),
+                                               std::tuple("HTTP", http_host_, own_->http_port)}) {
+            if (!config::is_valid_host(host) || port == 0) {
+                continue;
+            }
+            const std::string where = fmt::format("{} on {}", what, host_and_port(host, port));
+            if (const int why = try_to_bind(host, port); why == 0) {
+                ok("it can listen for " + where);
+            } else if (why == EADDRINUSE && may_run) {
+                ok("somebody listens for " + where + ": as it seems, this replica");
+            } else {
+                error({FatalCode::port_in_use, "cannot listen for " + where + ": " + std::strerror(why)});
+            }
+        }
+    }
+
+    void judge_peers(const std::vector<Result<config::EpochAnswer>>& answers) {
+        const consensus::Epoch known = cluster_.membership().epoch();
+        for (std::size_t i = 0; i < answers.size(); ++i) {
+            const config::ReplicaEntry& replica = cluster_.replicas[i];
+            const Result<config::EpochAnswer>& answer = answers[i];
+            if ((own_ && own_->public_key == replica.public_key) ||
+                (!answer && answer.error().code == Errc::invalid_argument)) {
+                continue;
+            }
+            const std::string who =
+                fmt::format("replica {} at {}", replica.id, host_and_port(replica.advertise, replica.peer_port));
+            if (!answer) {
+                warning(who + " does not answer: " + answer.error().message);
+            } else if (answer->epoch != known) {
+                warning(fmt::format("{} answers, in epoch {} and not {}: whichever is behind learns the rest by itself",
+                                    who, answer->epoch.value, known.value));
+            } else if (answer->key != replica.public_key) {
+                warning(who + " answers with another key: is that its address?");
+            } else {
+                ok(who + " answers");
+            }
+        }
+    }
+
+    const HostOptions& host_;
+    const LocalOptions& local_;
+    config::Cluster cluster_;
+    bool file_is_sound_ = false;
+    std::optional<config::ReplicaEntry> own_;
+    std::optional<config::Birth> birth_;
+    fs::path key_, data_;
+    std::string http_host_;
+    std::size_t errors_ = 0, warnings_ = 0;
+    int code_ = 0;
+};
+
+}  // namespace
+
+int check_start(const fs::path& cluster_file, const HostOptions& host, const LocalOptions& local) {
+    return StartCheck(host, local).run(cluster_file);
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,395 @@
+#include "replica/operations/audit_entries.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <ctime>
+#include <map>
+#include <set>
+
+#include "base/overloaded.h"
+#include "config/cluster.h"
+#include "crypto/identity.h"
+
+namespace loyal::replica {
+namespace {
+
+using kvstore::Status;
+
+constexpr std::string_view operation_names[] = {
+    "put",          "delete",           "cas",           "get",          "txn",          "lease_grant",
+    "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",      "lease_query",
+    "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke", "client_query",
+    "snapshot",     "members",          "members_query"};
+static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
+
+// Of any operation `denied`; the others of those that administer.
+bool is_refusal(Status status) {
+    return status == Status::denied || status == Status::invalid || status == Status::exhausted ||
+           status == Status::no_client || status == Status::exists || status == Status::last_operator;
+}
+
+bool ends_epoch(const consensus::Governance& governance, consensus::Height height) {
+    return governance.decision && governance.last == height;
+}
+
+// As `loyal auth list` and `loyal members` begin them.
+std::string key_prefix(const crypto::PublicKey& key) {
+    return to_hex(ByteView(key.bytes).first(8));
+}
+
+bool is_text(ByteView bytes) {
+    if (std::ranges::any_of(bytes, [](std::uint8_t byte) { return byte < ' '; })) {
+        return false;
+    }
+    if (std::ranges::all_of(bytes, [](std::uint8_t byte) { return byte < 0x80; })) {
+        return true;
+    }
+    const AuditFields text = string_of(bytes);
+    return audit_text(text) == text.dump(-1, ' ', true, AuditFields::error_handler_t::ignore);
+}
+
+void add_bytes(AuditFields& fields, const std::string& name, ByteView bytes) {
+    if (is_text(bytes)) {
+        fields[name] = string_of(bytes);
+    } else {
+        fields[name + "_base64"] = crypto::to_base64(bytes);
+    }
+}
+
+crypto::Digest change_of(const kvstore::MembersStep& step) {
+    if (step.kind != kvstore::MembersStep::Kind::propose) {
+        return step.change;
+    }
+    const auto roster = consensus::decode_roster(step.roster);
+    return roster ? roster->id() : crypto::Digest();
+}
+
+template <class Operation>
+void add_object(AuditFields& fields, const Operation& operation) {
+    if constexpr (std::is_same_v<Operation, kvstore::ClientAdd>) {
+        fields["subject"] = operation.name;
+        fields["subject_key"] = key_prefix(operation.key);
+    } else if constexpr (std::is_same_v<Operation, kvstore::ClientRemove>) {
+        fields["subject"] = operation.name;
+    } else if constexpr (std::is_same_v<Operation, kvstore::MembersStep>) {
+        fields["change"] = change_of(operation).hex();
+    } else if constexpr (requires { operation.rights; }) {
+        fields["subject"] = operation.client;
+        add_bytes(fields, "prefix", operation.prefix);
+        fields["rights"] = config::names_of_rights(operation.rights);
+    } else if constexpr (requires { operation.key; }) {
+        add_bytes(fields, "key", operation.key);
+    } else if constexpr (requires { operation.begin; }) {
+        add_bytes(fields, "key", operation.begin);
+    } else if constexpr (requires { operation.name; }) {
+        add_bytes(fields, "key", operation.name);
+    }
+    if constexpr (requires { operation.end; }) {
+        if (operation.end) {
+            add_bytes(fields, "end", *operation.end);
+        }
+    }
+}
+
+// Empty: it administers nothing.
+std::string_view event_of(const kvstore::Operation& operation) {
+    using Kind = kvstore::MembersStep::Kind;
+    return std::visit(Overloaded{[](const kvstore::ClientAdd&) { return "client_added"; },
+                                 [](const kvstore::ClientRemove&) { return "client_removed"; },
+                                 [](const kvstore::RightGrant&) { return "right_granted"; },
+                                 [](const kvstore::RightRevoke&) { return "right_revoked"; },
+                                 [](const kvstore::MembersStep& step) {
+                                     return step.kind == Kind::propose   ? "change_proposed"
+                                            : step.kind == Kind::approve ? "change_approved"
+                                                                         : "change_withdrawn";
+                                 },
+                                 [](const auto&) { return ""; }},
+                      operation);
+}
+
+AuditFields member_fields(const consensus::Member& member) {
+    AuditFields fields{{"number", member.number}, {"name", member.name}, {"key", key_prefix(member.key)}};
+    if (const consensus::Address& at = member.address; !at.host.empty()) {
+        fields["host"] = at.host;
+        fields["ports"] = {at.peer_port, at.client_port, at.http_port};
+    }
+    return fields;
+}
+
+AuditFields settings_of(const consensus::Roster& roster) {
+    AuditFields approvers = AuditFields::array();
+    for (const consensus::Approver& each : roster.approvers) {
+        approvers.push_back(AuditFields{{"name", each.name}, {"key", key_prefix(each.key)}});
+    }
+    return {{"window", roster.window},
+            {"checkpoint_interval", roster.checkpoint_interval},
+            {"history_revisions", roster.history_revisions},
+            {"approvals", roster.approvals_needed()},
+            {"approvers", approvers}};
+}
+
+void add_roster_change(AuditFields& fields, const consensus::Roster& now, const consensus::Roster& next) {
+    fields["epoch"] = next.epoch.value;
+    for (const consensus::Member& member : now.members) {
+        if (next.member(member.key) == nullptr) {
+            fields["leave"].push_back(member_fields(member));
+        }
+    }
+    for (const consensus::Member& member : next.members) {
+        if (const consensus::Member* known = now.member(member.key); known == nullptr || *known != member) {
+            fields[known == nullptr ? "join" : "move"].push_back(member_fields(member));
+        }
+    }
+    const AuditFields from = settings_of(now), to = settings_of(next);
+    for (const auto& setting : to.items()) {
+        if (from.at(setting.key()) != setting.value()) {
+            fields["settings"][setting.key()] = {{"from", from.at(setting.key())}, {"to", setting.value()}};
+        }
+    }
+}
+
+class BlockEntries {
+ public:
+    BlockEntries(const AuditedBlock& block, const consensus::Roster& founders,
+                 const std::function<bool(const std::string&)>& may_tell)
+        : block_(block),
+          roster_(block.after.governance->roster ? *block.after.governance->roster : founders),
+          may_tell_(may_tell) {}
+
+    [[nodiscard]] std::vector<AuditEntry> take() {
+        add_expired();
+        for (std::size_t i = 0; block_.results && i < block_.results->operations.size(); ++i) {
+            add_writes_before(i);
+            add_operation_at(i);
+        }
+        add_writes_before(SIZE_MAX);
+        for (const consensus::ClientId& client : block_.unknown_clients) {
+            if (may_tell_("")) {
+                AuditFields& fields = begin("refused", false);
+                fields["client_id"] = to_hex(client.bytes);
+                fields["why"] = "unknown client";
+            }
+        }
+        add_decided();
+        return std::move(entries_);
+    }
+
+ private:
+    AuditFields& begin(std::string_view event, bool is_essential) {
+        entries_.push_back(
+            {{{"event", event}, {"height", block_.height.value}, {"block_time", utc_text(block_.hlc.wall_ms())}},
+             is_essential});
+        return entries_.back().fields;
+    }
+
+    // An operation has a result only if its client was known at that point of the block.
+    [[nodiscard]] const kvstore::ClientRecord& record_of(const consensus::ClientId& id) const {
+        static const kvstore::ClientRecord unknown;
+        const auto added = added_.find(id);
+        const kvstore::ClientRecord* record = added != added_.end() ? &added->second : block_.before.clients->find(id);
+        record = record != nullptr ? record : block_.after.clients->find(id);
+        return record != nullptr ? *record : unknown;
+    }
+
+    [[nodiscard]] const kvstore::Operation* decode(const kvstore::ExecutedOperationRef& executed) {
+        if (decoded_from_ != executed.operations.data()) {
+            decoded_from_ = executed.operations.data();
+            decoded_ = kvstore::decode_operations(executed.operations, executed.count);
+        }
+        return decoded_ ? &(*decoded_)[executed.index].operation : nullptr;
+    }
+
+    void add_operation_at(std::size_t index) {
+        const kvstore::ExecutedOperationRef& executed = block_.results->operations[index];
+        const Status status = executed.outcome.status;
+        const kvstore::ClientRecord& client = record_of(executed.client);
+        const bool is_done = status == Status::ok && block_.changes_rules();
+        if (status == Status::denied ? !may_tell_(client.name) : !is_done && !is_refusal(status)) {
+            return;
+        }
+        const kvstore::Operation* operation = decode(executed);
+        if (operation == nullptr ||
+            (status != Status::denied && (event_of(*operation).empty() || (!is_done && !may_tell_(client.name))))) {
+            return;
+        }
+        const kvstore::ClientRecord* after = block_.after.clients->find(executed.client);
+        const bool by_operator = kvstore::is_operator(client) || (after != nullptr && kvstore::is_operator(*after));
+        AuditFields& fields = begin(is_done ? event_of(*operation) : "refused", is_done && by_operator);
+        fields["index"] = index;
+        add_client(fields, client);
+        add_operation(fields, *operation);
+        if (!is_done) {
+            fields["why"] = kvstore::to_string(status);
+            return;
+        }
+        fields.erase("operation");
+        if (const auto* added = std::get_if<kvstore::ClientAdd>(operation)) {
+            added_[consensus::client_id_of(added->key)] = {added->name, added->key, {}};
+        } else if (const auto* step = std::get_if<kvstore::MembersStep>(operation)) {
+            if (const auto next = consensus::decode_roster(step->roster)) {
+                add_roster_change(fields, roster_, *next);
+            }
+        }
+    }
+
+    void add_writes_before(std::size_t index) {
+        for (; next_write_ < block_.writes.size() && block_.writes[next_write_].index < index; ++next_write_) {
+            const AuditedBlock::Write& write = block_.writes[next_write_];
+            AuditFields& fields = begin(!write.client       ? "key_expired"
+                                        : write.value_bytes ? "key_written"
+                                                            : "key_deleted",
+                                        false);
+            if (write.client) {
+                fields["index"] = write.index;
+                add_client(fields, record_of(*write.client));
+            }
+            add_bytes(fields, "key", write.key);
+            fields["revision"] = write.revision.value;
+            if (write.value_bytes) {
+                fields["value_bytes"] = *write.value_bytes;
+            }
+        }
+    }
+
+    void add_expired() {
+        const consensus::Governance& before = *block_.before.governance;
+        for (const consensus::Proposal& proposal : before.proposals) {
+            if (!before.decision && proposal.roster.expires < block_.hlc) {
+                begin("change_expired", true)["change"] = proposal.roster.id().hex();
+            }
+        }
+    }
+
+    void add_decided() {
+        const consensus::Governance &before = *block_.before.governance, &after = *block_.after.governance;
+        if (after.decision && (!before.decision || before.last != after.last)) {
+            AuditFields& fields = begin("change_decided", true);
+            fields["change"] = after.decision->roster.id().hex();
+            fields["last_height"] = after.last.value;
+            for (const consensus::Approval& approval : after.decision->approvals) {
+                AuditFields& by = fields["approved_by"].emplace_back();
+                add_client(by, record_of(consensus::client_id_of(approval.key)));
+            }
+        }
+        if (ends_epoch(after, block_.height)) {
+            AuditFields& fields = begin("epoch_entered", true);
+            fields["change"] = after.decision->roster.id().hex();
+            add_roster_change(fields, roster_, after.decision->roster);
+        }
+    }
+
+    const AuditedBlock& block_;
+    const consensus::Roster& roster_;
+    const std::function<bool(const std::string&)>& may_tell_;
+    std::vector<AuditEntry> entries_;
+    std::map<consensus::ClientId, kvstore::ClientRecord> added_;
+    const std::uint8_t* decoded_from_ = nullptr;
+    Result<std::vector<kvstore::EncodedOperation>> decoded_;
+    std::size_t next_write_ = 0;
+};
+
+// A change is of the first operation that has its revision. Leases end behind all of them.
+std::vector<AuditedBlock::Write> writes_of(const kvstore::ExecutedBlock& block,
+                                           const std::vector<std::string>& prefixes) {
+    std::vector<AuditedBlock::Write> writes;
+    const std::vector<kvstore::ExecutedOperationRef>& operations = block.results->operations;
+    std::size_t index = 0;
+    for (const kvstore::Change& change : *block.changes) {
+        const std::string_view key = text_of(change.key);
+        if (std::ranges::none_of(prefixes, [key](const std::string& prefix) { return key.starts_with(prefix); })) {
+            continue;
+        }
+        while (index < operations.size() && operations[index].outcome.revision < change.now.id.revision) {
+            ++index;
+        }
+        writes.push_back({change.key, change.now.id.revision,
+                          change.now.version == 0 ? std::nullopt : std::optional(change.now.value.size()), index,
+                          index < operations.size() ? std::optional(operations[index].client) : std::nullopt});
+    }
+    return writes;
+}
+
+}  // namespace
+
+bool AuditedBlock::changes_rules() const {
+    return before.clients != after.clients || before.governance != after.governance ||
+           ends_epoch(*after.governance, height);
+}
+
+std::size_t AuditedBlock::bytes() const {
+    constexpr std::size_t client_bytes = 256;
+    std::size_t all = sizeof(*this) + (results ? results->bytes() : 0);
+    all += before.clients != after.clients ? after.clients->all().size() * client_bytes : 0;
+    for (const Write& write : writes) {
+        all += sizeof(write) + write.key.size();
+    }
+    return all;
+}
+
+std::optional<AuditedBlock> audited(const kvstore::ExecutedBlock& block, AuditedBlock::Rules& rules,
+                                    const std::vector<std::string>& prefixes) {
+    bool has_refusals = false;
+    for (const kvstore::Replies& replies : block.replies) {
+        for (const kvstore::Outcome& outcome : replies.outcomes) {
+            has_refusals = has_refusals || is_refusal(outcome.status);
+        }
+    }
+    const bool administers = block.clients || block.governance || ends_epoch(*rules.governance, block.height);
+    auto writes = prefixes.empty() || !block.changes ? std::vector<AuditedBlock::Write>() : writes_of(block, prefixes);
+    if (!has_refusals && !administers && writes.empty()) {
+        return std::nullopt;
+    }
+    AuditedBlock made{block.height, block.hlc,        rules, {}, has_refusals || administers ? block.results : nullptr,
+                      {},           std::move(writes)};
+    rules = {block.clients ? block.clients : rules.clients, block.governance ? block.governance : rules.governance};
+    made.after = rules;
+    for (const kvstore::Replies& replies : block.replies) {
+        if (replies.outcomes.front().status == Status::denied && rules.clients->find(replies.client) == nullptr) {
+            made.unknown_clients.push_back(replies.client);
+        }
+    }
+    return made;
+}
+
+std::vector<AuditEntry> entries_of(const AuditedBlock& block, const consensus::Roster& founders,
+                                   const std::function<bool(const std::string& client)>& may_tell) {
+    return BlockEntries(block, founders, may_tell).take();
+}
+
+void add_differences(AuditFields& fields, const AuditedBlock::Rules& before, const AuditedBlock::Rules& after) {
+    std::set<std::string> names;
+    for (const auto& [one, other] : {std::pair(&before, &after), std::pair(&after, &before)}) {
+        for (const auto& [id, client] : one->clients->all()) {
+            if (const kvstore::ClientRecord* same = other->clients->find(id); same == nullptr || *same != client) {
+                names.insert(client.name);
+            }
+        }
+    }
+    fields["clients_changed"] = names;
+    fields["epochs_passed"] = after.governance->epoch().value - before.governance->epoch().value;
+}
+
+void add_client(AuditFields& fields, const kvstore::ClientRecord& client) {
+    fields["client"] = client.name;
+    fields["client_key"] = key_prefix(client.key);
+}
+
+void add_operation(AuditFields& fields, const kvstore::Operation& operation) {
+    fields["operation"] = operation_names[operation.index()];
+    std::visit([&fields](const auto& one) { add_object(fields, one); }, operation);
+}
+
+std::string utc_text(std::uint64_t wall_ms) {
+    const auto seconds = static_cast<std::time_t>(wall_ms / 1'000);
+    std::tm at{};
+    ::gmtime_r(&seconds, &at);
+    return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", at.tm_year + 1900, at.tm_mon + 1, at.tm_mday,
+                       at.tm_hour, at.tm_min, at.tm_sec, wall_ms % 1'000);
+}
+
+std::string audit_text(const AuditFields& fields) {
+    return fields.dump(-1, ' ', true, AuditFields::error_handler_t::replace);
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,382 @@
+#include "replica/operations/audit_log.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include "base/thread_name.h"
+#include "replica/operations/audit_entries.h"
+#include "replica/operations/audit_file.h"
+#include "replica/operations/entry_budget.h"
+
+namespace loyal::replica {
+namespace {
+
+constexpr std::chrono::minutes budget_period{10};
+constexpr std::size_t budgeted_clients = 64, entries_of_client = 20;
+constexpr std::size_t budgeted_strangers = 16, entries_of_stranger = 10;
+// That wait for a slow disk; twice as many for what is essential.
+constexpr std::size_t audit_queue_bytes_max = std::size_t{32} << 20U;
+constexpr std::size_t queued_entry_bytes = 2048;
+constexpr std::size_t audit_text_bytes_max = 256;  // of a reason or an order
+// Between two writes, so that a load of audited writes makes few syncs beside those of the consensus log.
+constexpr std::chrono::milliseconds audit_pause{20};
+
+std::uint64_t wall_ms_now() {
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+struct LostEntries {
+    std::uint64_t entries = 0;
+    std::uint64_t first = UINT64_MAX, last = 0;  // heights
+
+    void add(std::uint64_t count, std::uint64_t height) {
+        entries += count;
+        first = height == 0 ? first : std::min(first, height);
+        last = std::max(last, height);
+    }
+    void add(const LostEntries& other) {
+        entries += other.entries;
+        first = std::min(first, other.first);
+        last = std::max(last, other.last);
+    }
+    [[nodiscard]] AuditFields fields() const {
+        AuditFields all{{"event", "lost"}, {"entries", entries}};
+        if (last != 0) {
+            all["from_height"] = first;
+            all["to_height"] = last;
+        }
+        return all;
+    }
+};
+
+AuditFields caller_fields(const std::string& event, const AuditLog::Caller& caller) {
+    AuditFields fields{{"event", event}};
+    if (caller.client != nullptr) {
+        add_client(fields, *caller.client);
+    }
+    if (!caller.address.empty()) {
+        fields["address"] = caller.address;
+    }
+    return fields;
+}
+
+}  // namespace
+
+class AuditLog::Writer {
+ public:
+    Writer(std::string replica, std::shared_ptr<const consensus::Roster> founders)
+        : replica_(std::move(replica)), founders_(std::move(founders)), thread_([this] { run(); }) {}
+    ~Writer() { stop(); }
+    Writer(const Writer&) = delete;
+    Writer& operator=(const Writer&) = delete;
+
+    void add(AuditEntry entry) {
+        const bool is_essential = entry.is_essential;
+        push({std::move(entry), wall_ms_now()}, queued_entry_bytes, is_essential, 1, 0);
+    }
+    void add(AuditedBlock block) {
+        const std::size_t bytes = block.bytes(), entries = block.writes.size() + (block.results ? 1 : 0);
+        const bool is_essential = block.changes_rules();
+        const std::uint64_t height = block.height.value;
+        push({std::move(block), wall_ms_now()}, bytes, is_essential, entries, height);
+    }
+    // What was suppressed so far is told in the file that ends.
+    void go_on_in(AuditFile file) {
+        const std::lock_guard lock(mutex_);
+        tell_suppressed();
+        queue_.push_back({std::move(file), 0});
+        wake_.notify_one();
+    }
+
+    [[nodiscard]] bool may_tell_of_client(const std::string& name) { return take(clients_, name); }
+    [[nodiscard]] bool may_tell_of_stranger(const std::string& where) { return take(strangers_, where); }
+
+    void stop() {
+        {
+            const std::lock_guard lock(mutex_);
+            stopped_ = true;
+        }
+        wake_.notify_one();
+        if (thread_.joinable()) {
+            thread_.join();
+        }
+    }
+
+    [[nodiscard]] AuditCounts counts() const { return {written_, suppressed_, lost_}; }
+
+ private:
+    using Clock = std::chrono::steady_clock;
+    struct Task {
+        std::variant<AuditEntry, AuditedBlock, AuditFile> what;
+        std::uint64_t wall_ms = 0;
+    };
+
+    void push(Task task, std::size_t bytes, bool is_essential, std::size_t entries, std::uint64_t height) {
+        const std::lock_guard lock(mutex_);
+        if (queued_bytes_ >= (is_essential ? 2 : 1) * audit_queue_bytes_max) {
+            not_queued_.add(entries, height);
+            lost_ += entries;
+            return;
+        }
+        queued_bytes_ += bytes;
+        queue_.push_back(std::move(task));
+        wake_.notify_one();
+    }
+
+    [[nodiscard]] bool take(EntryBudget& budget, const std::string& source) {
+        const std::lock_guard lock(mutex_);
+        const bool may = budget.take(source);
+        suppressed_ += may ? 0 : 1;
+        return may;
+    }
+
+    // Entry: the mutex is held.
+    void tell_suppressed() {
+        for (const auto& [budget, field] : {std::pair(&clients_, "client"), std::pair(&strangers_, "source")}) {
+            for (const auto& [source, count] : budget->take_suppressed()) {
+                AuditFields fields{{"event", "suppressed"}, {"entries", count}};
+                fields[field] = source.empty() ? AuditFields() : AuditFields(source);
+                queue_.push_back({AuditEntry{std::move(fields), false}, wall_ms_now()});
+            }
+        }
+    }
+
+    void run() {
+        name_this_thread("audit");
+        Clock::time_point renewal = Clock::now() + budget_period;
+        std::unique_lock lock(mutex_);
+        for (;;) {
+            wake_.wait_until(lock, renewal, [this] { return stopped_ || !queue_.empty(); });
+            if (Clock::now() >= renewal) {
+                tell_suppressed();
+                clients_.renew();
+                strangers_.renew();
+                renewal = Clock::now() + budget_period;
+            }
+            const bool is_last = stopped_ && queue_.empty();
+            if (is_last) {
+                tell_suppressed();
+            }
+            std::deque<Task> tasks = std::exchange(queue_, {});
+            queued_bytes_ = 0;
+            untold_.add(std::exchange(not_queued_, {}));
+            lock.unlock();
+            write(tasks, is_last);
+            tasks.clear();
+            if (is_last) {
+                return;
+            }
+            std::this_thread::sleep_for(audit_pause);
+            lock.lock();
+        }
+    }
+
+    void write(std::deque<Task>& tasks, bool is_last) {
+        is_short_ = file_.is_short_of_room();
+        for (Task& task : tasks) {
+            if (const auto* entry = std::get_if<AuditEntry>(&task.what)) {
+                add_line(*entry, task.wall_ms);
+            } else if (const auto* block = std::get_if<AuditedBlock>(&task.what)) {
+                const auto may_tell = [this](const std::string& client) { return may_tell_of_client(client); };
+                for (const AuditEntry& each : entries_of(*block, *founders_, may_tell)) {
+                    add_line(each, task.wall_ms);
+                }
+            } else {
+                flush(false);
+                file_ = std::get<AuditFile>(std::move(task.what));
+                is_short_ = file_.is_short_of_room();
+            }
+        }
+        flush(is_last || !is_short_);
+    }
+
+    [[nodiscard]] std::string line_of(const AuditFields& fields, std::uint64_t wall_ms) const {
+        AuditFields line{{"time", utc_text(wall_ms)}, {"replica", replica_}};
+        line.update(fields);
+        return audit_text(line);
+    }
+
+    void add_line(const AuditEntry& entry, std::uint64_t wall_ms) {
+        const auto height = entry.fields.value("height", std::uint64_t{0});
+        if (is_short_ && !entry.is_essential) {
+            untold_.add(1, height);
+            ++lost_;
+            complain("its disk is nearly full, so only what operators do is written");
+        } else {
+            lines_.push_back(line_of(entry.fields, wall_ms));
+            in_lines_.add(1, height);
+        }
+    }
+
+    void flush(bool tells_loss) {
+        if (untold_.entries > 0 && (tells_loss || !lines_.empty())) {
+            lines_.push_back(line_of(untold_.fields(), wall_ms_now()));
+        }
+        if (lines_.empty()) {
+            return;
+        }
+        if (const Result<void> appended = file_.append(lines_)) {
+            written_ += lines_.size();
+            untold_ = {};
+            has_complained_ = has_complained_ && is_short_;
+        } else {
+            untold_.add(in_lines_);
+            lost_ += in_lines_.entries;
+            complain(appended.error().message);
+        }
+        lines_.clear();
+        in_lines_ = {};
+    }
+
+    void complain(const std::string& why) {
+        if (!std::exchange(has_complained_, true)) {
+            spdlog::error("event=audit_entries_lost why=\"{}\"", why);
+        }
+    }
+
+    const std::string replica_;
+    const std::shared_ptr<const consensus::Roster> founders_;
+    std::atomic<std::uint64_t> written_{0}, suppressed_{0}, lost_{0};
+
+    std::mutex mutex_;
+    std::condition_variable wake_;
+    std::deque<Task> queue_;
+    std::size_t queued_bytes_ = 0;
+    LostEntries not_queued_;
+    EntryBudget clients_{budgeted_clients, entries_of_client}, strangers_{budgeted_strangers, entries_of_stranger};
+    bool stopped_ = false;
+
+    // The thread's.
+    AuditFile file_;
+    std::vector<std::string> lines_;
+    LostEntries in_lines_, untold_;
+    bool is_short_ = false, has_complained_ = false;
+    std::thread thread_;
+};
+
+struct AuditLog::Execution {
+    using Prefixes = std::shared_ptr<const std::vector<std::string>>;
+
+    [[nodiscard]] Prefixes prefixes_now() {
+        const std::lock_guard lock(mutex);
+        return prefixes;
+    }
+
+    std::mutex mutex;
+    Prefixes prefixes;
+    std::atomic<bool> has_prefixes{false};
+    // Of whoever executes.
+    AuditedBlock::Rules rules;
+    std::optional<consensus::Height> seen;  // the highest, in this process
+};
+
+AuditLog::AuditLog(std::string replica, std::shared_ptr<const consensus::Roster> founders)
+    : writer_(std::make_unique<Writer>(std::move(replica), std::move(founders))),
+      execution_(std::make_unique<Execution>()) {}
+
+AuditLog::~AuditLog() = default;
+
+Result<void> AuditLog::write_to(const std::filesystem::path& file) {
+    AuditFile opened = TRY(AuditFile::open(file));
+    writer_->go_on_in(std::move(opened));
+    return {};
+}
+
+void AuditLog::set_prefixes(std::vector<std::string> prefixes) {
+    const std::lock_guard lock(execution_->mutex);
+    execution_->has_prefixes = !prefixes.empty();
+    execution_->prefixes = std::make_shared<const std::vector<std::string>>(std::move(prefixes));
+}
+
+void AuditLog::stop() {
+    writer_->stop();
+}
+
+void AuditLog::begins_at(const kvstore::StateMachine& machine) {
+    const consensus::Height height = machine.executed();
+    const AuditedBlock::Rules before = std::exchange(execution_->rules, {machine.clients(), machine.governance()});
+    if (!execution_->seen) {
+        writer_->add({{{"event", "resumed"}, {"from_height", height.value + 1}}, true});
+    } else if (height > *execution_->seen) {
+        AuditFields gap{{"event", "gap"}, {"from_height", execution_->seen->value + 1}, {"to_height", height.value}};
+        add_differences(gap, before, execution_->rules);
+        writer_->add({std::move(gap), true});
+    }
+    execution_->seen = std::max(execution_->seen, std::optional(height));
+}
+
+bool AuditLog::wants_changes() const {
+    return execution_->has_prefixes;
+}
+
+void AuditLog::executed(const kvstore::ExecutedBlock& block) {
+    const Execution::Prefixes prefixes = wants_changes() ? execution_->prefixes_now() : nullptr;
+    static const std::vector<std::string> none;
+    std::optional<AuditedBlock> entries = audited(block, execution_->rules, prefixes ? *prefixes : none);
+    if (block.height > execution_->seen) {
+        execution_->seen = block.height;
+        if (entries) {
+            writer_->add(std::move(*entries));
+        }
+    }
+}
+
+void AuditLog::denied(const Caller& caller, const std::string& request, const std::optional<kvstore::Query>& query) {
+    if (!writer_->may_tell_of_client(caller.client != nullptr ? caller.client->name : "")) {
+        return;
+    }
+    AuditFields fields = caller_fields("refused", caller);
+    if (query) {
+        add_operation(fields, kvstore::to_operation(*query));
+    }
+    if (!request.empty()) {
+        fields["operation"] = request;
+    }
+    fields["why"] = "denied";
+    writer_->add({std::move(fields), false});
+}
+
+void AuditLog::served(const Caller& caller, const std::string& event, const std::string& order) {
+    AuditFields fields = caller_fields(event, caller);
+    if (!order.empty()) {
+        fields["order"] = order.substr(0, audit_text_bytes_max);
+    }
+    writer_->add({std::move(fields), false});
+}
+
+void AuditLog::turned_away(const std::string& port, const std::string& address, const std::string& why) {
+    if (writer_->may_tell_of_stranger(port + " " + address)) {
+        writer_->add({{{"event", "login_refused"},
+                       {"port", port},
+                       {"address", address},
+                       {"why", why.substr(0, audit_text_bytes_max)}},
+                      false});
+    }
+}
+
+void AuditLog::handshake_failed(const std::string& port, const std::string& address, const std::string& why) {
+    if (why.starts_with("unknown ") || why.starts_with("bad signature") || why.starts_with("wrong cluster") ||
+        why.starts_with("reflected") || why.starts_with("kept out")) {
+        turned_away(port, address, why);
+    }
+}
+
+void AuditLog::note(const std::string& event, const std::string& fields) {
+    AuditFields all{{"event", event}};
+    all.update(AuditFields::parse(fields));
+    writer_->add({std::move(all), true});
+}
+
+AuditCounts AuditLog::counts() const {
+    return writer_->counts();
+}
+
+}  // namespace loyal::replica

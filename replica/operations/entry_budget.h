@@ -1,0 +1,37 @@
+// EntryBudget: how many entries each of those gets who can cause any number of them, and how many more there were.
+// Pure; its owner renews it once a period.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+
+namespace loyal::replica {
+
+class EntryBudget {
+ public:
+    using Counts = std::map<std::string, std::uint64_t>;
+
+    EntryBudget(std::size_t sources_max, std::uint64_t entries_max)
+        : sources_max_(sources_max), entries_max_(entries_max) {}
+
+    [[nodiscard]] bool take(const std::string& source) {
+        const bool has_own = taken_.size() < sources_max_ || taken_.contains(source);
+        if (has_own && ++taken_[source] <= entries_max_) {
+            return true;
+        }
+        ++suppressed_[has_own ? source : ""];
+        return false;
+    }
+    // Since it was last asked, by source; under "" all who came when there were too many.
+    [[nodiscard]] Counts take_suppressed() { return std::exchange(suppressed_, {}); }
+    void renew() { taken_.clear(); }
+
+ private:
+    std::size_t sources_max_;
+    std::uint64_t entries_max_;
+    Counts taken_, suppressed_;
+};
+
+}  // namespace loyal::replica

@@ -1,0 +1,190 @@
+#include "replica/operations/local_setup.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <ctime>
+
+#include "base/files.h"
+#include "config/ports.h"
+
+namespace loyal::replica {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t token_bytes_min = 16, token_bytes_max = 1024;
+constexpr std::int64_t day_s = 86'400, warned_days = 14;
+
+Result<crypto::Digest> read_token(const fs::path& file) {
+    std::array<std::uint8_t, token_bytes_max + 2> buffer{};
+    const std::size_t size = TRY(read_file(file, buffer, Secrecy::open_to_all));
+    std::string_view token = text_of(ByteView(buffer).first(size));
+    token = token.substr(0, token.find_last_not_of("\r\n ") + 1);
+    if (token.size() < token_bytes_min || token.size() > token_bytes_max ||
+        !std::ranges::all_of(token, [](char c) { return c > ' ' && c <= '~'; })) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("{} holds no token, which is one word of {} to {} characters; make one with: openssl "
+                                "rand -hex 32",
+                                file.string(), token_bytes_min, token_bytes_max));
+    }
+    return HttpAccess::digest_of_token(token);
+}
+
+Result<void> check_appendable(const fs::path& file) {
+    std::error_code ignored;
+    const fs::path folder = file.has_parent_path() ? file.parent_path() : ".";
+    if (fs::is_directory(file, ignored)) {
+        return fail_errno("cannot write to", file, EISDIR);
+    }
+    if (::access((fs::exists(file, ignored) ? file : folder).c_str(), W_OK) != 0) {
+        return fail_errno("cannot write to", file, errno);
+    }
+    return {};
+}
+
+void warn_of_end(LocalSetup& setup, const std::string& what, std::int64_t end_s, const std::string& remedy) {
+    const std::int64_t left_s = end_s - std::time(nullptr);
+    if (left_s < warned_days * day_s) {
+        setup.warnings.push_back(fmt::format(
+            "{} {}; {}", what, left_s <= 0 ? "has ended" : fmt::format("ends in {} hours", left_s / 3'600), remedy));
+    }
+}
+
+// Each file that is named is looked at, whatever became of the others.
+class NamedFiles {
+ public:
+    explicit NamedFiles(LocalSetup& setup) : setup_(setup) {}
+
+    template <class Use>
+    bool use(const char* field, const config::NamedFile& file, FatalCode code, const Use& use_it) {
+        const Result<void> used = file.is_given() ? use_it(file.path) : Result<void>();
+        if (!used) {
+            const std::string text = std::string(field) + ": " + used.error().message;
+            setup_.errors.push_back({code, file.line == 0 ? text : problem_text(setup_.file, {file.line, text})});
+        }
+        return file.is_given() && used;
+    }
+
+    template <class Use>
+    void use_secret(const char* field, const config::NamedFile& file, const Use& use_it) {
+        struct stat status {};
+        if (use(field, file, FatalCode::key, use_it) && ::stat(file.path.c_str(), &status) == 0 &&
+            (status.st_mode & S_IROTH) != 0) {
+            setup_.warnings.push_back(fmt::format("everybody may read {0}; chmod o-r {0}", file.path.string()));
+        }
+    }
+
+ private:
+    LocalSetup& setup_;
+};
+
+std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
+    const config::LocalSettings& settings = setup.settings;
+    NamedFiles files(setup);
+    auto access = std::make_shared<HttpAccess>();
+    if (settings.certificate_file.is_given()) {
+        config::TlsContext& tls = access->tls.emplace();
+        if (files.use("[http] certificate_file", settings.certificate_file, FatalCode::key,
+                      [&](const fs::path& file) { return tls.use_certificate(file); })) {
+            warn_of_end(setup, "the certificate in " + settings.certificate_file.path.string(), tls.expiry(),
+                        "put a new one there, and send SIGHUP");
+        }
+        files.use_secret("[http] key_file", settings.key_file, [&](const fs::path& file) { return tls.use_key(file); });
+        access->takes_certificates =
+            files.use("[http] client_ca_file", settings.client_ca_file, FatalCode::key, [&](const fs::path& file) {
+                return tls.verify_clients(file, config::TlsContext::ClientCertificate::if_shown);
+            });
+    }
+    files.use_secret("[http] token_file", settings.token_file, [&](const fs::path& file) {
+        return read_token(file).map([&](const crypto::Digest& token) { access->token = token; });
+    });
+    return access;
+}
+
+}  // namespace
+
+LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default_file) {
+    LocalSetup setup;
+    setup.file = options.file.empty() ? default_file : options.file;
+    std::error_code ignored;
+    setup.file_is_there = fs::symlink_status(setup.file, ignored).type() != fs::file_type::not_found;
+    if (setup.file_is_there || !options.file.empty()) {
+        config::ExaminedLocal examined = config::examine_local(setup.file);
+        setup.settings = std::move(examined.settings);
+        for (const config::Problem& problem : examined.problems) {
+            setup.errors.push_back({FatalCode::config, problem_text(setup.file, problem)});
+        }
+    }
+    config::LocalSettings& settings = setup.settings;
+    if (!options.log_level.empty() && !settings.log_level.empty() && options.log_level != settings.log_level) {
+        setup.warnings.push_back("[log] level in " + setup.file.string() + " does not count beside --log-level");
+    }
+    settings.log_level = !options.log_level.empty()   ? options.log_level
+                         : settings.log_level.empty() ? "info"
+                                                      : settings.log_level;
+    if (!options.log_file.empty()) {
+        settings.log_file = {options.log_file, 0};
+    }
+    NamedFiles files(setup);
+    files.use(options.log_file.empty() ? "[log] file" : "--log-file", settings.log_file, FatalCode::config,
+              check_appendable);
+    files.use("[audit] file", settings.audit_file, FatalCode::config, check_appendable);
+    setup.http = read_http_access(setup);
+    return setup;
+}
+
+std::string http_host_of(const config::ReplicaEntry& own, const std::string& chosen) {
+    return !chosen.empty() ? chosen : own.http_listen.empty() ? own.listen : own.http_listen;
+}
+
+void judge_http(LocalSetup& setup, const config::ReplicaEntry& own, const std::string& chosen) {
+    const config::LocalSettings& settings = setup.settings;
+    const std::string host = http_host_of(own, chosen);
+    const bool has_tls = settings.certificate_file.is_given();
+    const bool has_login = settings.token_file.is_given() || settings.client_ca_file.is_given();
+    if (config::is_loopback(host) || (has_tls && has_login)) {
+        return;
+    }
+    const std::string text = fmt::format(
+        "HTTP listens on {}, beyond loopback, without {}; under [http] give listen = \"127.0.0.1\", or "
+        "certificate_file and key_file with token_file or client_ca_file",
+        host,
+        has_tls     ? "a login"
+        : has_login ? "TLS"
+                    : "TLS and login");
+    // A file from before http_listen keeps its meaning; but no token travels in the clear.
+    if (chosen.empty() && own.http_listen.empty() && !has_login) {
+        setup.warnings.push_back(problem_text(setup.file, {0, text}));
+    } else {
+        setup.errors.push_back({FatalCode::config, problem_text(setup.file, {settings.http_listen_line, text})});
+    }
+}
+
+std::optional<std::int64_t> key_expiry(const config::LocalSettings& settings, const fs::path& key) {
+    struct stat status {};
+    if (!settings.key_max_age_ms || ::stat(key.c_str(), &status) != 0) {
+        return std::nullopt;
+    }
+    return status.st_mtim.tv_sec + static_cast<std::int64_t>(*settings.key_max_age_ms / 1'000);
+}
+
+void judge_key(LocalSetup& setup, const fs::path& key) {
+    if (const auto end_s = key_expiry(setup.settings, key)) {
+        warn_of_end(setup, "by [key] max_age the key " + key.string(), *end_s, "renew it: loyal key next");
+    }
+}
+
+std::string problem_text(const fs::path& file, const config::Problem& problem) {
+    if (problem.line != 0) {
+        return fmt::format("{}: line {}: {}", file.string(), problem.line, problem.text);
+    }
+    const bool names_it = problem.text.find(file.string()) != std::string::npos;
+    return names_it ? problem.text : file.string() + ": " + problem.text;
+}
+
+}  // namespace loyal::replica

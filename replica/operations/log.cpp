@@ -1,0 +1,118 @@
+#include "replica/operations/log.h"
+
+#include <fcntl.h>
+#include <spdlog/pattern_formatter.h>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+
+#include "base/daemon.h"
+
+namespace loyal::replica {
+namespace {
+
+std::atomic<bool> logs_to_journal{false};
+
+// sd-daemon(3).
+class JournalLevel final : public spdlog::custom_flag_formatter {
+ public:
+    void format(const spdlog::details::log_msg& message, const std::tm&, spdlog::memory_buf_t& line) override {
+        constexpr std::string_view prefixes[] = {"<7>", "<7>", "<6>", "<4>", "<3>", "<2>", "<2>"};
+        if (logs_to_journal) {
+            line.append(prefixes[message.level]);
+        }
+    }
+    [[nodiscard]] std::unique_ptr<custom_flag_formatter> clone() const override {
+        return std::make_unique<JournalLevel>();
+    }
+};
+
+bool is_same_file(const struct stat& a, const struct stat& b) {
+    return a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+// Standard error as the process got it.
+struct FirstStream {
+    FirstStream() {
+        struct stat own {
+        }, out{};
+        if (::fstat(STDERR_FILENO, &own) == 0 && S_ISREG(own.st_mode) && own.st_nlink > 0) {
+            std::error_code ignored;
+            name = std::filesystem::read_symlink("/proc/self/fd/2", ignored);
+            is_output_too = ::fstat(STDOUT_FILENO, &out) == 0 && is_same_file(own, out);
+        }
+    }
+
+    // One that still has its name stays as it is: whoever opened it may have had more rights.
+    [[nodiscard]] Result<void> follow_name() {
+        struct stat open {
+        }, named{};
+        if (name.empty() ||
+            (::fstat(file.get(), &open) == 0 && ::stat(name.c_str(), &named) == 0 && is_same_file(open, named))) {
+            return {};
+        }
+        file = TRY(open_to_append(name, O_WRONLY));
+        if (is_output_too) {
+            ::dup2(file.get(), STDOUT_FILENO);
+        }
+        return {};
+    }
+
+    FileHandle file{::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)};
+    std::filesystem::path name;  // empty: it is no file
+    bool is_output_too = false;
+};
+
+FirstStream& first_stream() {
+    static FirstStream stream;
+    return stream;
+}
+
+}  // namespace
+
+void start_log() {
+    (void)first_stream();
+    logs_to_journal = stderr_is_journal();
+    spdlog::set_default_logger(spdlog::stderr_logger_mt("loyald"));
+}
+
+void log_as(const std::string& replica) {
+    auto formatter = std::make_unique<spdlog::pattern_formatter>();
+    formatter->add_flag<JournalLevel>('*').set_pattern("%*" + log_pattern("replica=" + replica));
+    spdlog::set_formatter(std::move(formatter));
+}
+
+void set_log_level(const std::string& level) {
+    spdlog::default_logger_raw()->set_level(spdlog::level::from_str(level));
+}
+
+void log_always(const std::string& text) {
+    spdlog::default_logger_raw()->sinks().front()->log({"loyald", spdlog::level::info, text});
+}
+
+Result<void> log_to(const std::filesystem::path& file) {
+    FileHandle named;
+    if (file.empty()) {
+        TRY(first_stream().follow_name());
+    } else {
+        named = TRY(open_to_append(file, O_WRONLY));
+    }
+    ::dup2(file.empty() ? first_stream().file.get() : named.get(), STDERR_FILENO);
+    logs_to_journal = stderr_is_journal();
+    return {};
+}
+
+// Without O_NONBLOCK a pipe that nobody reads would keep it waiting.
+Result<FileHandle> open_to_append(const std::filesystem::path& file, int access) {
+    FileHandle handle(::open(file.c_str(), access | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0640));
+    if (!handle.valid() || ::fcntl(handle.get(), F_SETFL, O_APPEND) != 0) {
+        return fail_errno("cannot write to", file, errno);
+    }
+    return handle;
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,208 @@
+#include "replica/operations/operations.h"
+
+#include <pthread.h>
+#include <spdlog/spdlog.h>
+
+#include <csignal>
+#include <map>
+#include <set>
+#include <sstream>
+#include <utility>
+
+#include "base/thread_name.h"
+#include "replica/operations/audit_entries.h"
+#include "replica/operations/log.h"
+
+namespace loyal::replica {
+namespace {
+
+sigset_t hangup_signal() {
+    sigset_t signals;
+    ::sigemptyset(&signals);
+    ::sigaddset(&signals, SIGHUP);
+    return signals;
+}
+
+// From the text, so that no field can be forgotten here.
+std::set<std::pair<std::string, std::string>> values_in(const config::Cluster& cluster) {
+    std::set<std::pair<std::string, std::string>> values;
+    std::map<std::string, std::size_t> tables;
+    std::istringstream text(config::render_cluster(cluster.founded()));
+    std::string table;
+    for (std::string line; std::getline(text, line);) {
+        line = line.substr(0, line.find("  #"));
+        if (line.starts_with('[')) {
+            table = line.starts_with("[[") ? line + " " + std::to_string(tables[line]++) : line;
+        } else if (!line.empty() && !line.starts_with('#')) {
+            values.emplace(table + " " + line.substr(0, line.find(' ')), line);
+        }
+    }
+    return values;
+}
+
+// Messages quote what people have written.
+std::string in_quotes(const std::string& text) {
+    return AuditFields(text).dump(-1, ' ', false, AuditFields::error_handler_t::replace);
+}
+
+}  // namespace
+
+void hold_hangups() {
+    const sigset_t signals = hangup_signal();
+    ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
+
+std::vector<std::string> fields_that_differ(const config::Cluster& a, const config::Cluster& b) {
+    const auto of_a = values_in(a), of_b = values_in(b);
+    std::set<std::string> fields;
+    for (const auto& [one, other] : {std::pair(&of_a, &of_b), std::pair(&of_b, &of_a)}) {
+        for (const auto& value : *one) {
+            if (!other->contains(value)) {
+                fields.insert(value.first);
+            }
+        }
+    }
+    return {fields.begin(), fields.end()};
+}
+
+Operations::Operations(LocalOptions options, Whose whose, LocalSetup setup)
+    : options_(std::move(options)),
+      whose_(std::move(whose)),
+      http_listen_(setup.settings.http_listen),
+      audit_(whose_.key.stem().string(), whose_.cluster.membership().founders),
+      setup_(std::make_shared<const LocalSetup>(std::move(setup))) {}
+
+StartResult<std::unique_ptr<Operations>> Operations::start(LocalOptions options, Whose whose) {
+    LocalSetup setup = read_local_setup(options, config::local_file_of(whose.cluster, whose.key));
+    judge_http(setup, whose.own, setup.settings.http_listen);
+    judge_key(setup, whose.key);
+    if (!setup.errors.empty()) {
+        return tl::unexpected(setup.errors.front());
+    }
+    // SIGTERM and SIGINT are for the event loop, which holds them back between two epochs.
+    sigset_t ending, before;
+    ::sigemptyset(&ending);
+    ::sigaddset(&ending, SIGTERM);
+    ::sigaddset(&ending, SIGINT);
+    ::pthread_sigmask(SIG_BLOCK, &ending, &before);
+    std::unique_ptr<Operations> made(new Operations(std::move(options), std::move(whose), std::move(setup)));
+    const std::vector<StartError> errors = made->put_in_force(made->setup());
+    if (errors.empty()) {
+        made->note_settings("started");
+        made->hangups_ = std::thread(&Operations::wait_for_hangups, made.get());
+    }
+    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    if (!errors.empty()) {
+        return tl::unexpected(errors.front());
+    }
+    return made;
+}
+
+Operations::~Operations() {
+    stop("error");
+}
+
+void Operations::stop(const std::string& why) {
+    if (!hangups_.joinable()) {
+        return;
+    }
+    stopped_ = true;
+    ::pthread_kill(hangups_.native_handle(), SIGHUP);
+    hangups_.join();
+    audit_.note("stopped", audit_text({{"why", why}}));
+    audit_.stop();
+}
+
+std::shared_ptr<const LocalSetup> Operations::setup() const {
+    const std::lock_guard lock(mutex_);
+    return setup_;
+}
+
+OperationsReport Operations::report() const {
+    const std::shared_ptr<const LocalSetup> now = setup();
+    return {now->http->tls ? std::optional(now->http->tls->expiry()) : std::nullopt,
+            key_expiry(now->settings, whose_.key), reload_failed_, audit_.counts()};
+}
+
+std::vector<StartError> Operations::put_in_force(std::shared_ptr<const LocalSetup> setup) {
+    const config::LocalSettings& settings = setup->settings;
+    std::vector<StartError> errors;
+    for (const Result<void>& opened : {audit_.write_to(settings.audit_file.path), log_to(settings.log_file.path)}) {
+        if (!opened) {
+            errors.push_back({FatalCode::config, opened.error().message});
+        }
+    }
+    set_log_level(settings.log_level);
+    audit_.set_prefixes(settings.audit_prefixes);
+    for (const std::string& warning : setup->warnings) {
+        spdlog::warn("event=local_settings text={}", in_quotes(warning));
+    }
+    const std::lock_guard lock(mutex_);
+    setup_ = std::move(setup);
+    return errors;
+}
+
+void Operations::note_settings(const std::string& event) {
+    const std::shared_ptr<const LocalSetup> now = setup();
+    AuditFields logins = AuditFields::array();
+    if (now->http->token) {
+        logins.push_back("token");
+    }
+    if (now->http->takes_certificates) {
+        logins.push_back("certificate");
+    }
+    audit_.note(event, audit_text({{"cluster", whose_.cluster.cluster_id.hex()},
+                                   {"prefixes", now->settings.audit_prefixes},
+                                   {"log_level", now->settings.log_level},
+                                   {"http_tls", now->http->tls.has_value()},
+                                   {"http_logins", logins}}));
+}
+
+void Operations::wait_for_hangups() {
+    name_this_thread("hangups");
+    const sigset_t signals = hangup_signal();
+    for (int signal = 0; ::sigwait(&signals, &signal) == 0 && !stopped_;) {
+        reload();
+    }
+}
+
+void Operations::reload() {
+    const std::shared_ptr<const LocalSetup> old = setup();
+    LocalOptions options = options_;
+    if (old->file_is_there) {
+        options.file = old->file;  // a file that is gone must not take the login with it
+    }
+    auto next = std::make_shared<LocalSetup>(read_local_setup(options, old->file));
+    judge_http(*next, whose_.own, http_listen_);
+    judge_key(*next, whose_.key);
+    std::vector<StartError> errors = next->errors;
+    const bool is_taken = errors.empty();
+    for (StartError& error : put_in_force(is_taken ? next : old)) {
+        errors.push_back(std::move(error));
+    }
+    reload_failed_ = !errors.empty();
+    for (const StartError& error : errors) {
+        spdlog::error("event=reload_failed why={}", in_quotes(error.message));
+    }
+    name_what_needs_restart(is_taken ? *next : *old);
+    note_settings(is_taken ? "reloaded" : "reload_refused");
+    log_always(is_taken ? "event=hangup settings=new" : "event=hangup settings=kept");
+}
+
+void Operations::name_what_needs_restart(const LocalSetup& next) const {
+    std::vector<std::string> fields;
+    const config::ExaminedCluster file = config::examine_cluster(whose_.cluster_file);
+    if (file.problems.empty()) {
+        fields = fields_that_differ(whose_.cluster, file.cluster);
+    } else {
+        spdlog::warn("event=next_start_fails why={}", in_quotes(problem_text(file.file, file.problems.front())));
+    }
+    if (next.settings.http_listen != http_listen_) {
+        fields.emplace_back("[http] listen");
+    }
+    if (!fields.empty()) {
+        spdlog::warn("event=restart_needed fields=\"{}\"", fmt::join(fields, ", "));
+    }
+}
+
+}  // namespace loyal::replica

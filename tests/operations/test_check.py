@@ -1,0 +1,67 @@
+"""loyald --check."""
+import re
+import shutil
+import socket
+
+from local import Local, certificate, edit
+from rig import Cluster, run
+
+
+def files_of(folder):
+    return {each: (each.stat().st_mtime_ns, each.stat().st_size) for each in folder.rglob("*")}
+
+
+def test_it_says_all_that_is_wrong_by_line_and_changes_nothing(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, up=False)
+    folder, check = cluster.folder, f"loyald --check --config {cluster.folder} --id 0"
+    assert run(check).endswith("0 errors, 3 warnings\n")
+
+    file = folder / "cluster.toml"
+    lines = [edit(file, "window = 8", "windw = 8"), edit(file, "heartbeat_ms = 50", "heartbeat_ms = 500"),
+             edit(file, f"client_port = {cluster.founder(2)['client_port']}", "client_port = 0")]
+    for name in ("a", "b"):
+        certificate(folder, name)
+    (folder / "token").write_text("short\n")
+    Local(cluster).file.write_text('[http]\ncertificate_file = "a.pem"\nkey_file = "b.key"\ntoken_file = "token"\n'
+                                   '[audit]\nfile = "audit.jsonl"\nprefix = "a"\n')
+    (folder / "keys/replica-0.key").chmod(0o644)
+    other = Cluster(tmp_path / "other", at_end, up=False)
+    shutil.copy(other.folder / "data/replica-0/birth", folder / "data/replica-0")
+    at_end.enter_context(socket.create_server(("127.0.0.1", cluster.founder(0)["http_port"])))
+
+    before = files_of(folder)
+    said = run(check, 2)
+    assert files_of(folder) == before
+    assert re.findall(r"error: \S+cluster.toml: line (\d+)", said) == [str(line) for line in lines]
+    assert sorted(re.findall(r"error: \S+local.toml: line (\d+)", said)) == ["3", "4", "7"]
+    for words in ("replica-0.key", "belongs to another cluster", "cannot listen for HTTP", "9 errors"):
+        assert words in said
+    assert "there is no cluster" in run(f"loyald --check --config {tmp_path}/none", 2)
+
+
+def test_its_exit_code_is_that_of_a_start(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, up=False)
+    (tmp_path / "open.toml").write_text('[http]\nlisten = "0.0.0.0"\n')
+    (tmp_path / "token.toml").write_text('[http]\ntoken_file = "none"\n')
+    for options, code in [("--key cluster/keys/replica-1.key", 5), ("--data cluster/data/replica-1", 66),
+                          ("--local none.toml", 2), ("--local open.toml", 2), ("--local token.toml", 5)]:
+        for check in ("--check", ""):
+            run(f"loyald {check} --config cluster --id 0 {options}", code, tmp_path)
+    assert "--init" in run("loyald --check --config cluster --id 0 --data new", cwd=tmp_path)
+    assert not (tmp_path / "new").exists()
+
+
+def test_beside_a_running_replica_it_says_which_peers_answer(cluster, tmp_path):
+    said = run(f"loyald --check --config {cluster.folder} --key {cluster.folder}/keys/replica-0.key")
+    assert re.findall(r"ok: replica (\d) at \S+ answers", said) == ["1", "2", "3"]
+    assert said.endswith("0 errors, 0 warnings\n")
+
+    mixed = tmp_path / "mixed.toml"
+    shutil.copy(cluster.folder / "cluster.toml", mixed)
+    two, three = (f"peer_port = {cluster.founder(number)['peer_port']}" for number in (2, 3))
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        for old, new in [(three, f"peer_port = {silent.getsockname()[1]}"), (two, three)]:
+            edit(mixed, old, new)
+        said = run(f"loyald --check --config {mixed}")
+    assert re.search(r"replica 2 at \S+ answers with another key", said)
+    assert re.search(r"replica 3 at \S+ does not answer: no answer in time", said)

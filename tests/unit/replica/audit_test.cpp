@@ -1,0 +1,132 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "replica/operations/audit_entries.h"
+#include "replica/operations/entry_budget.h"
+
+namespace loyal::replica {
+namespace {
+
+using kvstore::Status;
+using testing::ElementsAre;
+
+class AuditEntries : public testing::Test {
+ protected:
+    AuditEntries() {
+        kvstore::ClientDirectory clients;
+        clients.put(id_of(1), kvstore::client_with("admin", key_of(1), kvstore::rights_all));
+        clients.put(id_of(2), kvstore::client_with("alice", key_of(2), kvstore::right_write));
+        rules_ = {std::make_shared<const kvstore::ClientDirectory>(clients),
+                  std::make_shared<const consensus::Governance>()};
+        block_.height = consensus::Height(7);
+        block_.results = results_;
+        block_.changes = changes_;
+    }
+
+    static crypto::PublicKey key_of(std::uint8_t client) {
+        crypto::PublicKey key;
+        key.bytes.fill(client);
+        return key;
+    }
+    static consensus::ClientId id_of(std::uint8_t client) { return consensus::client_id_of(key_of(client)); }
+
+    void execute(std::uint8_t client, const kvstore::Operation& operation, Status status = Status::ok) {
+        kvstore::Outcome outcome;
+        outcome.status = status;
+        outcome.revision = revision_;
+        block_.replies.push_back({id_of(client), {}, {outcome}});
+        results_->operations.push_back(
+            {id_of(client), {}, encoded_.emplace_back(kvstore::encode_operation(operation)), 1, 0, outcome});
+    }
+    void change(const std::string& key, std::uint64_t version) {
+        kvstore::Change& made = changes_->emplace_back();
+        made.key = bytes_of(key);
+        made.now.id.revision = revision_ = revision_.next();
+        made.now.version = version;
+    }
+    void put(std::uint8_t client, const std::string& key) {
+        change(key, 1);
+        execute(client, kvstore::Put{bytes_of(key), {}});
+    }
+
+    // Of each entry these fields, as the line has them.
+    std::vector<std::string> told(const std::vector<std::string>& prefixes, const std::vector<std::string>& fields) {
+        const auto block = audited(block_, rules_, prefixes);
+        const auto entries =
+            block ? entries_of(*block, founders_, [](const std::string&) { return true; }) : std::vector<AuditEntry>();
+        std::vector<std::string> lines;
+        for (const AuditEntry& entry : entries) {
+            std::string& line = lines.emplace_back(entry.is_essential ? "!" : "");
+            for (const std::string& field : fields) {
+                line += entry.fields.contains(field) ? audit_text(entry.fields.at(field)) : "-";
+            }
+        }
+        return lines;
+    }
+
+    AuditedBlock::Rules rules_;
+    consensus::Roster founders_;
+    kvstore::ExecutedBlock block_;
+    std::shared_ptr<kvstore::BlockResults> results_ = std::make_shared<kvstore::BlockResults>();
+    std::shared_ptr<std::vector<kvstore::Change>> changes_ = std::make_shared<std::vector<kvstore::Change>>();
+    std::vector<Bytes> encoded_;
+    kvstore::Revision revision_;
+};
+
+TEST_F(AuditEntries, of_writes_only_below_the_prefixes_and_each_with_its_own_author) {
+    put(1, "a/1");
+    execute(2, kvstore::Range{bytes_of("a/1")});
+    put(1, "b/1");
+    put(2, "a/2");
+    change("a/1", 0);
+    EXPECT_FALSE(audited(block_, rules_, {})) << "nothing is handed on";
+    EXPECT_THAT(
+        told({"a/"}, {"event", "index", "client", "key"}),
+        ElementsAre(R"("key_written"0"admin""a/1")", R"("key_written"3"alice""a/2")", R"("key_expired"--"a/1")"));
+}
+
+TEST_F(AuditEntries, no_key_gets_out_of_its_field) {
+    for (const char* key : {"\"}\n{\"event\":", "\"}{\\", "M\xC3\xBC\xE2\x80\xA8", "\xFF"}) {
+        execute(2, kvstore::Delete{bytes_of(key)}, Status::denied);
+    }
+    EXPECT_THAT(told({}, {"key", "key_base64"}),
+                ElementsAre(R"(-"In0KeyJldmVudCI6")", R"("\"}{\\"-)", R"("M\u00fc\u2028"-)", R"(-"/w==")"));
+}
+
+TEST_F(AuditEntries, name_a_client_that_came_and_went_within_the_block) {
+    execute(1, kvstore::ClientAdd{"brief", key_of(3)});
+    put(3, "k");
+    execute(3, kvstore::RightGrant{"alice", {}, kvstore::right_read});
+    execute(1, kvstore::ClientRemove{"admin"}, Status::last_operator);
+    execute(1, kvstore::ClientRemove{"brief"});
+    block_.clients = std::make_shared<const kvstore::ClientDirectory>(*rules_.clients);
+    EXPECT_THAT(
+        told({""}, {"event", "client", "subject"}),
+        ElementsAre(R"(!"client_added""admin""brief")", R"("key_written""brief"-)", R"("right_granted""brief""alice")",
+                    R"("refused""admin""admin")", R"(!"client_removed""admin""brief")"));
+}
+
+TEST_F(AuditEntries, tell_of_a_proposal_that_has_run_out) {
+    consensus::Governance before;
+    before.proposals.push_back({founders_.successor(), key_of(1), {}});
+    rules_.governance = std::make_shared<const consensus::Governance>(before);
+    block_.governance = std::make_shared<const consensus::Governance>();
+    block_.hlc = consensus::Hlc(86'400'001, 0);
+    EXPECT_THAT(told({}, {"event", "block_time"}), ElementsAre(R"(!"change_expired""1970-01-02T00:00:00.001Z")"));
+}
+
+TEST(EntryBudget, no_source_uses_up_anothers_and_what_is_over_is_counted) {
+    EntryBudget budget(2, 2);
+    std::string taken;
+    for (const char source : std::string("aaaabcdb")) {
+        taken += budget.take({source}) ? source : '-';
+    }
+    EXPECT_EQ(taken, "aa--b--b");
+    EXPECT_EQ(budget.take_suppressed(), (EntryBudget::Counts{{"", 2}, {"a", 2}}));
+    EXPECT_FALSE(budget.take("a"));
+    budget.renew();
+    EXPECT_TRUE(budget.take("c"));
+}
+
+}  // namespace
+}  // namespace loyal::replica
