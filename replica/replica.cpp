@@ -178,6 +178,11 @@ Ending Replica::run() {
     for (const std::string& warning : data_.warnings) {
         spdlog::warn("event=recovery text=\"{}\"", warning);
     }
+    if (node_.stance().amnesiac && !data_.recovered.voting.amnesiac && data_.recovered.votes_lost.empty()) {
+        spdlog::warn(
+            "event=recovery text=\"this key became a member with another data folder, whose votes may be forgotten: it "
+            "takes no part until it has recovered\"");
+    }
     // Before the node starts: it must not accuse anew of what is in the log.
     if (Result<std::vector<consensus::Evidence>> found = data_.log->evidence()) {
         evidence_.recovered(std::move(*found));

@@ -23,6 +23,18 @@ TEST(Birth, a_folder_knows_whose_it_is) {
     EXPECT_TRUE(write_birth(folder.path() / "e", sample_birth()));
 }
 
+TEST(Birth, a_newcomers_folder_is_known_by_its_key) {
+    const TemporaryFolder folder;
+    Birth joined{sample_birth().cluster_id, 0};
+    joined.joined_with.bytes.fill(7);
+    ASSERT_TRUE(write_birth(folder / "d", joined));
+    EXPECT_EQ(read_birth(folder / "d")->joined_with, joined.joined_with);
+    EXPECT_TRUE(check_birth(folder / "d", joined));
+    EXPECT_EQ(check_birth(folder / "d", {joined.cluster_id, 0}).error().code, Errc::conflict);
+    joined.joined_with.bytes.fill(8);
+    EXPECT_EQ(check_birth(folder / "d", joined).error().code, Errc::conflict);
+}
+
 TEST(Birth, a_folder_of_another_cluster_or_replica_is_a_conflict) {
     const TemporaryFolder folder;
     ASSERT_TRUE(write_birth(folder / "d", sample_birth()));

@@ -1,0 +1,166 @@
+#include "config/epochs.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/read.hpp>
+#include <boost/asio/write.hpp>
+#include <thread>
+
+#include "config/epoch_scout.h"
+#include "crypto/canonical.h"
+#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/config/sample_cluster.h"
+
+namespace loyal::config {
+namespace {
+
+using consensus::Epoch;
+
+// In the crash fault model approvals are all that a handover needs.
+Cluster founded_cluster() {
+    crypto::initialize();
+    Cluster cluster = test::sample_cluster();
+    cluster.fault_model = consensus::FaultModel::crash;
+    cluster.cluster_id = compute_cluster_id(cluster);
+    return cluster;
+}
+
+Cluster changed(const Cluster& cluster, const std::function<void(consensus::Roster&)>& change) {
+    std::array<std::uint8_t, 32> seed{};
+    seed.fill(102);
+    const auto admin = crypto::Identity::from_seed(seed);
+    consensus::Membership next = cluster.membership();
+    consensus::Handover handover;
+    handover.decision.roster = next.roster().successor();
+    change(handover.decision.roster);
+    handover.decision.approvals.push_back(
+        {admin.public_key(), admin.sign(approval_bytes(cluster.cluster_id, handover.decision.roster.id()))});
+    handover.last.view = consensus::first_view_of(next.epoch());
+    handover.last.height = next.first_block().height.plus(10);
+    handover.last.flags = consensus::flag_last | consensus::flag_empty;
+    handover.last.body_root = handover.decision.id();
+    next.enter(std::make_shared<const consensus::Handover>(handover));
+    return with_handovers(cluster, next.handovers_from({})).value();
+}
+
+// Replica 1 has gone, and 4 has come.
+Cluster later_cluster() {
+    return changed(founded_cluster(), [](consensus::Roster& roster) {
+        roster.members.erase(roster.members.begin() + 1);
+        roster.members.push_back({roster.unused_number++, "org-e", test::key_of(9), {"e.example", 1, 2, 3}});
+        roster.window = 16;
+    });
+}
+
+TEST(Epochs, members_are_found_by_number_and_founders_keep_the_files_address) {
+    const Cluster now = later_cluster();
+    EXPECT_EQ(now.replica(1), nullptr);
+    EXPECT_EQ(now.replica(2), &now.replicas[1]);
+    EXPECT_EQ(now.replica(2)->peer_port, 7402);
+    EXPECT_EQ(now.replica(4)->advertise, "e.example");
+    EXPECT_EQ(now.replica(4)->listen, "::");
+    EXPECT_EQ(now.data_path(4).filename(), "org-e");
+    EXPECT_EQ(now.window, 16U);
+    EXPECT_EQ(now.founded().window, 8U);
+}
+
+TEST(Epochs, an_exported_file_is_the_first_one_and_its_handovers) {
+    const std::string first = render_cluster(founded_cluster()), text = render_cluster(later_cluster());
+    EXPECT_TRUE(text.starts_with(first));
+    const auto read = parse_cluster(text, "now.toml");
+    ASSERT_TRUE(read) << read.error().message;
+    EXPECT_EQ(read->membership().roster(), later_cluster().membership().roster());
+    EXPECT_EQ(render_cluster(*read), text);
+
+    std::string forged = text;
+    char& sign = forged[forged.size() - 60];  // of the approval
+    sign = sign == 'A' ? 'B' : 'A';
+    const auto refused = parse_cluster(forged, "now.toml");
+    ASSERT_FALSE(refused);
+    EXPECT_THAT(refused.error().message, testing::HasSubstr("[members] handovers"));
+}
+
+TEST(Epochs, no_changed_or_missing_byte_of_their_file_is_believed) {
+    const loyal::test::TemporaryFolder folder;
+    const Cluster first = founded_cluster();
+    EXPECT_EQ(with_epochs_of(first, folder / "epochs").error().code, Errc::not_found);
+    ASSERT_TRUE(write_epochs(folder / "epochs", later_cluster().membership()));
+    EXPECT_EQ(with_epochs_of(first, folder / "epochs")->membership().epoch(), Epoch(1));
+    EXPECT_EQ(with_epochs_of(test::sample_cluster(), folder / "epochs").error().code, Errc::corrupted);
+
+    const std::string whole = loyal::test::read_text(folder / "epochs");
+    for (std::size_t at = 0; at < whole.size(); at += 7) {
+        std::string flipped = whole;
+        flipped[at] = static_cast<char>(flipped[at] ^ 1);
+        for (const std::string& damaged : {flipped, whole.substr(0, at)}) {
+            loyal::test::write_text(folder / "epochs", damaged);
+            EXPECT_EQ(with_epochs_of(first, folder / "epochs").error().code, Errc::corrupted) << at;
+        }
+    }
+}
+
+TEST(Epochs, a_cache_never_goes_back) {
+    const loyal::test::TemporaryFolder folder;
+    Cluster first = founded_cluster();
+    first.directory = folder.path();
+    EXPECT_EQ(ms_since_epochs_cached(first), 0U);
+    cache_epochs(in_epoch(first, later_cluster().membership()));
+    cache_epochs(first);
+    EXPECT_EQ(with_cached_epochs(first).membership().epoch(), Epoch(1));
+    EXPECT_GT(ms_since_epochs_cached(first), 0U);
+}
+
+// What a scout makes of a server that answers its question with these bytes.
+Result<EpochAnswer> scout_with(const std::function<Bytes(const EpochQuestion&)>& answer, const EpochQuestion& asked) {
+    namespace asio = boost::asio;
+    asio::io_context loop, servers_loop;
+    asio::ip::tcp::acceptor door(servers_loop, {asio::ip::address_v4::loopback(), 0});
+    const std::uint16_t port = door.local_endpoint().port();
+    const std::jthread server([&] {
+        auto socket = door.accept();
+        Bytes frame(4 + 1 + 32 + 4 + 2);
+        asio::read(socket, asio::buffer(frame));
+        boost::system::error_code closed;
+        asio::write(socket, asio::buffer(answer(decode_epoch_question(ByteView(frame).subspan(5)).value())), closed);
+    });
+    Result<EpochAnswer> got = fail(Errc::internal, "it was not told");
+    EpochScout scout;
+    scout.ask(loop, "127.0.0.1", port, asked, 60'000, [&got](const Result<EpochAnswer>& told) { got = told; });
+    loop.run();
+    return got;
+}
+
+Bytes honest_answer(const EpochQuestion& question) {
+    crypto::CanonicalWriter frame;
+    frame.number(std::uint8_t{3}).raw(answer_epoch_question(question, later_cluster().membership(), test::key_of(1)));
+    return crypto::CanonicalWriter().sized(frame.view()).take();
+}
+
+TEST(EpochScout, gets_the_handovers_that_it_lacks) {
+    const Cluster first = founded_cluster();
+    const auto answer = scout_with(honest_answer, {first.cluster_id, Epoch(0)});
+    ASSERT_TRUE(answer) << answer.error().message;
+    EXPECT_EQ(answer->key, test::key_of(1));
+    EXPECT_EQ(answer->epoch, Epoch(1));
+    EXPECT_EQ(with_handovers(first, answer->handovers)->replicas.back().id, 4);
+    EXPECT_THAT(scout_with(honest_answer, {first.cluster_id, Epoch(UINT32_MAX)})->handovers, testing::IsEmpty());
+    EXPECT_FALSE(scout_with(honest_answer, {test::sample_cluster().cluster_id, Epoch(0)}));
+}
+
+TEST(EpochScout, takes_nothing_that_is_cut_short_or_too_long) {
+    const EpochQuestion question{founded_cluster().cluster_id, Epoch(0)};
+    for (const std::size_t size : {std::size_t{0}, std::size_t{3}, std::size_t{100}, std::size_t{4} << 20U}) {
+        const auto resized = [size](const EpochQuestion& asked) {
+            Bytes frame = honest_answer(asked);
+            frame.resize(size);
+            return frame;
+        };
+        EXPECT_EQ(scout_with(resized, question).error().code, Errc::unavailable) << size;
+    }
+}
+
+}  // namespace
+}  // namespace loyal::config
