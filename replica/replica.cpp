@@ -172,8 +172,8 @@ Ending Replica::run() {
     spdlog::info(
         "event=start replica={} replicas={} quorum={} executed={} committed={} entered={} crashed_before={} "
         "executed_again={} opened_in_ms={} epoch={}",
-        own_.id, membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
-        data_.recovered.committed.height.value, data_.recovered.voting.entered.value, data_.crashed_before,
+        host_.label(), membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
+        data_.recovered.committed.height.value, node_.stance().entered.value, data_.crashed_before,
         data_.executed_again, data_.opened_in_ms, membership_.epoch().value);
     for (const std::string& warning : data_.warnings) {
         spdlog::warn("event=recovery text=\"{}\"", warning);

@@ -43,20 +43,23 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
     if (stopping_) {
         return;
     }
+    const char* guest = peer.value >= membership_.first_newcomer()  ? " guest=newcomer"
+                        : peer.value >= membership_.replicas.size() ? " guest=leaver"
+                                                                    : "";
     if (up) {
         peers_up_.insert(peer);
-        spdlog::info("event=peer_up peer={} address={}", number_of(peer), detail);
+        spdlog::info("event=peer_up peer={} address={}{}", number_of(peer), detail, guest);
         peers_unreachable_.well(std::to_string(peer.value));
         callers_refused_.well(detail.substr(0, detail.rfind(':')));
         node_.peer_up(peer);
     } else if (peers_up_.erase(peer) > 0) {
         node_.peer_down(peer);
-        spdlog::info("event=peer_down peer={} why=\"{}\"", number_of(peer), detail);
+        spdlog::info("event=peer_down peer={} why=\"{}\"{}", number_of(peer), detail, guest);
         if (peer.value < cluster_.replicas.size()) {  // it may have gone on to the next epoch
             epochs_.ask({cluster_.replicas[peer.value].advertise, cluster_.replicas[peer.value].peer_port});
         }
     } else if (peers_unreachable_.is_new(std::to_string(peer.value), detail, RefusalNews::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why=\"{}\"", number_of(peer), detail);
+        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", number_of(peer), detail, guest);
     }
 }
 

@@ -52,7 +52,9 @@ void Replica::on_keeper_event(KeeperEvent event) {
     } else if (const auto* damaged = std::get_if<StateDamaged>(&event)) {
         lose_state(damaged->why);
     } else if (auto* ask = std::get_if<AskPeer>(&event)) {
-        send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
+        if (!node_.standing().has_left()) {  // G10: it is given nothing any more
+            send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
+        }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
         node_.state_served(answer->to, std::move(answer->chunk));
     } else if (auto* to_client = std::get_if<AnswerClient>(&event)) {
