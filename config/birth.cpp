@@ -3,6 +3,7 @@
 //   loyal-birth 1
 //   cluster: <cluster id, hex>
 //   replica: 0
+//   rules: 5                  (folder_rules.h; absent for 0)
 //   checksum: <hex of H("birthfile", all lines above)>
 //
 // A newcomer's is version 2, and has `key: <its public key, base64>` in the place of `replica:`.
@@ -12,6 +13,7 @@
 
 #include "base/files.h"
 #include "config/cluster.h"
+#include "config/folder_rules.h"
 #include "crypto/identity.h"
 
 namespace loyal::config {
@@ -21,12 +23,17 @@ constexpr std::string_view birth_name = "birth";
 constexpr std::string_view checksum_tag = "birthfile";
 constexpr std::size_t birth_bytes_max = 512;
 
-std::string render_birth(const Birth& birth) {
+struct BirthRecord {
+    Birth birth;
+    std::uint8_t rules = 0;
+};
+
+std::string render_birth(const Birth& birth, std::uint8_t rules = 0) {
     const bool joined = birth.joined_with != crypto::PublicKey();
     std::string text = std::string("loyal-birth ") + (joined ? "2" : "1") + "\ncluster: " + birth.cluster_id.hex() +
                        (joined ? "\nkey: " + crypto::to_base64(birth.joined_with.bytes)
                                : "\nreplica: " + std::to_string(birth.replica)) +
-                       "\n";
+                       (rules > 0 ? "\nrules: " + std::to_string(rules) : "") + "\n";
     const auto checksum = crypto::digest_of(checksum_tag, view_of(text)).hex();
     return text.append("checksum: ").append(checksum).append("\n");
 }
@@ -38,7 +45,7 @@ std::string_view field_of(std::string_view text, const std::string& name) {
 }
 
 // A record has one text: whatever was misread here shows when it is written again.
-std::optional<Birth> parse_birth(std::string_view text) {
+std::optional<BirthRecord> parse_birth(std::string_view text) {
     Birth birth;
     const std::string_view cluster = field_of(text, "cluster"), replica = field_of(text, "replica");
     for (std::size_t i = 0; i < birth.cluster_id.bytes.size() && 2 * i + 1 < cluster.size(); ++i) {
@@ -49,7 +56,19 @@ std::optional<Birth> parse_birth(std::string_view text) {
         key && key->size() == birth.joined_with.bytes.size()) {
         std::copy(key->begin(), key->end(), birth.joined_with.bytes.begin());
     }
-    return render_birth(birth) == text ? std::optional(birth) : std::nullopt;
+    const std::string_view digits = field_of(text, "rules");
+    std::uint8_t rules = 0;
+    (void)std::from_chars(digits.data(), digits.data() + digits.size(), rules);
+    return render_birth(birth, rules) == text ? std::optional(BirthRecord{birth, rules}) : std::nullopt;
+}
+
+Result<BirthRecord> read_birth_record(const std::filesystem::path& data) {
+    std::array<std::uint8_t, birth_bytes_max> buffer{};
+    const auto path = data / birth_name;
+    const std::size_t size = TRY(read_file(path, buffer, Secrecy::open_to_all));
+    const auto record = parse_birth(text_of(ByteView(buffer).first(size)));
+    return record ? Result<BirthRecord>(*record)
+                  : fail(Errc::corrupted, path.string() + " is damaged: its checksum does not match");
 }
 
 std::string name_of(const Birth& birth) {
@@ -73,12 +92,19 @@ Result<void> write_birth(const std::filesystem::path& data, const Birth& birth) 
 }
 
 Result<Birth> read_birth(const std::filesystem::path& data) {
-    std::array<std::uint8_t, birth_bytes_max> buffer{};
-    const auto path = data / birth_name;
-    const std::size_t size = TRY(read_file(path, buffer, Secrecy::open_to_all));
-    const auto birth = parse_birth(text_of(ByteView(buffer).first(size)));
-    return birth ? Result<Birth>(*birth)
-                 : fail(Errc::corrupted, path.string() + " is damaged: its checksum does not match");
+    const BirthRecord record = TRY(read_birth_record(data));
+    return record.birth;
+}
+
+Result<std::uint8_t> read_folder_rules(const std::filesystem::path& data) {
+    const BirthRecord record = TRY(read_birth_record(data));
+    return record.rules;
+}
+
+Result<void> raise_folder_rules(const std::filesystem::path& data, std::uint8_t rules) {
+    const BirthRecord record = TRY(read_birth_record(data));
+    return rules <= record.rules ? Result<void>()
+                                 : replace_file(data / birth_name, view_of(render_birth(record.birth, rules)), 0600);
 }
 
 Result<void> check_birth(const std::filesystem::path& data, const Birth& expected) {

@@ -12,8 +12,16 @@
 #include "consensus/input_effect.h"
 #include "consensus/quorum.h"
 #include "consensus/verifier.h"
+#include "consensus/working_quorum.h"
 
 namespace loyal::consensus {
+
+// How a replica stands to execution rules that are newer than those in force (N2).
+struct UpgradeStance {
+    bool under_way = false;   // its data is of an earlier release: the cluster was not born with the newest rules
+    bool held = false;        // its operator does not want them yet
+    ReplicaBits without = 0;  // members that its operator does not want to wait for
+};
 
 struct Options {
     ReplicaId self;
@@ -35,6 +43,7 @@ struct Options {
     // A4: for replicas that lost their votes a leader ends its view at most once in so long.
     std::uint64_t recovery_rotation_ms = 10'000;
     std::uint8_t execution_rules = execution_rules_newest;  // the newest that this replica knows; less: an older one
+    UpgradeStance upgrade = {};
     // What one client may have waiting to be ordered; less where a test wants it to be full.
     std::size_t pool_bytes_of_client = limits::envelope_pool_bytes_of_client_max;
     // Test switches: names of rules to leave out, so that a directed test can show that it fails without the rule.
@@ -70,11 +79,18 @@ struct Stance {
     Height stable_checkpoint;  // S4; 0: genesis
 };
 
+struct RulesStatus {
+    std::uint8_t newest = 0;    // execution rules that it knows
+    std::uint8_t in_force = 0;  // those of the newest committed block
+    ReplicaBits waits_for = 0;  // while they differ: who is not heard to be ready for the newest
+};
+
 // With what it thinks of the others.
 struct Status : Stance {
     std::vector<PeerSuspicion> suspicion;   // of each replica; own entry unused
     std::uint64_t progress_timeout_ms = 0;  // Tp now
     std::string last_time_out;              // why the last view change was asked for here; empty: never
+    RulesStatus rules = {};
 };
 
 // What a linearizable read must have executed before it may be answered (rule R2).

@@ -6,13 +6,21 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <iterator>
 
 #include "base/fast_paths.h"
+#include "crypto/released_seals.h"
 
 namespace loyal::crypto {
 namespace {
+
+std::atomic<bool> released_seals_wanted{false};
+
+bool seals_quickly() noexcept {
+    return takes(FastPath::quick_seals) && !released_seals_wanted.load(std::memory_order_acquire);
+}
 
 void put_length(crypto_generichash_blake2b_state& state, std::uint64_t length) noexcept {
     std::array<std::uint8_t, 8> bytes{};
@@ -73,8 +81,12 @@ std::string name_of_record(std::string_view table, ByteView key) {
 
 }  // namespace
 
+void write_released_seals(bool released) noexcept {
+    released_seals_wanted.store(released, std::memory_order_release);
+}
+
 Seal seal_of(std::string_view table, ByteView key, ByteView first, ByteView second) {
-    if (!takes(FastPath::quick_seals)) {
+    if (!seals_quickly()) {
         return earlier_seal_of(table, key, first, second);
     }
     // To begin a hash of several parts takes longer than to put small ones together.
@@ -101,8 +113,7 @@ Bytes seal(std::string_view table, ByteView key, ByteView content) {
 }
 
 void seal_in_place(std::string_view table, ByteView key, Bytes& content) {
-    const Seal mark =
-        takes(FastPath::quick_seals) ? seal_of(table, key, content) : earlier_seal_of(table, key, content);
+    const Seal mark = seals_quickly() ? seal_of(table, key, content) : earlier_seal_of(table, key, content);
     content.insert(content.end(), mark.begin(), mark.end());
 }
 

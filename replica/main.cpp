@@ -39,6 +39,7 @@ struct Arguments {
     bool check = false;
     std::string fault;
     std::string start_after;
+    loyal::replica::UpgradeOptions upgrade;
     std::vector<std::string> all;  // the program's name first
 };
 
@@ -62,6 +63,12 @@ void define(CLI::App& app, Arguments& arguments) {
     app.add_flag("--check", arguments.check,
                  "say everything that is wrong with these options and files, and whether peers answer; change nothing")
         ->excludes(init);
+    app.add_flag("--hold-upgrade", arguments.upgrade.hold,
+                 "keep the cluster on the rules and formats that it has, so that every replica can go back")
+        ->envname("LOYAL_HOLD_UPGRADE");
+    app.add_option("--upgrade-without", arguments.upgrade.without,
+                   "numbers of replicas that are gone for good: new rules do not wait for them")
+        ->delimiter(',');
     app.add_option("--fault", arguments.fault,
                    "experiments: misbehave from the start, as in \"byzantine silent\" (see `loyal fault set --help`)");
     app.add_option("--start-after", arguments.start_after,
@@ -168,8 +175,8 @@ void serve(const Arguments& arguments, Host& host, Operations& operations, loyal
             end(host, operations, FatalCode::retired, host.retire());
         }
         log_as(host.label());
-        auto replica = std::make_unique<loyal::replica::Replica>(loyal::replica::ReplicaOptions{fault, arguments.all},
-                                                                 host, operations, data);
+        auto replica = std::make_unique<loyal::replica::Replica>(
+            loyal::replica::ReplicaOptions{fault, arguments.all, arguments.upgrade}, host, operations, data);
         if (const auto begun = replica->begin_first_fault(); !begun && !source.empty()) {
             end(host, operations, FatalCode::config, source + ": " + begun.error().message);
         } else if (!begun) {
@@ -202,6 +209,9 @@ int run(const Arguments& arguments) {
     }
     Host host = or_fatal(Host::find(load(arguments), arguments.host));
     log_as(host.label());
+    if (const auto sound = check_upgrade(arguments.upgrade, host.cluster()); !sound) {
+        fatal(FatalCode::config, sound.error().message);
+    }
     stay_down(arguments);
     std::error_code error;
     const bool is_new = !std::filesystem::exists(host.data(), error) || std::filesystem::is_empty(host.data(), error);

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "replica/health.h"
+#include "replica/upgrade.h"
 
 namespace loyal::replica {
 namespace {
@@ -147,6 +148,11 @@ class Page {
 void add_protocol(Page& page, const Report& report) {
     page.gauge("loyal_view", "View that this replica has entered.", report.core.entered.value);
     page.gauge("loyal_promised_view", "Highest view that this replica has promised.", report.core.promised.value);
+    page.state("loyal_build_info", "1, with the version of this replica.", "version", release_version());
+    page.gauge("loyal_execution_rules", "Execution rules that are in force.", report.core.rules.in_force);
+    page.gauge("loyal_upgrade_pending_seconds",
+               "For so long this process has known newer rules than those in force; 0: it knows none.",
+               upgrade_pending_s(report));
     page.gauge("loyal_is_primary", "1 while this replica may propose.", report.core.is_leader ? 1 : 0);
     page.gauge("loyal_committed_height", "Height of the highest block known to be committed.",
                report.core.committed.height.value);

@@ -29,10 +29,11 @@ std::vector<std::string> rules_left_out() {
     return rules;
 }
 
-NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId self, const crypto::Digest& folder) {
+NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId self, const OpenedData& data,
+                         const UpgradeOptions& upgrade) {
     const config::Timers& timers = cluster.timers;
     NodeOptions result;
-    result.folder = folder;
+    result.folder = data.nonce;
     result.core.self = self;
     result.core.heartbeat_ms = timers.heartbeat_ms;
     result.core.order_latency_ms = timers.order_latency_ms;
@@ -45,6 +46,7 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     result.core.tenure_ms = timers.tenure_ms;
     result.core.tenure_blocks = timers.tenure_blocks;
     result.core.recovery_rotation_ms = timers.recovery_rotation_ms;
+    result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->rules());
     result.core.rules_off = rules_left_out();
     if (!takes(FastPath::lean_results)) {
         result.core.execution_rules = consensus::execution_rules_lean_results - 1;
@@ -123,7 +125,7 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
       epochs_(loop_, membership_, identity_.public_key(), own_.peer_port,
               [this](ByteView handovers) { take_handovers(handovers); }),
       first_fault_(first_model()),
-      node_(node_options(cluster_, self_, data_.nonce), verifier_, identity_, data_.recovered, *this),
+      node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
       disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them

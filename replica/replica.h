@@ -42,6 +42,7 @@
 #include "replica/pace.h"
 #include "replica/report.h"
 #include "replica/stage_times.h"
+#include "replica/upgrade.h"
 #include "replica/workers.h"
 
 namespace loyal::replica {
@@ -51,6 +52,7 @@ struct ReplicaOptions {
     std::string fault = "none";
     // Of this process, the program's name first: crash-recovery starts it again with them. May be empty otherwise.
     std::vector<std::string> arguments = {};
+    UpgradeOptions upgrade = {};
 };
 
 // Why Replica::run() returned; none of these: it was told to stop.

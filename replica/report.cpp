@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "replica/health.h"
+#include "replica/upgrade.h"
 
 namespace loyal::replica {
 namespace {
@@ -112,6 +113,19 @@ Json change_json(const Report& report) {
             {"problem", report.change->problem.empty() ? Json() : Json(report.change->problem)}};
 }
 
+void add_versions(Json& json, const Report& report) {
+    const double pending_s = upgrade_pending_s(report);
+    json["version"] = release_version();
+    json["execution_rules"] = report.core.rules.newest;
+    json["execution_rules_in_force"] = report.core.rules.in_force;
+    json["upgrade"] = pending_s > 0 ? Json{{"pending_s", static_cast<std::uint64_t>(pending_s)},
+                                           {"waits_for", report.upgrade.waits_for},
+                                           {"held", report.upgrade.held}}
+                                    : Json();
+    json["can_go_back"] = report.upgrade.can_go_back;
+    json["earlier_log"] = report.upgrade.earlier_log;
+}
+
 // Since start: what this replica sent to others, signed, checked, synced and executed.
 Json costs_json(const Report& report) {
     return {{"messages", report.peer_frames_out},   {"bytes", report.peer_bytes_out},
@@ -192,6 +206,10 @@ std::string role_of(const Report& report) {
     return report.core.is_leader ? "primary" : "backup";
 }
 
+double upgrade_pending_s(const Report& report) {
+    return report.core.rules.in_force < report.core.rules.newest ? report.uptime_s : 0;
+}
+
 std::string progress_text(const KeeperStatus& state) {
     if (!state.transferring) {
         return "waiting for a checkpoint that a quorum certified";
@@ -221,6 +239,7 @@ std::string status_json(const Report& report) {
     const auto quorum = works_with(report);
     json["works_with"] = quorum ? Json(*quorum) : Json();
     json["takes_writes"] = !report.refuses_writes;
+    add_versions(json, report);
     json["recent_digests"] = recent_digests_json(report);
     json["detector"] = detector_json(report);
     json["costs"] = costs_json(report);

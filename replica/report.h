@@ -25,6 +25,13 @@ struct ChangeReport {
     std::string problem;                   // that this replica knows of
 };
 
+struct UpgradeView {
+    std::vector<std::uint16_t> waits_for;  // numbers
+    bool held = false;
+    bool can_go_back = false;  // the release before can open the data folder
+    bool earlier_log = false;  // the log has the format of that release
+};
+
 struct Report {
     // Lists of peers go by places, people by numbers.
     [[nodiscard]] std::size_t number_of(std::size_t place) const {
@@ -84,6 +91,7 @@ struct Report {
     bool refuses_writes = false;
     bool log_waits = false;  // for room on the disk, and no vote leaves
     PeersView peers;
+    UpgradeView upgrade;
     std::optional<std::uint64_t> last_commit_ms;     // ago; nothing: none in this run
     std::optional<std::uint64_t> oldest_request_ms;  // for so long it has waited; nothing: none does
     std::map<std::string, std::string> alarms;       // texts by name
@@ -94,6 +102,8 @@ struct Report {
 [[nodiscard]] std::uint64_t lag_of(const Report& report);
 // It fetches blocks rather than taking part (peer_words.h).
 [[nodiscard]] bool is_far_behind(const Report& report);
+// For so long this process has known newer execution rules than those in force; 0: it knows none.
+[[nodiscard]] double upgrade_pending_s(const Report& report);
 // "fetching the state of height 640, 31 %".
 [[nodiscard]] std::string progress_text(const KeeperStatus& state);
 

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/cluster_health.h"
+#include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
 
 namespace loyal::cli {
@@ -18,7 +19,7 @@ constexpr const char* fields[] = {"id",    "reachable", "role",  "view",     "ex
                                   "clock", "suspicion", "fault", "uptime_s", "db_bytes", "state_digest",      "alarms"};
 
 // Of a fault line in the table.
-constexpr std::size_t fault_bytes_max = 20;
+constexpr std::size_t fault_bytes_max = 14, version_bytes_max = 12;
 // What one replica may fill a terminal with.
 constexpr std::size_t alarms_shown_max = 8, alarm_bytes_max = 300;
 
@@ -47,6 +48,7 @@ Json row_of(const client::ReplicaStatus& answer) {
             }
         }
     }
+    complete_version(row);
     return row;
 }
 
@@ -205,17 +207,18 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
                 {"taking_part", health.taking_part},
                 {"tolerates", health.tolerates},
                 {"verdict", verdict(health, quorum, cluster.fault_model)},
+                {"upgrade", upgrade_of(rows)},
                 {"replicas", rows}};
 }
 
 std::string status_table(const Json& document) {
-    std::vector<std::vector<std::string>> rows = {
-        {"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK", "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS"}};
+    std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK",
+                                                   "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VERSION"}};
     std::string below = members_lines(document);  // and what would make a row too long for a terminal
     for (const Json& row : document["replicas"]) {
         const std::string name = "replica " + cell(row["id"]) + ": ";
         if (row["reachable"] != true) {
-            rows.push_back({cell(row["id"]), "unreachable", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-"});
+            rows.push_back({cell(row["id"]), "unreachable", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-"});
             below += name + cell(row["why"]) + "\n";
             continue;
         }
@@ -236,9 +239,10 @@ std::string status_table(const Json& document) {
         rows.push_back({cell(row["id"]), cell(row["role"]), cell(row["view"]), cell(row["executed"]),
                         cell(row["stable_checkpoint"]), cell(row["lag"]), clock_cell(row["clock"]),
                         suspicion_cell(row["suspicion"]), fault_cell(fault), uptime_cell(row["uptime_s"]),
-                        size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms)});
+                        size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms),
+                        shortened(cell(row["version"]), version_bytes_max)});
     }
-    return table(rows) + below;
+    return table(rows) + below + upgrade_lines(document);
 }
 
 }  // namespace loyal::cli

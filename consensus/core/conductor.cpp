@@ -106,7 +106,6 @@ void Core::Conductor::on_received(ReplicaId from, const PeerMessage& message) {
     if (from.value >= setup_.quorum.n || setup_.is_guest()) {
         return on_guest_message(from, message);
     }
-    known_rules_.heard(from, tick_);
     std::visit(Overloaded{
                    [&](const Propose& proposal) { on_propose(from, proposal); },
                    [&](const Vote& vote) { on_vote(from, vote); },
@@ -211,6 +210,7 @@ Stance Core::Conductor::stance() const {
 Status Core::Conductor::status() const {
     Status status{stance(), {}, 0, {}};
     pacemaker_.fill(status, voter_.entered(), tick_);
+    status.rules = known_rules_.status(chain_.tree().header(chain_.committed()), tick_);
     return status;
 }
 

@@ -32,7 +32,11 @@ Proposals::Place Core::Conductor::next_place() const {
     place.executed_digest = chain_.executed_digest(place.executed);
     place.due = chain_.due_after(place.parent.height);
     place.closed = voter_.view_ends();
-    place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
+    if (place.parent_header == nullptr || place.parent_header->execution_rules < setup_.options.execution_rules) {
+        place.may_upgrade = !known_rules_.is_birth(place.parent.height);
+        place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
+        place.execution_rules_max = known_rules_.to_accept(tick_);
+    }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
         place.due = Hlc();  // up to the end nobody waits for clients, and until it is proven the leader is watched
         place.closed = place.closed || place.height() > end->last;
@@ -42,12 +46,14 @@ Proposals::Place Core::Conductor::next_place() const {
 }
 
 // L1: the last block of a tenure is an END block, if need be an empty one; so is the block that something waits for
-// which is due (B5).
+// which is due (B5), and the one that ends an upgrade (N2).
 void Core::Conductor::propose() {
     while (may_propose()) {
         const Proposals::Place place = next_place();
         const bool ends = !place.decision && pacemaker_.tenure_over(voter_.blocks_of_view(), tick_);
-        const bool wanted = proposals_.pool().has_unproposed() || ends || proposals_.is_due(place, wall_ms_);
+        const bool upgrades = place.upgrades(place.execution_rules);
+        const bool wanted =
+            proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);
         if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
             return;
         }
@@ -59,7 +65,10 @@ void Core::Conductor::propose() {
         }
         LOYAL_ASSERT(block->header.height.value <= chain_.executed().value + setup_.window,
                      "I9: a leader stays within the window");
-        pacemaker_.heartbeat_sent(chain_.committed().height, tick_);
+        // A proposal does for a heartbeat, unless that has to tell of newer rules.
+        if (block->header.execution_rules >= setup_.options.execution_rules) {
+            pacemaker_.heartbeat_sent(chain_.committed().height, tick_);
+        }
         accept(block);
         // Behind a NEWVIEW of the same batch, without which nobody would take it.
         journal_.send_behind({std::nullopt, Propose{block, committed_to_tell()}, proposals_.leading_persist()});

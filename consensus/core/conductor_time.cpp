@@ -139,13 +139,14 @@ void Core::Conductor::heartbeat() {
     }
     pacemaker_.heartbeat_sent(committed, tick_);
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
-    beat.execution_rules = setup_.options.execution_rules;
+    known_rules_.committed(chain_.tree().header(chain_.committed()));
+    beat.execution_rules = known_rules_.to_tell(tick_).packed();
     out_.send(std::nullopt, beat);
 }
 
 void Core::Conductor::on_heartbeat(ReplicaId from, const Heartbeat& message) {
     catch_up_.heard(from, message);
-    known_rules_.told(from, message);
+    known_rules_.told(from, message, tick_);
     const ReplicaId leader = voter_.leader();
     if (from != leader) {  // the leader's count in its view only
         pacemaker_.heard(from, tick_);

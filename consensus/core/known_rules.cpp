@@ -1,33 +1,79 @@
 #include "consensus/core/known_rules.h"
 
+#include <functional>
+
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t absent_ms = 60'000;  // longer than a restart: who is away for so long is not waited for
+constexpr std::uint64_t word_lasts_heartbeats = 40;
 
 }  // namespace
 
-// A cluster begins with the newest, whatever a liar says of itself. Should older releases be among its replicas, then
-// one of these leads sooner or later, and all go on by its rules.
-std::uint8_t KnownRules::to_propose(Height parent, std::uint64_t tick) const {
-    std::uint8_t rules = setup_.options.execution_rules;
-    while (rules > 0 && parent.value != 0 && !all_know(rules, tick) && setup_.rules.has("N2-rules")) {
-        --rules;
+void KnownRules::told(ReplicaId from, const Heartbeat& message, std::uint64_t tick) {
+    Peer& peer = peers_[from.value];
+    peer.word = RulesWord::of(message.execution_rules);
+    peer.counts_until = tick + setup_.ticks_of(word_lasts_heartbeats * setup_.options.heartbeat_ms);
+}
+
+void KnownRules::committed(const Header* header) {
+    if (header != nullptr) {
+        in_force_ = header->execution_rules;
+    }
+}
+
+std::uint8_t KnownRules::own() const {
+    return setup_.options.upgrade.held ? in_force_ : setup_.options.execution_rules;
+}
+
+RulesWord KnownRules::word_of(std::size_t peer, std::uint64_t tick) const {
+    return tick < peers_[peer].counts_until ? peers_[peer].word : RulesWord();
+}
+
+bool KnownRules::is_waited_for(std::size_t member) const {
+    return member != setup_.options.self.value && (setup_.options.upgrade.without & bit_of(member)) == 0;
+}
+
+std::uint8_t KnownRules::everybody(std::uint64_t tick) const {
+    std::uint8_t rules = own();
+    for (std::size_t i = 0; i < peers_.size(); ++i) {
+        rules = is_waited_for(i) ? std::min(rules, word_of(i, tick).own) : rules;
     }
     return rules;
 }
 
-// A quorum, and everybody who is there.
-bool KnownRules::all_know(std::uint8_t rules, std::uint64_t tick) const {
-    std::size_t know = 1;
+std::uint8_t KnownRules::witnessed_by(std::size_t count, std::uint64_t tick) const {
+    std::vector<std::uint8_t> said;
+    said.reserve(peers_.size());
     for (std::size_t i = 0; i < peers_.size(); ++i) {
-        const bool knows = peers_[i].newest >= rules;
-        if (i != setup_.options.self.value && !knows && tick - peers_[i].tick < setup_.ticks_of(absent_ms)) {
-            return false;
-        }
-        know += i != setup_.options.self.value && knows ? 1 : 0;
+        said.push_back(i == setup_.options.self.value ? everybody(tick) : word_of(i, tick).everybody);
     }
-    return know >= setup_.quorum.q;
+    std::sort(said.begin(), said.end(), std::greater<>());
+    return said[count - 1];
+}
+
+// A cluster is born with the newest, whatever a liar says of itself. Later it takes q witnesses: w of them are correct,
+// and tell the voters the same.
+std::uint8_t KnownRules::to_propose(Height parent, std::uint64_t tick) const {
+    return is_birth(parent) || !setup_.rules.has("N2-rules") ? own()
+                                                             : std::min(own(), witnessed_by(setup_.quorum.q, tick));
+}
+
+// One of w witnesses is correct.
+std::uint8_t KnownRules::to_accept(std::uint64_t tick) const {
+    return !setup_.rules.has("N3-rules") ? execution_rules_newest
+                                         : std::max(everybody(tick), witnessed_by(setup_.quorum.w, tick));
+}
+
+RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) const {
+    RulesStatus status;
+    status.newest = setup_.options.execution_rules;
+    const std::uint8_t presumed = setup_.options.upgrade.under_way ? in_force_ : status.newest;
+    status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : presumed;
+    for (std::size_t i = 0; status.in_force < status.newest && i < peers_.size(); ++i) {
+        const bool holds = i == setup_.options.self.value && own() < status.newest;
+        status.waits_for |= holds || (is_waited_for(i) && word_of(i, tick).own < status.newest) ? bit_of(i) : 0;
+    }
+    return status;
 }
 
 }  // namespace loyal::consensus

@@ -139,7 +139,10 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     }
     // B5: another one is empty only when something is due in the state that it changes, as f+1 correct replicas found
     // whose votes are in a prepare certificate.
-    const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc);
+    const bool upgrades = place.upgrades(header.execution_rules);
+    const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !upgrades;
+    // N3: no leader brings new rules about by itself.
+    const bool premature = upgrades && header.execution_rules > place.execution_rules_max;
     // H2: what only counts the parent's time on pushes nobody's time ahead, however far that is.
     const bool counts_on = header.hlc == after(place.parent_header->hlc) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||
@@ -148,7 +151,7 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     if (!timely && !setup_.rules.has("N10")) {
         return std::nullopt;
     }
-    return Candidate{block, idle || !timely};
+    return Candidate{block, idle || !timely || premature};
 }
 
 // As far as one answer reaches: a quick leader is several windows further before the question is asked again.

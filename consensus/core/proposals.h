@@ -30,6 +30,11 @@ class Proposals {
         bool closed = false;                            // the parent ended the view (L1) or the epoch (G5)
         std::uint8_t execution_rules = 0;               // that a leader may name (N2); never less than the parent's
         std::optional<crypto::Digest> decision = {};    // it is the LAST block, which names this
+        std::uint8_t execution_rules_max = 0;           // newer ones than the parent's are voted for up to here (N3)
+        bool may_upgrade = false;                       // the parent's are not the newest, and the cluster is not new
+        [[nodiscard]] bool upgrades(std::uint8_t rules) const {
+            return may_upgrade && parent_header != nullptr && rules > parent_header->execution_rules;
+        }
         [[nodiscard]] Height height() const { return parent.height.next(); }
         [[nodiscard]] bool is_due(Hlc now) const { return due && now >= *due; }
     };

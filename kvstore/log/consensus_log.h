@@ -69,6 +69,10 @@ struct LogOptions {
     // Crash mode has no certificates. Nothing: told from what is in the log, where that shows it.
     std::optional<consensus::FaultModel> fault_model;
     bool read_only = false;  // what a start would write is not written, and nothing is appended
+    // Before a record of newer execution rules than these is appended, `raise_rules` is called with them, on the
+    // appending thread; its error is that of the append.
+    std::uint8_t rules = consensus::execution_rules_newest;
+    std::function<Result<void>(std::uint8_t rules)> raise_rules = {};
 };
 
 class ConsensusLog {
@@ -121,6 +125,8 @@ class ConsensusLog {
     // Lowest height that committed_range() may serve: one above what was forgotten or came as a state.
     [[nodiscard]] consensus::Height first_height() const;
     [[nodiscard]] std::uint64_t used_bytes() const { return records_->used_bytes(); }
+    // No record is of newer execution rules (LogOptions::rules).
+    [[nodiscard]] std::uint8_t rules() const { return rules_.load(std::memory_order_relaxed); }
     // By the appending thread, once everybody was told of the last append(): what the next one would wait for
     // otherwise. Errors: as those of append().
     [[nodiscard]] Result<void> prepare() { return records_->prepare(); }
@@ -199,6 +205,7 @@ class ConsensusLog {
     // log_append.cpp
     using Fill = std::function<Result<void>(const View& before, Draft& draft)>;
     [[nodiscard]] Result<void> write(const Fill& fill);
+    [[nodiscard]] Result<void> admit_rules(const std::vector<consensus::Persist>& group);
     [[nodiscard]] Draft new_draft() const;
     void add_record(const consensus::LogRecord& record, Draft& draft) const;
     void add_block(const consensus::BlockRecord& record, Draft& draft) const;
@@ -257,6 +264,7 @@ class ConsensusLog {
     // What `voting_` leans on, by its number; changed under `commit_mutex_`.
     std::map<LogSequence, consensus::LogRecord> supports_;
 
+    std::atomic<std::uint8_t> rules_{options_.rules};
     std::atomic<std::uint64_t> released_{0};
     std::atomic<bool> truncating_{false};
     mutable std::atomic<bool> mending_{false};

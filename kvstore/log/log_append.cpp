@@ -7,7 +7,43 @@
 
 namespace loyal::kvstore {
 
+namespace {
+
+// The execution rules of the block that a record holds or proves.
+struct RulesOfRecord {
+    static std::uint8_t of(const std::optional<consensus::Certificate>& certificate) {
+        return certificate ? certificate->target.execution_rules : 0;
+    }
+    std::uint8_t operator()(const consensus::BlockRecord& record) const { return record.block->header.execution_rules; }
+    std::uint8_t operator()(const consensus::InstalledRecord& record) const { return record.block.execution_rules; }
+    std::uint8_t operator()(const consensus::LockRecord& record) const {
+        return record.certificate.target.execution_rules;
+    }
+    std::uint8_t operator()(const consensus::CommitRecord& record) const { return of(record.certificate); }
+    std::uint8_t operator()(const consensus::NewViewRecord& record) const { return of(record.message.certificate); }
+    std::uint8_t operator()(const auto&) const { return 0; }
+};
+
+}  // namespace
+
+Result<void> ConsensusLog::admit_rules(const std::vector<consensus::Persist>& group) {
+    std::uint8_t newest = rules();
+    for (const consensus::Persist& persist : group) {
+        for (const consensus::LogRecord& record : persist.records) {
+            newest = std::max(newest, std::visit(RulesOfRecord{}, record));
+        }
+    }
+    if (newest > rules()) {
+        TRY(options_.raise_rules(newest));
+        rules_.store(newest, std::memory_order_relaxed);
+    }
+    return {};
+}
+
 Result<void> ConsensusLog::append(const std::vector<consensus::Persist>& group) {
+    if (rules() < consensus::execution_rules_newest) {
+        TRY(admit_rules(group));
+    }
     return write([&](const View& before, Draft& draft) -> Result<void> {
         for (const consensus::Persist& persist : group) {
             for (const consensus::LogRecord& record : persist.records) {

@@ -1,6 +1,6 @@
-// Release 2c1d6a4 had the consensus log in an LMDB environment, DATA/log/data.mdb. The first start after it that finds
-// room copies what is there to files (file_log_records.h) in the same folder. As long as data.mdb is there, it is the
-// log: a start that was interrupted begins anew, and a replica without room goes on with it.
+// Release 2c1d6a4 had the consensus log in an LMDB environment, DATA/log/data.mdb. Once the cluster has left its rules,
+// the first start that finds room copies what is there to files (file_log_records.h) in the same folder. As long as
+// data.mdb is there, it is the log: an interrupted start begins anew, and a replica without room goes on with it.
 #pragma once
 
 #include <cstdint>

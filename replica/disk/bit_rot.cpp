@@ -108,8 +108,8 @@ Result<std::uint64_t> rot_bits(const kvstore::LogRecords& log_records, std::uint
     const auto* log = dynamic_cast<const kvstore::FileLogRecords*>(&log_records);
     if (log == nullptr) {
         return fail(Errc::unavailable,
-                    "the log of this replica is still that of an earlier release; make room on its disk and start it "
-                    "again");
+                    "the log of this replica is still that of an earlier release; finish the upgrade, make room on "
+                    "its disk and start it again");
     }
     const auto view = TRY(log->look());  // as long as it is there, the files of its records are not used again
     std::vector<std::pair<kvstore::LogSequence, std::uint64_t>> records;  // numbers and sizes

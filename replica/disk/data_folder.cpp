@@ -14,6 +14,7 @@
 #include "replica/disk/disk_reserve.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/faulty_log_records.h"
+#include "replica/disk/folder_formats.h"
 
 namespace loyal::replica {
 namespace {
@@ -202,18 +203,30 @@ Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& folder
     return kvstore::FileLogRecords::open(folder, options);
 }
 
+StartResult<std::uint8_t> rules_of_folder(const fs::path& path) {
+    const auto rules = adopt_formats(path);
+    if (!rules) {
+        return rules.error().code == Errc::conflict ? refuse(FatalCode::data_foreign, rules.error().message)
+                                                    : refuse(rules.error());
+    }
+    return *rules;
+}
+
 StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, bool lost) {
     data.log.reset();
+    kvstore::LogOptions options = log_options(cluster, lost);
+    options.rules = TRY(rules_of_folder(data.path));
+    options.raise_rules = [path = data.path](std::uint8_t rules) { return raise_formats(path, rules); };
     auto records = open_records(data.path / "log", lost);
     if (!records) {
         return refuse(records.error());
     }
     data.log_records = records->get();
+    data.earlier_log = kvstore::has_released_log(data.path / "log");
     if (data.disk_faults) {
         *records = std::make_unique<FaultyLogRecords>(std::move(*records), data.disk_faults);
     }
-    auto log =
-        kvstore::ConsensusLog::open(std::move(*records), cluster.membership().context, log_options(cluster, lost));
+    auto log = kvstore::ConsensusLog::open(std::move(*records), cluster.membership().context, options);
     if (!log) {
         return refuse(log.error());
     }
@@ -236,10 +249,14 @@ void warn_of_damage(const std::vector<std::string>& damage, std::vector<std::str
 // True: it was damaged, and is out of the way.
 StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data) {
     const fs::path folder = data.path / "log";
+    const std::uint8_t rules = TRY(rules_of_folder(data.path));
     if (!kvstore::has_released_log(folder)) {
         return false;
     }
     const auto damage = TRY(structure_of(folder, kvstore::ConsensusLog::log_tables()));
+    if (damage.empty() && rules == 0) {
+        return false;  // that release may come back
+    }
     if (damage.empty()) {
         const auto taken = kvstore::take_over_released_log(
             folder, cluster.membership().context, log_options(cluster, false), [&] { return free_bytes(folder); });

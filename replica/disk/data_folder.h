@@ -1,5 +1,5 @@
 // The data folder of a replica (contract: "A cluster on disk"): birth record, lock, the consensus log (the files in
-// `log`, or what release 2c1d6a4 left there while there is no room to copy it), the state (generations, state_folder.h)
+// `log`, or what release 2c1d6a4 left there until it is copied: folder_formats.h), the state (state_folder.h)
 // and two marks:
 //
 //   opened    log and state were made once. If they are gone later, the disk was lost
@@ -46,6 +46,7 @@ struct OpenedData {
     std::shared_ptr<DiskFaults> disk_faults = {};  // of all stores; null unless the cluster allows experiments
     std::unique_ptr<kvstore::ConsensusLog> log = {};
     const kvstore::LogRecords* log_records = nullptr;  // below `log`, which owns them
+    bool earlier_log = false;                          // it is still in LMDB
     OpenState state = {};                              // without a machine when recovered.state_lost is not empty
     consensus::Recovered recovered = {};
     crypto::Digest nonce = {};    // zero: there is no room for one

@@ -16,7 +16,7 @@ if(FROM)
     FetchContent_Declare(LoyalKV GIT_REPOSITORY ${FROM} GIT_TAG ${AT})
     FetchContent_MakeAvailable(LoyalKV)
 else()
-    find_package(LoyalKV 0.1 REQUIRED)
+    find_package(LoyalKV 0.2 REQUIRED)
 endif()
 
 foreach(library client client_static)

@@ -137,6 +137,24 @@ TEST(StatusReport, a_long_fault_line_is_told_below_and_a_row_fits_a_terminal) {
     }
 }
 
+TEST(StatusReport, tells_versions_and_what_an_upgrade_waits_for) {
+    const auto upgraded = [](std::uint16_t id, const std::string& upgrade) {
+        client::ReplicaStatus status = answer(id, "backup");
+        status.json.insert(1, R"("version":"0.2.0","execution_rules":5,"upgrade":)" + upgrade + ",");
+        return status;
+    };
+    const auto half = status_document(
+        cluster_of(4), {upgraded(0, "{}"), upgraded(1, R"({"held":true})"), answer(2, "primary"), silence(3)});
+    EXPECT_EQ(half["replicas"][2]["version"], "0.1.0");
+    EXPECT_EQ(half["replicas"][2]["execution_rules"], 0);
+    EXPECT_TRUE(half["replicas"][3]["version"].is_null());
+    EXPECT_THAT(status_table(half), HasSubstr(" 0.2.0\n"));
+    EXPECT_THAT(status_table(half), HasSubstr("upgrade half done: it waits for replica 1 (--hold-upgrade), 2 (older "
+                                              "release), 3 (unreachable)\n"));
+    EXPECT_TRUE(status_document(cluster_of(4), {upgraded(0, "null"), silence(1)})["upgrade"].is_null());
+    EXPECT_TRUE(status_document(cluster_of(4), {answer(0, "primary"), silence(1)})["upgrade"].is_null());
+}
+
 TEST(StatusReport, one_replica_cannot_fill_the_terminal) {
     std::string alarms;
     for (int i = 0; i < 5'000; ++i) {

@@ -2,13 +2,16 @@
 // that name newer ones (PROTOCOL.md §5, N2).
 #include <gtest/gtest.h>
 
+#include "consensus/core/known_rules.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test {
 namespace {
 
 class Upgrade {
-    Members old_;  // the cores are made with it
+    // The cores are made with these.
+    Members old_;
+    std::map<std::size_t, std::function<void(Options&)>> tunes_;
 
  public:
     explicit Upgrade(const std::vector<std::string>& rules_off, Members old = {0, 1, 2, 3})
@@ -18,8 +21,10 @@ class Upgrade {
         };
     }
 
-    void restart_as_new(std::size_t replica) {
+    void restart_as_new(
+        std::size_t replica, const std::function<void(Options&)>& tune = [](Options&) {}) {
         old_.erase(replica);
+        tunes_[replica] = tune;
         timed.cluster.restart(replica);
         timed.run(1'000);
     }
@@ -53,6 +58,9 @@ class Upgrade {
             options.tenure_ms = 0;
             if (old_.contains(options.self.value)) {
                 options.execution_rules = 0;
+            } else if (const auto tune = tunes_.find(options.self.value); tune != tunes_.end()) {
+                options.upgrade.under_way = true;
+                tune->second(options);
             }
         };
         return shape;
@@ -101,9 +109,11 @@ TEST(Upgrade, the_new_rules_come_with_the_last_replica) {
         ASSERT_TRUE(cluster.write("without " + std::to_string(replica)));
         EXPECT_EQ(cluster.newest_rules(), 0);
     }
+    EXPECT_EQ(cluster.timed.cluster.status(1).rules.waits_for, bit_of(0));
     cluster.restart_as_new(0);
-    ASSERT_TRUE(cluster.write("new"));
-    EXPECT_EQ(cluster.newest_rules(), execution_rules_newest);
+    EXPECT_EQ(cluster.newest_rules(), execution_rules_newest) << "nobody has to write for it";
+    EXPECT_EQ(cluster.timed.cluster.status(1).rules.in_force, execution_rules_newest);
+    EXPECT_TRUE(cluster.write("new"));
 }
 
 // Nothing is written yet, so R0 and R1 begin with blocks that R2 and R3 refuse. R2 leads the third view and has to read
@@ -116,18 +126,76 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_by_the_older_one) {
     EXPECT_EQ(cluster.newest_rules(), 0);
 }
 
-TEST(Upgrade, who_never_comes_back_holds_nobody_up) {
+TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
-    cluster.timed.down = {3};
+    cluster.restart_as_new(3);
+    cluster.timed.down = {3};  // it may come back as what it was before
     for (const std::size_t replica : {2UL, 1UL, 0UL}) {
         cluster.restart_as_new(replica);
     }
-    ASSERT_TRUE(cluster.write("it may come back"));
-    EXPECT_EQ(cluster.newest_rules(), 0);
-    cluster.timed.run(60'000);
+    cluster.timed.run(90'000);
+    for (const std::size_t replica : {2UL, 1UL, 0UL}) {
+        ASSERT_TRUE(cluster.write("before " + std::to_string(replica)));
+        EXPECT_EQ(cluster.newest_rules(), 0);
+        cluster.restart_as_new(replica, [](Options& options) { options.upgrade.without = bit_of(3); });
+    }
     ASSERT_TRUE(cluster.write("new"));
     EXPECT_EQ(cluster.newest_rules(), execution_rules_newest);
+}
+
+TEST(Upgrade, one_operator_holds_it) {
+    for (const std::size_t holder : {0UL, 2UL}) {
+        Upgrade cluster({});
+        ASSERT_TRUE(cluster.write("old"));
+        for (const std::size_t replica : {0UL, 1UL, 2UL, 3UL}) {
+            cluster.restart_as_new(replica,
+                                   [holds = replica == holder](Options& options) { options.upgrade.held = holds; });
+        }
+        ASSERT_TRUE(cluster.write("held"));
+        EXPECT_EQ(cluster.newest_rules(), 0);
+        EXPECT_EQ(cluster.timed.cluster.status(1).rules.waits_for, bit_of(holder));
+        cluster.restart_as_new(holder);
+        ASSERT_TRUE(cluster.write("new"));
+        EXPECT_EQ(cluster.newest_rules(), execution_rules_newest);
+    }
+}
+
+// R0 leads and names the newest rules at once. With the votes of R1 and R2 it would shut R3 out.
+TEST(Upgrade, a_leader_cannot_bring_new_rules_about_by_itself) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            Upgrade cluster(off);
+            EXPECT_TRUE(cluster.write("old"));
+            cluster.restart_as_new(2);
+            cluster.restart_as_new(1);
+            cluster.restart_as_new(0, [](Options& options) { options.rules_off.emplace_back("N2-rules"); });
+            cluster.write("forced");
+            cluster.timed.run(5'000);
+            return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_rules() != 0;
+        },
+        {"N3-rules"});
+}
+
+// R3 tells the leader alone that it is new. A leader that believed it would be deposed by the others.
+TEST(Upgrade, who_tells_different_things_costs_no_view) {
+    Upgrade cluster({});
+    ASSERT_TRUE(cluster.write("old"));
+    for (const std::size_t replica : {2UL, 1UL, 0UL}) {
+        cluster.restart_as_new(replica);
+    }
+    const View view = cluster.timed.highest_view();
+    const std::size_t leader = cluster.timed.cluster.status(0).leader.value;
+    ASSERT_NE(leader, 3U);
+    Heartbeat lie{view, view, Height(), Height()};
+    lie.execution_rules = RulesWord{execution_rules_newest, execution_rules_newest}.packed();
+    for (int i = 0; i < 200; ++i) {
+        cluster.timed.cluster.inject(3, leader, lie);
+        cluster.timed.run(10);
+    }
+    EXPECT_TRUE(cluster.write("still old"));
+    EXPECT_EQ(cluster.newest_rules(), 0);
+    EXPECT_EQ(cluster.timed.highest_view(), view);
 }
 
 // R3 says of itself that it is old, for ever.

@@ -1,0 +1,89 @@
+#include "cli/cluster/upgrade_status.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+
+#include <nlohmann/json.hpp>
+
+namespace loyal::cli {
+
+namespace {
+
+constexpr const char* version_that_tells_none = "0.1.0";
+
+// A replica may say anything.
+const Json& told(const Json& object, const char* field) {
+    static const Json nothing;
+    return object.is_object() && object.contains(field) ? object[field] : nothing;
+}
+
+std::uint64_t rules_known_to(const Json& row) {
+    const Json& rules = told(row, "execution_rules");
+    return rules.is_number_unsigned() ? rules.get<std::uint64_t>() : 0;
+}
+
+// Empty: the new rules do not wait for it.
+std::string why_waited_for(const Json& row, std::uint64_t newest) {
+    if (told(row, "reachable") != true) {
+        return "unreachable";
+    }
+    if (rules_known_to(row) < newest) {
+        return "older release";
+    }
+    return told(told(row, "upgrade"), "held") == true ? "--hold-upgrade" : "";
+}
+
+}  // namespace
+
+void complete_version(Json& row) {
+    const bool answered = told(row, "reachable") == true;
+    if (!row.contains("version")) {
+        row["version"] = answered ? Json(version_that_tells_none) : Json();
+    }
+    if (!row.contains("execution_rules")) {
+        row["execution_rules"] = answered ? Json(0U) : Json();
+    }
+}
+
+Json upgrade_of(const Json& rows) {
+    std::set<std::string> versions;
+    std::uint64_t newest = 0;
+    bool pending = false;
+    for (const Json& row : rows) {
+        if (const Json& version = told(row, "version"); version.is_string()) {
+            versions.insert(version.get<std::string>());
+        }
+        newest = std::max(newest, rules_known_to(row));
+        pending = pending || told(row, "upgrade").is_object();
+    }
+    if (!pending && versions.size() < 2) {
+        return {};
+    }
+    Json waits_for = Json::array();
+    std::string names;
+    for (const Json& row : rows) {
+        if (const std::string why = why_waited_for(row, newest); !why.empty()) {
+            waits_for.push_back(row["id"]);
+            names.append(names.empty() ? "" : ", ").append(row["id"].dump()).append(" (").append(why).append(")");
+        }
+    }
+    const std::string text = !names.empty() ? "it waits for replica " + names
+                             : pending      ? "it waits until all replicas hear each other"
+                                            : "replicas run different versions";
+    return Json{{"waits_for", waits_for}, {"text", "upgrade half done: " + text}};
+}
+
+std::string upgrade_lines(const Json& document) {
+    std::string lines;
+    for (const Json& row : document["replicas"]) {
+        if (told(row, "earlier_log") == true && told(row, "can_go_back") == false) {
+            lines.append("replica ").append(row["id"].dump());
+            lines.append(": its log has the slower format of an earlier release until it is started again\n");
+        }
+    }
+    const Json& text = told(told(document, "upgrade"), "text");
+    return text.is_string() ? lines + text.get<std::string>() + "\n" : lines;
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,34 @@
+#include "replica/disk/folder_formats.h"
+
+#include <string>
+
+#include "config/folder_rules.h"
+#include "consensus/messages.h"
+#include "crypto/released_seals.h"
+#include "kvstore/log/log_takeover.h"
+
+namespace loyal::replica {
+
+Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
+    const std::uint8_t rules = TRY(config::read_folder_rules(data));
+    if (rules > consensus::execution_rules_newest) {
+        return fail(Errc::conflict, data.string() + " is of a later release: it has execution rules " +
+                                        std::to_string(rules) + ", this one knows " +
+                                        std::to_string(consensus::execution_rules_newest) +
+                                        "; install that release again, since there is no way back");
+    }
+    if (rules == 0 && !kvstore::has_released_log(data / "log")) {
+        TRY(raise_formats(data, consensus::execution_rules_newest));
+        return consensus::execution_rules_newest;
+    }
+    crypto::write_released_seals(rules == 0);
+    return rules;
+}
+
+Result<void> raise_formats(const std::filesystem::path& data, std::uint8_t rules) {
+    TRY(config::raise_folder_rules(data, rules));
+    crypto::write_released_seals(false);
+    return {};
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,55 @@
+#include "replica/upgrade.h"
+
+#include <algorithm>
+#include <bit>
+#include <string>
+
+namespace loyal::replica {
+
+const char* release_version() {
+    return LOYAL_VERSION;
+}
+
+// In a later epoch a number may be that of a member which the option helped to remove: the replica must still start.
+Result<void> check_upgrade(const UpgradeOptions& options, const config::Cluster& cluster) {
+    const consensus::Membership membership = cluster.membership();
+    const consensus::Quorum quorum = membership.quorum();
+    for (const std::uint16_t number : options.without) {
+        if (membership.epoch().value == 0 && number >= quorum.n) {
+            return fail(Errc::invalid_argument, "--upgrade-without " + std::to_string(number) +
+                                                    ": the replicas are 0 to " + std::to_string(quorum.n - 1));
+        }
+    }
+    const auto left_out = static_cast<std::size_t>(std::popcount(upgrade_stance(options, cluster, 0).without));
+    if (quorum.n - left_out < quorum.q) {
+        return fail(Errc::invalid_argument, "--upgrade-without: the cluster needs " + std::to_string(quorum.q) +
+                                                " of its " + std::to_string(quorum.n) + " replicas; name at most " +
+                                                std::to_string(quorum.n - quorum.q));
+    }
+    return {};
+}
+
+consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const config::Cluster& cluster,
+                                        std::uint8_t folder_rules) {
+    consensus::UpgradeStance stance;
+    stance.under_way = folder_rules < consensus::execution_rules_newest;
+    stance.held = options.hold;
+    for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
+        if (std::count(options.without.begin(), options.without.end(), cluster.replicas[place].id) > 0) {
+            stance.without |= consensus::bit_of(place);
+        }
+    }
+    return stance;
+}
+
+std::vector<std::uint16_t> numbers_in(consensus::ReplicaBits places, const config::Cluster& cluster) {
+    std::vector<std::uint16_t> numbers;
+    for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
+        if ((places & consensus::bit_of(place)) != 0) {
+            numbers.push_back(cluster.replicas[place].id);
+        }
+    }
+    return numbers;
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,246 @@
+"""Upgrades from the release before this one, with its real programs (tests/released/build)."""
+import contextlib
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import rig
+from load import Load
+
+RELEASED = rig.ROOT / "tests/released"
+RELEASE, OLD_VERSION = (RELEASED / "releases").read_text().splitlines()[-1].split()[:2]
+LIES = "lie-to-clients"
+VIEW_CHANGE_S_MAX = 20  # progress_max_ms
+
+
+@pytest.fixture(scope="session")
+def old():
+    built = subprocess.run([RELEASED / "build", RELEASE], stdout=subprocess.PIPE, text=True, check=True)
+    return Path(built.stdout.strip())
+
+
+class Machines:
+    """Each replica runs whichever release it is told to. `new` and `old` are the cluster as these clients see it."""
+
+    def __init__(self, folder, at_end, old):
+        self.folder, self.at_end, self.running, self.starts = folder, at_end, {}, 0
+        self.old = rig.Cluster(folder, at_end, "--replicas 4 --experiments --checkpoint-interval 32", False, old)
+        self.new = rig.Cluster(folder, at_end, up=False)
+
+    def data(self, number):
+        return self.folder / "data" / f"replica-{number}"
+
+    def start(self, number, release, options=""):
+        self.starts += 1
+        self.running[number] = rig.Running(f"loyald --config {self.folder} --id {number} {options}",
+                                           self.folder.parent / f"start-{self.starts}-of-{number}.log", self.at_end,
+                                           release.programs)
+        return self.running[number]
+
+    def stop(self, number):
+        assert self.running[number].stop() == 0
+
+    def await_all(self, what, holds):
+        def rows():
+            found = self.new.status()
+            return all(found[number]["reachable"] and holds(found[number]) for number in self.running) and found
+        return rig.soon(rows, what)
+
+    def await_health(self):
+        """Everybody has executed what anybody had, and those that are asked at one height have one digest."""
+        top = max(row["executed"] or 0 for row in self.new.status().values())
+        rows = self.await_all("health", lambda row: row["role"] in ("primary", "backup") and row["executed"] >= top)
+        digests = {}
+        for row in rows.values():
+            assert digests.setdefault(row["executed"], row["state_digest"]) == row["state_digest"]
+        return rows
+
+    def await_switch(self):
+        return self.await_all("the new rules", lambda row: row["execution_rules_in_force"] == row["execution_rules"])
+
+
+def assert_lost_nothing(replica):
+    found = re.findall(r".*event=(?:recovery |state_lost|log_repaired|recovering why=\"(?!fell behind)).*",
+                       replica.log.read_text())
+    assert not found
+
+
+def content_of(folder):
+    return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in folder.rglob("*")}
+
+
+def use(cluster, name):
+    """What applications and operators do, with the client of `cluster`."""
+    files = cluster.folder.parent / name
+    files.mkdir()
+    revision = cluster.json(f"put {name} 1 --proof {files}/receipt")["revision"]
+    assert cluster.loyal(f"get {name}").strip() == "1"
+    cluster.loyal(f"verify {files}/receipt")
+    with contextlib.ExitStack() as at_end:
+        watch = rig.Running(f"loyal --cluster {cluster.folder} watch {name} --rev {revision}", files / "watch", at_end,
+                            cluster.programs)
+        cluster.loyal(f"cas {name} 1 second")
+        watch.says("second")
+    assert len(cluster.json(f"history {name}")["versions"]) == 2
+    cluster.loyal(f"get {name} --proof {files}/read")
+    cluster.loyal(f"verify {files}/read")
+    cluster.loyal(f"lock {name} -- true")
+    cluster.loyal(f"backup {files}/backup")
+    cluster.loyal(f"backup verify {files}/backup")
+    rig.soon(lambda: cluster.json("status", None)["healthy"], "health")
+    return files
+
+
+def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end, old):
+    machines = Machines(tmp_path / "cluster", at_end, old)
+    new, old = machines.new, machines.old
+    version = rig.run("loyald --version").split()[1]
+    for number in range(4):
+        machines.start(number, old)
+    machines.await_health()
+    assert new.json("status")["upgrade"] is None
+    load = Load(tmp_path / "load", f"loyal --cluster {new.folder}", at_end, rate=40)
+    rig.soon(lambda: new.status()[0]["stable_checkpoint"], "a checkpoint")
+    use(new, "new-client-old-replicas")
+
+    def replace(number, release, options="", crash=False):
+        machines.running[number].kill() if crash else machines.stop(number)
+        load.goes_on()
+        if release is old:
+            old.loyal(f"inspect {machines.data(number)}")
+        replica = machines.start(number, release, options)
+        stable = machines.await_health()[number]["stable_checkpoint"]
+        rig.soon(lambda: new.status()[number]["stable_checkpoint"] > stable, "the next checkpoint")
+        assert_lost_nothing(replica)
+
+    begin = load.goes_on()
+    old.loyal(f"fault set 3 byzantine {LIES}")
+    replace(0, new)
+    replace(1, new)
+    status = new.json("status", None)
+    assert [row["version"] for row in status["replicas"]] == [version, version, OLD_VERSION, OLD_VERSION]
+    assert status["upgrade"]["waits_for"] == status["replicas"][0]["upgrade"]["waits_for"] == [2, 3]
+    assert "upgrade half done" in new.loyal("status", None)
+    assert new.metrics(0)[f'loyal_build_info{{version="{version}"}}'] == 1
+    assert new.metrics(0)["loyal_upgrade_pending_seconds"] > 0
+    replace(1, old, crash=True)
+    replace(1, new)
+    replace(2, new)
+    use(old, "old-client-both-releases")
+
+    old.loyal("fault clear 3")
+    load.goes_on()
+    new.loyal(f"fault set 0 byzantine {LIES}")
+    replace(3, new, "--hold-upgrade")
+    assert new.json("status", None)["upgrade"]["waits_for"] == [3]
+    assert all(row["can_go_back"] for row in new.status().values())
+    replace(2, old)
+    replace(2, new)
+    replace(3, new)
+    assert not any(row["can_go_back"] for row in machines.await_switch().values())
+    assert new.json("status", None)["upgrade"] is None
+    assert new.metrics(0)["loyal_upgrade_pending_seconds"] == 0
+
+    # There is no way back now, neither before the log has its new format nor afterwards.
+    for earlier_log in (True, False):
+        assert new.status()[2]["earlier_log"] == earlier_log
+        machines.stop(2)
+        before = content_of(machines.data(2))
+        assert machines.start(2, old).wait() == 66
+        assert content_of(machines.data(2)) == before
+        replica = machines.start(2, new)
+        machines.await_health()
+        assert_lost_nothing(replica)
+    new.loyal(f"backup verify {use(old, 'old-client-new-rules')}/backup")
+
+    end = load.goes_on()
+    history = load.finish()
+    print(f"{load.verdict}; longest pause {history.longest_pause(begin, end):.1f} s")
+    assert history.errors(begin, end) == 0
+    assert history.longest_pause(begin, end) < VIEW_CHANGE_S_MAX
+
+
+def test_the_state_travels_between_releases(tmp_path, at_end, old):
+    machines = Machines(tmp_path / "cluster", at_end, old)
+    new, old = machines.new, machines.old
+    for number in range(4):
+        machines.start(number, old)
+    load = Load(tmp_path / "load", f"loyal --cluster {new.folder}", at_end, rate=40)
+    rig.soon(lambda: (new.status()[3]["stable_checkpoint"] or 0) > 96, "a log that is cut")
+
+    def fetch(release):
+        machines.stop(3)
+        for state in machines.data(3).glob("state.[0-9]*"):
+            shutil.rmtree(state)
+        machines.start(3, release).says("event=state_installed")
+        machines.await_health()
+
+    fetch(new)
+    machines.stop(3)
+    replica = machines.start(3, old)
+    machines.await_health()
+    assert_lost_nothing(replica)
+    for number in range(3):
+        machines.stop(number)
+        machines.start(number, new)
+        machines.await_health()
+    fetch(old)
+    load.finish()
+
+
+@pytest.fixture
+def released(tmp_path, at_end, old):
+    """The cluster that the release left behind, on free ports."""
+    subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{RELEASE}.tar.zst", "-C", tmp_path], check=True)
+    file = tmp_path / "cluster" / "cluster.toml"
+    ports = iter(rig.free_ports(12))
+    file.write_text(re.sub(r"(?m)^((?:peer|client|http)_port = )\d+", lambda found: f"{found[1]}{next(ports)}",
+                           file.read_text()))
+    return Machines(file.parent, at_end, old)
+
+
+def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(released):
+    new = released.new
+    for wrong in ("4", "2,3"):
+        assert "--upgrade-without" in rig.run(f"loyald --config {new.folder} --id 0 --upgrade-without {wrong}", 2)
+    for number in range(3):
+        released.start(number, new)
+    released.await_all("waiting for 3", lambda row: row["upgrade"]["waits_for"] == [3])
+    for number in range(3):
+        new.loyal("--timeout 60s put a 1")
+        assert new.status()[number]["can_go_back"]
+        released.stop(number)
+        released.start(number, new, "--upgrade-without 3")
+    released.await_switch()
+
+
+def test_a_new_cluster_has_nothing_to_wait_for(cluster):
+    for _ in range(2):  # before its first block, too
+        assert cluster.json("status", None)["upgrade"] is None
+        assert not any(row["can_go_back"] or row["earlier_log"] for row in cluster.status().values())
+        cluster.loyal("put a 1")
+
+
+def test_the_released_cluster_takes_part_in_its_first_change(released):
+    new, old = released.new, released.old
+    new.loyal("cluster up --only 0,1,2")
+    released.start(3, old)
+    released.await_health()
+    assert "upgrade" in new.loyal("members replace 2", 1)
+    released.stop(3)
+    new.loyal("cluster up --only 3")
+    released.await_switch()
+
+    new.loyal("--timeout 80s members replace 2")
+    rig.soon(lambda: all(row.get("epoch") == 1 for row in new.status().values()), "epoch 1")
+    for client in (new, old):
+        for file, line, field in (("all.json", "get --prefix ''", "items"), ("history-a.json", "history a", "versions"),
+                                  ("auth.json", "auth list", "clients")):
+            then, now = json.loads((new.folder.parent / file).read_text())[field], client.json(line)[field]
+            assert len(now) == len(then) and all(a.items() <= b.items() for a, b in zip(then, now)), line
+    old.loyal("put written in-epoch-1")
+    assert old.loyal("get written").strip() == new.loyal("get written").strip() == "in-epoch-1"
