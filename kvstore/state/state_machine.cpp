@@ -22,6 +22,19 @@ using consensus::Seq;
 // A header's exec_dig lags by W; a restarted replica may have to check headers of twice that.
 constexpr std::size_t digests_kept = 2 * limits::window_max + 2;
 
+// G3: they get their rights with the first block of their epoch, and cannot write that one themselves.
+bool approvers_wait(const LiveState& live) {
+    const auto& decision = live.governance->decision;
+    if (!decision || live.meta.height < live.governance->last) {
+        return false;
+    }
+    const auto& approvers = decision->roster.approvers;
+    return std::any_of(approvers.begin(), approvers.end(), [&live](const consensus::Approver& each) {
+        const ClientRecord* client = live.clients.find(consensus::client_id_of(each.key));
+        return client == nullptr || !is_operator(*client);
+    });
+}
+
 }  // namespace
 
 Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachineOptions options) {
@@ -232,7 +245,7 @@ std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& reco
 // A block drops a bounded part of what was compacted, and on a full disk nobody writes the next one. While there are
 // leases the clock has to go on, in steps that count in full. The next block has the last one's `rules`, or newer ones.
 std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_history) const {
-    if (drops_history && rules >= consensus::execution_rules_lean_results) {
+    if ((drops_history && rules >= consensus::execution_rules_lean_results) || approvers_wait(live_)) {
         return live_.meta.hlc;
     }
     const auto next = live_.leases.next();
