@@ -1,0 +1,91 @@
+"""The two ways to a cluster on several machines that the documents show."""
+import os
+import shlex
+import shutil
+
+import pytest
+import yaml
+
+import network
+import rig
+
+CONTAINERS = rig.ROOT / "docs/containers"
+needs_namespaces = pytest.mark.skipif(bool(network.why_not()), reason=str(network.why_not()))
+
+
+@needs_namespaces
+def test_four_organisations(tmp_path):
+    shown = rig.run(f"env TMPDIR={tmp_path} {rig.ROOT}/script/demo_organisations")
+    assert "\nhello\n" in shown and "\nwelcome\n" in shown and "epoch 1: 4 replicas" in shown
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.skipif(not shutil.which("docker-compose"), reason="docker-compose is not installed")
+def test_the_compose_file_is_one():
+    rig.run(f"{shutil.which('docker-compose')} --file {CONTAINERS}/compose.yaml --profile spare config --quiet")
+
+
+class Compose:
+    """What `docker compose` would do, with namespaces for containers and folders for volumes."""
+
+    def __init__(self, folder, at_end):
+        self.folder, self.at_end, self.running = folder, at_end, {}
+        self.services = yaml.safe_load((CONTAINERS / "compose.yaml").read_text())["services"]
+        switch = network.Network(at_end)
+        self.hosts = {name: switch.add() for name in self.services}
+        (folder / "hosts").write_text("".join(f"{host.address} {name}\n" for name, host in self.hosts.items()))
+
+    def line(self, name, words):
+        service = self.services[name]
+        volumes = {path: self.folder / volume for volume, path in (each.split(":") for each in service["volumes"])}
+        for volume in volumes.values():
+            volume.mkdir(exist_ok=True)
+        settings = [f"{key}={value}" for key, value in service["environment"].items()]
+        words = [word.replace("/shared", str(volumes["/shared"])) for word in settings + words]
+        path = os.pathsep.join([str(CONTAINERS), rig.environment()["PATH"]])
+        # The mount is seen by that process alone.
+        return (f"{self.hosts[name].run} unshare --mount sh -c 'mount --bind $0 /etc/hosts && exec \"$@\"' "
+                f"{self.folder}/hosts env -C {volumes['/var/lib/loyalkv']} PATH={path} {shlex.join(words)}")
+
+    def start(self, name):
+        self.running[name] = rig.Running(self.line(name, self.services[name]["command"]), self.folder / f"{name}.log",
+                                         self.at_end)
+
+    def type(self, words):
+        match words:
+            case ["up", "--detach"]:
+                founders = [name for name, service in self.services.items() if "profiles" not in service]
+                for name in founders:
+                    self.start(name)
+                for name in founders:
+                    self.running[name].says("event=start")
+            case ["--profile", "spare", "up", "--detach", name]:
+                self.start(name)
+                rig.soon((self.folder / name / "cluster.toml").exists)
+            case ["rm", "--stop", "--force", name]:
+                assert self.running[name].stop() == 0
+            case ["exec", name, *command]:
+                return rig.run(self.line(name, command + ["--timeout", "120s"]), 4 if "--no-wait" in command else 0)
+            case _:
+                raise AssertionError(f"not known here: {words}")
+
+
+@needs_namespaces
+def test_the_commands_of_the_containers(tmp_path, at_end):
+    compose = Compose(tmp_path, at_end)
+    lines = [line.split()[2:] for line in (CONTAINERS / "README.md").read_text().splitlines()
+             if line.startswith("docker compose ")]
+    assert "hello" in [compose.type(words) for words in lines]
+    # Nobody writes, and the new approver gets its rights all the same.
+    rig.soon(lambda: rig.run(compose.line("org-e", "loyal get greeting --as org-e-admin".split()), None) == "hello")
+
+    # With org-c gone and org-d stopped, these two have to come back for a quorum.
+    for name in ("org-a", "org-e", "org-d"):
+        compose.running[name].kill()
+    compose.start("org-a")
+    compose.start("org-e")
+    compose.type("exec org-a loyal put greeting again --as org-a-admin".split())
+
+    shutil.rmtree(tmp_path / "org-d")
+    compose.start("org-d")
+    assert compose.running["org-d"].wait() == 5 and not (tmp_path / "org-d/data").exists()
