@@ -4,6 +4,8 @@
 // through queues; the loop stops reading clients first and peers second when a queue grows too long.
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -279,6 +281,7 @@ class Replica final : private NodePort {
     Change change_;
     std::map<LinkId, consensus::ClientId> client_of_;
     std::set<consensus::ReplicaId> peers_up_;
+    std::array<std::atomic<bool>, consensus::places_max> is_linked_{};  // the same, for a state transfer
     RefusalNews peers_unreachable_, callers_refused_, settings_refused_;
     AnswersUnderWay answers_;
     std::unique_ptr<Experiments> experiments_;  // null in clusters that are not made for them

@@ -43,6 +43,7 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
     if (stopping_) {
         return;
     }
+    is_linked_[peer.value] = up;
     const char* guest = peer.value >= membership_.first_newcomer()  ? " guest=newcomer"
                         : peer.value >= membership_.replicas.size() ? " guest=leaver"
                                                                     : "";

@@ -17,6 +17,7 @@ KeeperOptions Replica::keeper_options() const {
     result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
     result.replicas = membership_.first_newcomer();
+    result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;
     result.quorum = membership_.quorum();
     result.genesis_state = cluster_.genesis_state;

@@ -16,8 +16,8 @@ constexpr unsigned lateness_max = 8;
 
 }  // namespace
 
-FetchPeers::FetchPeers(ReplicaId self, std::size_t replicas, FetchPeerLimits limits)
-    : self_(self), limits_(limits), peers_(replicas) {}
+FetchPeers::FetchPeers(ReplicaId self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked)
+    : self_(self), limits_(limits), is_linked_(std::move(is_linked)), peers_(replicas) {}
 
 bool FetchPeers::known(ReplicaId peer) const {
     return peer != self_ && peer.value < peers_.size();
@@ -110,8 +110,10 @@ void FetchPeers::retarget() {
 }
 
 void FetchPeers::forgive_if_all_are_dropped() {
-    if (dropped_count() + 1 < peers_.size()) {
-        return;
+    for (ReplicaId id; id.value < peers_.size(); id = id.next()) {
+        if (usable(id)) {
+            return;
+        }
     }
     for (Peer& peer : peers_) {
         peer.dropped = false;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,7 +26,9 @@ struct FetchPeerLimits {
 
 class FetchPeers {
  public:
-    FetchPeers(consensus::ReplicaId self, std::size_t replicas, FetchPeerLimits limits);
+    // Who is not linked now is neither asked nor hoped for. Null: everybody is.
+    using IsLinked = std::function<bool(consensus::ReplicaId)>;
+    FetchPeers(consensus::ReplicaId self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked = {});
 
     // Who may be asked for an answer of about `bytes` now, least loaded first; `avoid` only if nobody else may, and
     // nobody for whom `taken` says yes.
@@ -93,11 +96,14 @@ class FetchPeers {
         std::size_t owes = 0;   // answers of given up requests that may still come
         std::size_t unasked = 0;
     };
-    [[nodiscard]] bool usable(consensus::ReplicaId peer) const { return peer != self_ && !peers_[peer.value].dropped; }
+    [[nodiscard]] bool usable(consensus::ReplicaId peer) const {
+        return peer != self_ && !peers_[peer.value].dropped && (!is_linked_ || is_linked_(peer));
+    }
     void over(Peer& peer, std::size_t bytes);
 
     consensus::ReplicaId self_;
     FetchPeerLimits limits_;
+    IsLinked is_linked_;
     std::vector<Peer> peers_;  // by id; the own entry is not used
     std::size_t outstanding_ = 0;
     std::size_t outstanding_bytes_ = 0;

@@ -39,7 +39,7 @@ StateFetch::StateFetch(const FetchOptions& options, const StateRoot& target, Sta
     : options_(options),
       builder_(builder),
       local_(local),
-      peers_(options.self, options.replicas, options.peers),
+      peers_(options.self, options.replicas, options.peers, options.is_linked),
       target_(target) {
     begin();
 }

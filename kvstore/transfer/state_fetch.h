@@ -53,6 +53,7 @@ struct FetchOptions {
     std::size_t replicas = 0;
     Salt salt;
     FetchPeerLimits peers;
+    FetchPeers::IsLinked is_linked = {};
     std::size_t buckets_per_request = 16;  // at most state_buckets_max
     std::size_t names_per_request = 256;   // at most state_names_max
     std::size_t buckets_per_step = 64;     // looked at by one work()

@@ -286,6 +286,7 @@ void StateKeeper::begin_fetching() {
     kvstore::FetchOptions options;
     options.self = options_.self;
     options.replicas = options_.replicas;
+    options.is_linked = options_.is_linked;
     options.salt = options_.setup.checkpoints.salt;
     options.buckets_per_request = 32;  // of a million records: 500, two requests' worth
     fetch_ = std::make_unique<kvstore::StateFetch>(options, wanted, *builder_, *old_);

@@ -686,6 +686,22 @@ TEST(ServeStateTest, what_is_not_here_or_out_of_range_is_not_available) {
     EXPECT_FALSE(served.error);
 }
 
+TEST(FetchPeersTest, who_has_no_link_is_neither_asked_nor_hoped_for) {
+    using consensus::ReplicaId;
+    ReplicaId linked(1);
+    kvstore::FetchPeers peers(ReplicaId(0), 4, {}, [&linked](ReplicaId peer) { return peer == linked; });
+    const auto next = [&peers] { return peers.pick(1, std::nullopt, 0, [](ReplicaId) { return false; }); };
+    EXPECT_EQ(next(), ReplicaId(1));
+    EXPECT_EQ(next(), ReplicaId(1));
+    linked = ReplicaId(3);
+    EXPECT_EQ(next(), ReplicaId(3));
+    peers.drop(ReplicaId(3));
+    peers.forgive_if_all_are_dropped();
+    EXPECT_EQ(next(), ReplicaId(3));
+    peers.has_no_checkpoint(ReplicaId(3), 0);
+    EXPECT_TRUE(peers.nobody_has_it());
+}
+
 TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for_a_newer_checkpoint) {
     const consensus::ReplicaId dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
