@@ -161,15 +161,16 @@ TEST(Upgrade, one_operator_holds_it) {
     }
 }
 
-// R0 leads and names the newest rules at once. With the votes of R1 and R2 it would shut R3 out.
+// R1 comes to lead, and names the newest rules at once. With the votes of R0 and R2 it would shut R3 out.
 TEST(Upgrade, a_leader_cannot_bring_new_rules_about_by_itself) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Upgrade cluster(off);
             EXPECT_TRUE(cluster.write("old"));
             cluster.restart_as_new(2);
-            cluster.restart_as_new(1);
-            cluster.restart_as_new(0, [](Options& options) { options.rules_off.emplace_back("N2-rules"); });
+            cluster.restart_as_new(1, [](Options& options) { options.rules_off.emplace_back("N2-rules"); });
+            cluster.restart_as_new(0);
+            EXPECT_GE(cluster.timed.highest_view(), View(1));
             cluster.write("forced");
             cluster.timed.run(5'000);
             return !cluster.timed.cluster.executed_text(3, "forced") || cluster.newest_rules() != 0;

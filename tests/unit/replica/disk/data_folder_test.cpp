@@ -128,18 +128,13 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
     }
     ASSERT_TRUE(write_new_file(data() / "opened", {}, 0600));
     {
-        const auto opened = open_data_folder(cluster_, 0, data());
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
         EXPECT_EQ(opened->recovered.voting, voting);
         EXPECT_TRUE(opened->earlier_log) << "not before the cluster has newer rules";
-        EXPECT_EQ(config::read_folder_rules(data()), 0);
-        consensus::InstalledRecord newer;
-        newer.block.execution_rules = consensus::execution_rules_newest;
-        consensus::Persist persist;
-        persist.records = {newer};
-        ASSERT_TRUE(opened->log->append({persist}));
-        EXPECT_EQ(config::read_folder_rules(data()), consensus::execution_rules_newest);
+        EXPECT_EQ(config::read_folder_rules(data()).value(), 0);
     }
+    ASSERT_TRUE(config::raise_folder_rules(data(), consensus::execution_rules_newest));
     for (const bool room : {false, true, true}) {
         kvstore::write_instead = room ? nullptr : write_without_room_for_a_log;
         const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
@@ -156,9 +151,9 @@ TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_vo
 
 TEST_F(DataFolderTest, a_new_folder_has_the_newest_formats_and_one_of_a_later_release_is_refused) {
     create();
-    ASSERT_TRUE(open_data_folder(cluster_, 0, data()));
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     EXPECT_FALSE(kvstore::has_released_log(data() / "log"));
-    EXPECT_EQ(config::read_folder_rules(data()), consensus::execution_rules_newest);
+    EXPECT_EQ(config::read_folder_rules(data()).value(), consensus::execution_rules_newest);
     ASSERT_TRUE(config::raise_folder_rules(data(), consensus::execution_rules_newest + 1));
     const StartError error = failure();
     EXPECT_EQ(error.code, FatalCode::data_foreign);
