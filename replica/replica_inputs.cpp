@@ -65,7 +65,12 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
 }
 
 void Replica::on_peer_refused(const std::string& address, const std::string& why) {
-    operations_.audit().handshake_failed("peer", address, why);
+    // Members call a next key before it answers here.
+    if (std::ranges::none_of(membership_.replicas, [&why](const crypto::PublicKey& key) {
+            return why == "unknown replica key " + to_hex(ByteView(key.bytes).first(8));
+        })) {
+        operations_.audit().handshake_failed("peer", address, why);
+    }
     if (callers_refused_.is_new(address, why, RefusalNews::Clock::now())) {
         // Not everybody goes through a change of members at the same moment.
         const bool is_usual = why.starts_with("wrong epoch") || node_.standing().change() != nullptr;

@@ -33,30 +33,6 @@ std::uint64_t wall_ms_now() {
     return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
 }
 
-struct LostEntries {
-    std::uint64_t entries = 0;
-    std::uint64_t first = UINT64_MAX, last = 0;  // heights
-
-    void add(std::uint64_t count, std::uint64_t height) {
-        entries += count;
-        first = height == 0 ? first : std::min(first, height);
-        last = std::max(last, height);
-    }
-    void add(const LostEntries& other) {
-        entries += other.entries;
-        first = std::min(first, other.first);
-        last = std::max(last, other.last);
-    }
-    [[nodiscard]] AuditFields fields() const {
-        AuditFields all{{"event", "lost"}, {"entries", entries}};
-        if (last != 0) {
-            all["from_height"] = first;
-            all["to_height"] = last;
-        }
-        return all;
-    }
-};
-
 AuditFields caller_fields(const std::string& event, const AuditLog::Caller& caller) {
     AuditFields fields{{"event", event}};
     if (caller.client != nullptr) {
@@ -114,6 +90,30 @@ class AuditLog::Writer {
 
  private:
     using Clock = std::chrono::steady_clock;
+    struct LostEntries {
+        std::uint64_t entries = 0;
+        std::uint64_t first = UINT64_MAX, last = 0;  // heights
+
+        void add(std::uint64_t count, std::uint64_t height) {
+            entries += count;
+            first = height == 0 ? first : std::min(first, height);
+            last = std::max(last, height);
+        }
+        void add(const LostEntries& other) {
+            entries += other.entries;
+            first = std::min(first, other.first);
+            last = std::max(last, other.last);
+        }
+        [[nodiscard]] AuditFields fields() const {
+            AuditFields all{{"event", "lost"}, {"entries", entries}};
+            if (last != 0) {
+                all["from_height"] = first;
+                all["to_height"] = last;
+            }
+            return all;
+        }
+    };
+
     struct Task {
         std::variant<AuditEntry, AuditedBlock, AuditFile> what;
         std::uint64_t wall_ms = 0;
@@ -364,7 +364,7 @@ void AuditLog::turned_away(const std::string& port, const std::string& address, 
 
 void AuditLog::handshake_failed(const std::string& port, const std::string& address, const std::string& why) {
     if (why.starts_with("unknown ") || why.starts_with("bad signature") || why.starts_with("wrong cluster") ||
-        why.starts_with("reflected") || why.starts_with("kept out")) {
+        why.starts_with("kept out")) {
         turned_away(port, address, why);
     }
 }

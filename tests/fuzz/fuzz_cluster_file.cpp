@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/limits.h"
-#include "config/cluster.h"
+#include "config/problem.h"
 #include "crypto/identity.h"
 
 namespace {
@@ -48,6 +48,7 @@ const std::string& genuine() {
 
 void check(std::string_view text) {
     const auto cluster = config::parse_cluster(text, "cluster.toml");
+    require(config::examine_cluster(text, "cluster.toml").problems.empty() == cluster.has_value());
     if (!cluster) {
         require(!cluster.error().message.empty());
         return;

@@ -40,7 +40,7 @@ def test_it_says_all_that_is_wrong_by_line_and_changes_nothing(tmp_path, at_end)
 
 
 def test_its_exit_code_is_that_of_a_start(tmp_path, at_end):
-    cluster = Cluster(tmp_path / "cluster", at_end, up=False)
+    Cluster(tmp_path / "cluster", at_end, up=False)
     (tmp_path / "open.toml").write_text('[http]\nlisten = "0.0.0.0"\n')
     (tmp_path / "token.toml").write_text('[http]\ntoken_file = "none"\n')
     for options, code in [("--key cluster/keys/replica-1.key", 5), ("--data cluster/data/replica-1", 66),

@@ -11,6 +11,7 @@
 namespace loyal::config {
 namespace {
 
+using test::sample_cluster;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;

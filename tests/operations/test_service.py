@@ -1,0 +1,49 @@
+"""loyald-setup and the command of the unit, moved into a folder. tests/package/service has them under systemd."""
+import getpass
+import re
+import shlex
+import shutil
+
+from rig import ROOT, Cluster, Running, run
+
+DEBIAN = ROOT / "script/debian"
+
+
+def moved(text, root):
+    return re.sub(r"(/etc|/var/lib|/var/log)/loyalkv", lambda found: f"{root}{found[0]}", text)
+
+
+def test_it_serves_a_number_a_name_and_a_newcomer(tmp_path, at_end):
+    root, own = tmp_path / "root", tmp_path / "own"
+    setup = moved((DEBIAN / "loyald-setup").read_text(), root).replace("((EUID == 0))", "true")
+    (tmp_path / "setup").write_text(setup.replace("user=loyalkv", f"user={getpass.getuser()}"))
+    unit = moved((DEBIAN / "loyalkv-server.loyald@.service").read_text(), root)
+    assert "72" in re.findall(r"(?m)^RestartPreventExitStatus=(.*)", unit)[0].split()
+
+    def serve(instance):
+        file = root / f"etc/loyalkv/loyald@{instance}.env"
+        setting = file.read_text() if file.exists() else re.findall(r"(?m)^Environment=(.*)", unit)[0]
+        options = shlex.split(setting)[0].removeprefix("LOYALD_REPLICA=").replace("%i", instance)
+        line = re.findall(r"(?m)^ExecStart=/usr/bin/(.*) \$LOYALD_OPTIONS", unit)[0]
+        replica = Running(line.replace("$LOYALD_REPLICA", options), tmp_path / f"{instance}.log", at_end)
+        replica.says("event=start")
+        return replica
+
+    Cluster(tmp_path / "cluster", at_end, up=False)
+    run("bash setup --new cluster 2", cwd=tmp_path)
+    assert "--returning" in run("bash setup --new cluster 2", 2, tmp_path)
+    assert serve("2").stop() == 0
+    assert '"stopped"' in (root / "var/log/loyalkv/replica-2.audit.jsonl").read_text()
+
+    shutil.rmtree(root)
+    own.mkdir(0o700)
+    for name in "abcde":
+        run(f"loyal key new {name} --host 127.0.0.1 --base-port 0", cwd=own)
+    run("loyal cluster assemble . a.toml b.toml c.toml d.toml", cwd=own)
+    run("bash setup --new own a", cwd=tmp_path)
+    for _ in range(2):
+        run("bash setup --join own e", cwd=tmp_path)
+    for name in "ae":
+        replica = serve(name)
+        assert "forgotten votes" not in replica.log.read_text()
+        assert (root / f"var/lib/loyalkv/{name}/birth").exists()
