@@ -1,0 +1,318 @@
+"""Each alarm is raised by the fault that it is for, and ended by the commands of its runbook. One organisation's
+Prometheus looks at that organisation's replica, number 0, and at no other. With LOYAL_LONG=1 the slow ones run, too."""
+import contextlib
+import json
+import os
+import re
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+import network
+import rig
+from consortium import Consortium, Desk, Site
+from monitor import MONITORING, Monitor
+from runbook import Operators
+
+MIB = 2**20
+lacking = network.why_not() or (not shutil.which("prometheus") and "prometheus is not installed")
+pytestmark = pytest.mark.skipif(bool(lacking), reason=str(lacking))
+long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="slow: runs with LOYAL_LONG=1")
+
+
+class Watched(Consortium):
+    def __init__(self, folder, at_end, release=None):
+        super().__init__(folder, at_end, "--checkpoint-interval 32", release)
+        self.own = self.members[0]
+        rig.run(f"mount -t tmpfs -o size=10G disk {self.own.data.parent}")
+        at_end.callback(rig.run, f"umount --lazy {self.own.data.parent}")
+        self.own.run(f"{self.own.loyald} --init", programs=self.own.programs)
+        self.monitor = Monitor(Site("prometheus", folder, self.office), self.own, at_end)
+        self.raises, self.follow = self.monitor.raises, Operators(self).follow
+        self.start()
+
+    def is_well(self):
+        self.becomes_whole()
+        self.app.loyal("--timeout 60s put well yes")
+        self.monitor.falls_silent()
+
+    def writes(self):
+        """Somebody writes until the end of the `with`."""
+        stack = contextlib.ExitStack()
+        rig.Running(f"{self.app.command} bench --clients 2 --rate 20 --keys 100 --seconds 600",
+                    self.app.folder / "bench.log", stack)
+        return stack
+
+    def replaces(self, number):
+        new = self.machine()
+        assert "done" in self.follow("replace.md", "Replace it", new=[new], N=number, NEW=new.name)
+        self.members[number] = new
+
+
+@pytest.fixture(scope="module")
+def kept():
+    with contextlib.ExitStack() as at_end:
+        yield at_end, []
+
+
+@pytest.fixture
+def cluster(kept, request, tmp_path_factory):
+    """One for all tests, as long as they pass: each begins and ends without an alarm."""
+    at_end, clusters = kept
+    cluster = clusters.pop() if clusters else None
+    if cluster is None or cluster.failures != request.session.testsfailed:
+        at_end.close()
+        cluster = Watched(tmp_path_factory.mktemp("watched"), at_end)
+        cluster.failures = request.session.testsfailed
+        cluster.is_well()
+    clusters.append(cluster)
+    return cluster
+
+
+def test_settings_differ(cluster):
+    peer = cluster.members[3]
+    file = peer.folder / "cluster.toml"
+    right = shutil.copy(file, peer.folder / "right")
+    peer.stop()
+    file.write_text(re.sub(r"history_revisions = \d+", "history_revisions = 1000", file.read_text()))
+    peer.start()
+    cluster.raises("LoyalSettingsDiffer")
+    assert "history_revisions 1000" in cluster.follow("settings-differ.md", "Look")
+    cluster.follow("settings-differ.md", "Put the file right", peer=[peer], RIGHT=right)
+    cluster.is_well()
+
+
+def test_no_quorum_and_the_dashboard(cluster):
+    queries = {target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")
+               for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]
+               for target in panel["targets"]}
+
+    def all_gave_numbers():
+        queries.difference_update([query for query in queries
+                                   if any(each["value"][1] != "NaN" for each in cluster.monitor.query(query))])
+        return not queries
+
+    with cluster.writes():
+        rig.soon(lambda: cluster.monitor.query("rate(loyal_commits_total[5s]) > 1"))
+        all_gave_numbers()
+        peers = [cluster.members[1], cluster.members[2]]
+        for peer in peers:
+            peer.running.kill()
+        cluster.raises("LoyalNoQuorum")
+        with contextlib.suppress(AssertionError):
+            rig.soon(all_gave_numbers)
+        assert not queries
+    assert "no write commits" in cluster.follow("no-quorum.md", "Look")
+    cluster.follow("no-quorum.md", "Bring them back", peer=peers)
+    cluster.is_well()
+
+
+def test_replica_down(cluster):
+    cluster.own.running.kill()
+    cluster.raises("LoyalReplicaDown")
+    assert "3 of 4 replicas take part" in cluster.follow("replica-down.md", "Look")
+    cluster.follow("replica-down.md", "Start it")
+    cluster.is_well()
+
+
+@long
+def test_no_commit(cluster):
+    with cluster.writes():
+        cluster.admin.loyal("disk 1,2 slow 60s")
+        cluster.raises("LoyalNoCommit")
+        assert "no write commits" in cluster.follow("no-commit.md", "Look")
+        cluster.follow("no-commit.md", "Start them again", peer=[cluster.members[1], cluster.members[2]])
+    cluster.is_well()
+
+
+@long
+def test_takes_no_part(cluster):
+    for machine in (cluster.own, cluster.members[1]):
+        machine.stop()
+    shutil.rmtree(cluster.own.data)
+    cluster.own.start()
+    cluster.raises("LoyalTakesNoPart")
+    assert "amnesiac" in cluster.follow("takes-no-part.md", "Look")
+    cluster.follow("takes-no-part.md", "Bring back who is down", peer=[cluster.members[1]])
+    cluster.is_well()
+
+
+def test_a_clock_that_ran_away(cluster):
+    cluster.admin.loyal("clock 0 offset 1h")
+    cluster.raises("LoyalClockOff")
+    assert "clock differs" in cluster.follow("clock.md", "Look")
+    cluster.follow("clock.md", "One clock ran away")
+    cluster.is_well()
+
+
+@long
+def test_clocks_that_ran_away_together(cluster):
+    cluster.admin.loyal("clock all offset 25s")
+    cluster.app.loyal("--timeout 60s put early yes")
+    for machine in cluster.members.values():
+        machine.stop()
+    cluster.start()
+    cluster.raises("LoyalClockOff")
+    cluster.is_well()
+
+
+def test_disk_low_then_full(cluster):
+    disk = cluster.own.data.parent
+    rig.run(f"mount -o remount,size=1G {disk}")
+    cluster.raises("LoyalDiskLow")
+    with contextlib.suppress(OSError), (disk / "core").open("wb", buffering=0) as other_file:
+        for _ in range(1024):
+            other_file.write(bytes(MIB))
+    cluster.raises("LoyalDiskFull")
+    assert "writes are refused" in cluster.follow("disk-full.md", "Look")
+    cluster.follow("disk-full.md", "Make the disk larger", VOLUME=disk)
+    cluster.is_well()
+    (disk / "core").unlink()
+
+
+@long
+def test_a_full_disk_is_freed_by_deleting(cluster):
+    disk = cluster.own.data.parent
+    (cluster.app.folder / "value").write_bytes(os.urandom(MIB // 2))
+    for number in range(48):
+        cluster.app.loyal(f"--timeout 60s put logs/{number} @value")
+    rig.soon(lambda: cluster.monitor.query(f"loyal_db_bytes > {24 * MIB}"), "a state on disk")
+    rig.run(f"mount -o remount,size=640M {disk}")
+
+    def is_just_too_full():
+        """The limit is an eighth, with what the replica holds back and gives up bit by bit."""
+        free, held = shutil.disk_usage(disk).free, (cluster.own.data / "reserve").stat().st_blocks * 512
+        with contextlib.suppress(OSError), (disk / "other").open("ab", buffering=0) as other_file:
+            other_file.write(bytes(max(min(free + held - 78 * MIB, free), 0)))
+        return free + held <= 78 * MIB
+
+    rig.soon(is_just_too_full, "a full disk")
+    cluster.raises("LoyalDiskFull")
+    deleted = json.loads(cluster.follow("disk-full.md", "Or delete", only=slice(1), PREFIX="logs/"))
+    cluster.follow("disk-full.md", "Or delete", only=slice(1, 2), REVISION=deleted["revision"])
+    rig.soon(lambda: cluster.monitor.query('up == 1 unless on () ALERTS{alertname="LoyalDiskFull"}'), "room")
+    (disk / "other").unlink()
+    cluster.follow("disk-full.md", "Make the disk larger", VOLUME=disk)
+    cluster.is_well()
+
+
+@long
+def test_disk_damaged(cluster):
+    cluster.admin.loyal("disk 0 rot 20")
+    cluster.app.loyal("get --prefix ''")
+    cluster.raises("LoyalDiskDamaged")
+    cluster.follow("disk-damaged.md", "Look")
+    cluster.follow("disk-damaged.md", "Change the disk")
+    cluster.is_well()
+
+
+def test_certificate_ends(cluster):
+    cluster.monitor.issue("http.pem", "http-key.pem", days=13)
+    cluster.follow("certificate-ends.md", "Renew it", only=slice(-1, None))
+    cluster.raises("LoyalCertificateEnds")
+    cluster.monitor.issue("new.pem", "new-key.pem", days=90)
+    cluster.follow("certificate-ends.md", "Renew it", CERTIFICATE="http.pem", CERTIFICATE_KEY="http-key.pem")
+    cluster.is_well()
+
+
+def test_key_ends(cluster):
+    made = time.time() - 360 * 86400
+    os.utime(cluster.own.key, (made, made))
+    cluster.raises("LoyalKeyEnds")
+    assert "done" in cluster.follow("key-ends.md", "Take the next key", N=0, NAME=cluster.own.name)
+    cluster.own.running.says("event=key_replaced")
+    cluster.is_well()
+
+
+def test_change_waits(cluster):
+    cluster.admin.run("loyal key new typo --host 198.18.200.200 --no-admin-key")  # on the switch, nobody's
+    for admin, words in zip(cluster.admins, ["replace 2 typo.toml", "approve --yes", "approve --yes"]):
+        admin.loyal(f"members {words} --no-wait", 4)
+    cluster.raises("LoyalChangeWaits")
+    assert "typo" in cluster.follow("change-waits.md", "Look")
+    assert "is withdrawn" in cluster.follow("change-waits.md", "Withdraw it", code=None)
+    assert "no change is under way" in cluster.follow("change-waits.md", "Look")
+    cluster.is_well()
+
+
+@long
+def test_peer_missing(cluster):
+    cluster.discard(cluster.members[2])
+    assert "2" in [labels["peer"] for labels in cluster.raises("LoyalPeerMissing")]
+    assert "3 of 4 replicas take part" in cluster.follow("peer-missing.md", "Look")
+    cluster.replaces(2)
+    cluster.is_well()
+
+
+def test_liar_found(cluster):
+    liar = cluster.members[3]
+    with cluster.writes():
+        cluster.admin.loyal("traitor 3 double-vote")
+        assert [labels["member"] for labels in cluster.raises("LoyalLiarFound")] == ["3"]
+    proof = cluster.admin.json("evidence list")["evidence"][0]["id"]
+    assert "replica 3" in cluster.follow("liar.md", "Convince the others", ID=proof)
+    # Neither its promise to behave nor another change ends the alarm.
+    cluster.admin.loyal("fault clear 3")
+    cluster.change("set window=4")
+    epoch = cluster.admin.json("members")["epoch"]
+    rig.soon(lambda: cluster.monitor.query(f"loyal_epoch == {epoch} and on () loyal_member_convicted == 1"))
+    cluster.replaces(3)
+    liar.retires()
+    cluster.is_well()
+
+
+@long
+def test_leaked_keys_of_an_admin_and_a_client(cluster):
+    old, kept = cluster.admin, ",".join(admin.name for admin in cluster.admins[1:])
+    cluster.follow("leaked-key.md", "An admin key", OLD=old.name, NEW="fresh-admin", KEPT=kept)
+    old.loyal("get well", 5)
+    old.key = old.folder / "fresh-admin.key"
+
+    public = json.loads(cluster.app.run("loyal -w json key new fresh-app --client"))["public_key"]
+    cluster.follow("leaked-key.md", "A client's key", OLD="app", NEW="fresh-app", PUBLIC=public)
+    cluster.app.loyal("get well", 5)
+    cluster.app.key = cluster.app.folder / "fresh-app.key"
+    cluster.is_well()
+
+
+@long
+def test_upgrade_waits(tmp_path, at_end):
+    release = os.popen(str(rig.ROOT / "tests/released/build")).read().strip()
+    if not release:
+        pytest.skip("git does not have the last release here")
+    cluster = Watched(tmp_path, at_end, Path(release))
+    cluster.becomes_whole()
+    cluster.app.loyal("--timeout 60s put old release")
+    cluster.follow("upgrade-waits.md", "Finish it", peer=[cluster.own])
+    cluster.raises("LoyalUpgradeWaits")
+    assert "upgrade" in cluster.follow("upgrade-waits.md", "Look")
+    for number in (1, 2, 3):
+        cluster.follow("upgrade-waits.md", "Finish it", peer=[cluster.members[number]])
+        cluster.becomes_whole()
+    cluster.is_well()
+
+
+@long
+def test_two_of_four_disks_lost(tmp_path, at_end):
+    cluster = Consortium(tmp_path, at_end)
+    follow = Operators(cluster).follow
+    cluster.start()
+    cluster.becomes_whole()
+    cluster.app.loyal("--timeout 60s put last word")
+    for number in (0, 2):
+        cluster.discard(cluster.members[number])
+    left, new = [cluster.members[1], cluster.members[3]], [cluster.machine() for _ in range(4)]
+    follow("majority-lost.md", "Stop the survivors", peer=left)
+    follow("majority-lost.md", "Make the new cluster", new=new, DATA1=left[0].data, DATA2=left[1].data,
+           **{letter: machine.description.name for letter, machine in zip("ABCD", new)})
+    restored, app = cluster.admin.folder / "restored", Desk("app-again", tmp_path, cluster.office)
+    for machine in new:
+        (restored / "data" / machine.name).rename(machine.data)
+    for site in [*new, app]:
+        shutil.copy(restored / "cluster.toml", site.folder)
+    follow("majority-lost.md", "Start it", new=new)
+    app.key = cluster.app.key
+    rig.soon(lambda: "healthy: 4 replicas" in app.loyal("status", None))
+    assert app.loyal("--timeout 60s get last") == "word"
