@@ -99,8 +99,10 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
     guests_.resize(first_newcomer_ - cluster_.replicas.size());
     guests_.insert(guests_.end(), newcomers.begin(), newcomers.end());
     for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
-        // A key that has just left is no newcomer: it will never say READY.
-        if (ids_.try_emplace(key_of(id), id).second) {
+        // A key that has just left is no newcomer: it will never say READY. At this replica's address is its next key.
+        const config::ReplicaEntry &own = *entry_of(self_), &newcomer = *entry_of(id);
+        const bool is_here = newcomer.advertise == own.advertise && newcomer.peer_port == own.peer_port;
+        if (ids_.try_emplace(newcomer.public_key, id).second && !is_here) {
             dial(id);
         }
     }

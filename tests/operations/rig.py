@@ -33,8 +33,11 @@ def soon(holds: Callable[[], Found | None], what: str = "it") -> Found:
 
 
 def free_ports(count: int = 1) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+    held = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    ports = [each.getsockname()[1] for each in held]
+    for each in held:
+        each.close()
+    return ports
 
 
 def run(line: str, code: int | None = 0, cwd: Path | None = None, stdin: str = "", programs: Path = PROGRAMS) -> str:
