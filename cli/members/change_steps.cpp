@@ -80,6 +80,11 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
     if (!older.empty()) {
         return refuse_older_releases(older);
     }
+    if (awaits_upgrade(outlook.cluster, outlook.members)) {
+        return refuse(Exit::negative, "upgrade_first",
+                      "members can change once the upgrade is done; `loyal status` says whom it waits for. If that "
+                      "replica is gone for good, start the others with --upgrade-without");
+    }
     const bool any_old = std::any_of(outlook.members.begin(), outlook.members.end(),
                                      [](const MemberStatus& each) { return each.old_clients > 0; });
     if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.roster) &&

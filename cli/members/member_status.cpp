@@ -30,6 +30,8 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.denied = answer.denied;
     const auto rules = whole_number_of(said, "execution_rules");
     status.knows_changes = rules ? *rules >= consensus::execution_rules_members : part_of(said, "epoch").is_number();
+    const auto in_force = whole_number_of(said, "execution_rules_in_force");
+    status.rules_wait = in_force && *in_force < consensus::execution_rules_members;
     status.epoch = whole_number_of(said, "epoch").value_or(0);
     status.executed = whole_number_of(said, "executed").value_or(0);
     status.old_clients = whole_number_of(said, "old_clients").value_or(0);
@@ -55,6 +57,12 @@ ReplicaNumbers confirming(const config::Cluster& cluster, const std::vector<Memb
         }
     }
     return numbers;
+}
+
+bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const auto waiting =
+        std::count_if(members.begin(), members.end(), [](const MemberStatus& each) { return each.rules_wait; });
+    return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
 }
 
 ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {

@@ -31,13 +31,14 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
         rows.push_back({std::to_string(each.id), each.stem(), peer_address_of(each), key_prefix(each.public_key),
                         answers ? "yes" : "no"});
     }
+    const bool possible = knowing >= quorum.q && of_older_releases(outlook.members).empty() &&
+                          !awaits_upgrade(outlook.cluster, outlook.members);
     return fmt::format(
         "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}\na change needs {} of {} approvals: "
         "{}\nchanges {}: {} of {} replicas know them\n",
         outlook.roster.epoch.value, quorum.n, quorum.f, quorum.q, table(rows), settings_text(outlook.roster),
         outlook.roster.approvals_needed(), outlook.roster.approvers.size(), approver_names(outlook.roster),
-        knowing >= quorum.q && of_older_releases(outlook.members).empty() ? "possible" : "not possible", knowing,
-        quorum.n);
+        possible ? "possible" : "not possible", knowing, quorum.n);
 }
 
 // What is known of the members is shown also when the cluster does not answer.

@@ -13,7 +13,7 @@ from load import Load
 
 RELEASED = rig.ROOT / "tests/released"
 RELEASE, OLD_VERSION = (RELEASED / "releases").read_text().splitlines()[-1].split()[:2]
-LIES = "lie-to-clients"
+LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 VIEW_CHANGE_S_MAX = 20  # progress_max_ms
 
 
@@ -118,7 +118,7 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
         assert_lost_nothing(replica)
 
     begin = load.goes_on()
-    old.loyal(f"fault set 3 byzantine {LIES}")
+    old.loyal(f"fault set 3 {LIES}")
     replace(0, new)
     replace(1, new)
     status = new.json("status", None)
@@ -132,15 +132,12 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
     replace(2, new)
     use(old, "old-client-both-releases")
 
-    old.loyal("fault clear 3")
-    load.goes_on()
-    new.loyal(f"fault set 0 byzantine {LIES}")
-    replace(3, new, "--hold-upgrade")
+    replace(3, new, f"--fault '{LIES}' --hold-upgrade")
     assert new.json("status", None)["upgrade"]["waits_for"] == [3]
     assert all(row["can_go_back"] for row in new.status().values())
     replace(2, old)
     replace(2, new)
-    replace(3, new)
+    replace(3, new, f"--fault '{LIES}'")
     assert not any(row["can_go_back"] for row in machines.await_switch().values())
     assert new.json("status", None)["upgrade"] is None
     assert new.metrics(0)["loyal_upgrade_pending_seconds"] == 0
@@ -169,8 +166,8 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old):
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
-    load = Load(tmp_path / "load", f"loyal --cluster {new.folder}", at_end, rate=40)
-    rig.soon(lambda: (new.status()[3]["stable_checkpoint"] or 0) > 96, "a log that is cut")
+    while (new.status()[3]["stable_checkpoint"] or 0) <= 96:  # below that, a log still has every block
+        new.loyal("bench --clients 1 --seconds 1 --mix write")
 
     def fetch(release):
         machines.stop(3)
@@ -189,7 +186,7 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old):
         machines.start(number, new)
         machines.await_health()
     fetch(old)
-    load.finish()
+    assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
 @pytest.fixture
@@ -230,8 +227,9 @@ def test_the_released_cluster_takes_part_in_its_first_change(released):
     new.loyal("cluster up --only 0,1,2")
     released.start(3, old)
     released.await_health()
-    assert "upgrade" in new.loyal("members replace 2", 1)
+    assert "replica 3 runs a release that knows no changes" in new.loyal("members replace 2", 1)
     released.stop(3)
+    assert "--upgrade-without" in new.loyal("members replace 3", 1)
     new.loyal("cluster up --only 3")
     released.await_switch()
 
