@@ -341,7 +341,7 @@ TEST(Pitfall28, an_equivocation_in_a_far_view_moves_nobody) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             TestCluster cluster(shape_of(off));
-            const View far(1'000'000'003);
+            const View far(100'000'003);  // still of epoch 0
             EXPECT_EQ(leader_of(far, 4), ReplicaId(3));
             const BlockPtr a = cluster.block(3, far, cluster.genesis(), Hlc(), "a");
             const BlockPtr b = cluster.block(3, far, cluster.genesis(), Hlc(), "b");
