@@ -64,9 +64,9 @@ struct EpochScout::Errand : std::enable_shared_from_this<Errand> {
     explicit Errand(asio::io_context& loop) : resolver(loop), socket(loop), timer(loop) {}
 
     // What follows a step that went well, unless the errand is over.
-    template <class Next>
-    auto then(Next next) {
-        return [self = shared_from_this(), next](const error_code& error, const auto& result) {
+    template <class Value>
+    auto then(void (Errand::*next)(Value)) {
+        return [self = shared_from_this(), next](const error_code& error, Value result) {
             if (error && error != asio::error::eof) {
                 self->finish(fail(Errc::unavailable, error.message()));
             } else if (self->done) {

@@ -110,6 +110,13 @@ Machine& ChangingWorld::add_machine() {
     return machines_.emplace_back(*this, machines_.size(), key, new_folder());
 }
 
+Machine& ChangingWorld::add_twin(const Machine& liar) {
+    LOYAL_ASSERT(machines_.size() < machines_max && liar.lies, "the network has room for it, and nobody judges it");
+    Machine& twin = machines_.emplace_back(*this, machines_.size(), liar.key, liar.folder);
+    twin.lies = liar.lies;
+    return twin;
+}
+
 Machine* ChangingWorld::holder_of(const crypto::PublicKey& key) {
     const auto found = std::find_if(machines_.begin(), machines_.end(), [&](const Machine& each) {
         return each.key.public_key() == key || (each.next_key && each.next_key->public_key() == key);

@@ -33,6 +33,9 @@ class ChangingWorld final : private ClientWorld {
     [[nodiscard]] consensus::Roster next_roster() const;
     // A machine with a key of its own; it is not started.
     Machine& add_machine();
+    // With the key and the folder's name of a liar: two that each may follow the rules are one that does not (Bano et
+    // al., Twins, OPODIS'21).
+    Machine& add_twin(const Machine& liar);
     [[nodiscard]] SimSigner new_key();
     [[nodiscard]] crypto::Digest new_folder();
     void propose(const consensus::Roster& roster);

@@ -69,6 +69,9 @@ void ChangingWorld::send(const Machine& from, ReplicaId place, const replica::Ou
 
 bool ChangingWorld::inject(const Machine& from, Machine& to, const consensus::PeerMessage& message) {
     LOYAL_ASSERT(to.place_of(from).has_value(), "a link could carry it");
+    if (const auto* proposal = std::get_if<consensus::Propose>(&message)) {
+        tree_.add(*proposal->block);
+    }
     return deliver(from, to, wire::encode(message));
 }
 
@@ -78,7 +81,7 @@ bool ChangingWorld::deliver(const Machine& from, Machine& to, ByteView frame) {
         return false;
     }
     auto verified = wire::decode_peer(to.membership.context, frame).and_then([&](consensus::PeerMessage&& message) {
-        return to.verifier.verify(std::move(message), *place);
+        return to.verifier->verify(std::move(message), *place);
     });
     if (verified) {
         to.process.receive(*place, std::move(*verified));

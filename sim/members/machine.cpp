@@ -33,19 +33,18 @@ faults::Fault with_numbers(faults::Fault fault, const consensus::Membership& mem
 
 }  // namespace
 
-Machine::Machine(ChangingWorld& world, std::size_t index, SimSigner first_key, const crypto::Digest& folder)
+Machine::Machine(ChangingWorld& world, std::size_t index, SimSigner first_key, const crypto::Digest& first_folder)
     : number(index),
       key(std::move(first_key)),
+      folder(first_folder),
       membership(world.truth_.in(consensus::Epoch())),
-      verifier(membership, world.signatures_, world.scenario_.core.rules_off),
+      verifier(std::in_place, membership, world.signatures_, world.scenario_.core.rules_off),
       state_options(world.state_options_),
       process(ReplicaId(static_cast<std::uint16_t>(index % world.scenario_.n)),
-              {world.scenario_, membership, verifier, state_options, world.scheduler_, world.trace_, *this,
+              {world.scenario_, membership, *verifier, state_options, world.scheduler_, world.trace_, *this,
                world.accomplices_, world.client_names_, world.scenario_.wall_off_ms},
               key, Random(world.random_.next())),
-      world_(world) {
-    process.set_folder(folder);
-}
+      world_(world) {}
 
 // ---- What loyald does around its replica
 
@@ -65,6 +64,8 @@ void Machine::start() {
         process.behave(with_numbers(lies(place, membership.replicas.size()), membership));
     }
     state_options.checkpoints = membership.grid();
+    verifier.emplace(membership, world_.signatures_, world_.scenario_.core.rules_off);
+    process.set_folder(folder);
     world_.trace_.event("machine", number, place.value, epoch());
     process.start();
 }
@@ -95,7 +96,7 @@ void Machine::learn(ByteView handovers) {
 
 void Machine::lose_disk(const std::optional<crypto::Digest>& joins_with) {
     process.lose_disk(DiskPart::all);
-    process.set_folder(joins_with.value_or(crypto::Digest()));
+    folder = joins_with.value_or(crypto::Digest());
     if (joins_with) {
         process.join_anew();
     }
@@ -114,10 +115,12 @@ void Machine::roll_back() {
     forgot_ = process.roll_back(DiskPart::all);
     forgot_up_to_ = spoke_in_;
     membership = image_;
+    knows_better_from_ = image_.epoch().next();
 }
 
 std::optional<ReplicaId> Machine::place_of(const Machine& other) const {
-    if (!up() || !other.up() || epoch() != other.epoch() || (!is_member() && !other.is_member())) {
+    if (!up() || !other.up() || epoch() != other.epoch() || (!is_member() && !other.is_member()) ||
+        key.public_key() == other.key.public_key()) {
         return std::nullopt;
     }
     const ReplicaId known = membership.place_of(other.key.public_key());
@@ -155,7 +158,7 @@ void Machine::speaks_in(consensus::View view) {
     if (!is_member() || consensus::epoch_of(view) != membership.epoch()) {
         violation("speaks in an epoch of which it is no member");
     }
-    if (view <= forgot_up_to_) {
+    if (view <= forgot_up_to_ && membership.epoch() >= knows_better_from_) {
         violation(fmt::format("TWICE: speaks in view {}, of which it has forgotten what it said", view.value));
     }
     spoke_in_ = std::max(spoke_in_, std::optional(view));

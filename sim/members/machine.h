@@ -13,7 +13,7 @@ class ChangingWorld;
 
 class Machine final : private ReplicaWorld {
  public:
-    Machine(ChangingWorld& world, std::size_t index, SimSigner first_key, const crypto::Digest& folder);
+    Machine(ChangingWorld& world, std::size_t index, SimSigner first_key, const crypto::Digest& first_folder);
 
     void start();  // unless it runs, or is gone
     // Learns the next epoch from its own log or from `other`, and retires when it may.
@@ -32,8 +32,9 @@ class Machine final : private ReplicaWorld {
     const std::size_t number;
     SimSigner key;
     std::optional<SimSigner> next_key;
+    crypto::Digest folder;
     consensus::Membership membership;
-    const consensus::MessageVerifier verifier;
+    std::optional<consensus::MessageVerifier> verifier;  // made anew at each start, in place: its process refers to it
     std::function<faults::Fault(consensus::ReplicaId self, std::size_t n)> lies;  // empty: it is correct
     bool hears_of_epochs = true;                                                  // from others
     bool ends_epochs = true;                                                      // by its own log
@@ -68,6 +69,7 @@ class Machine final : private ReplicaWorld {
     std::map<consensus::View, consensus::BlockRef> voted_;
     std::map<std::pair<consensus::View, consensus::Height>, crypto::Digest> proposed_;
     std::optional<consensus::View> spoke_in_, forgot_up_to_;
+    consensus::Epoch knows_better_from_;  // within the epoch of an image it may speak before the first echo (A1)
     bool forgot_ = false;
 };
 

@@ -42,6 +42,11 @@ class RandomChanges {
     [[nodiscard]] Machine& any_machine() { return world_.machine(random_.below(world_.machines().size())); }
 
     void betray(Machine& machine) {
+        if (random_.one_in(3) && has_room()) {
+            machine.lies = [](consensus::ReplicaId, std::size_t) { return faults::Mend{}; };
+            world_.add_twin(machine).start();
+            return;
+        }
         machine.lies = [this](consensus::ReplicaId self, std::size_t n) {
             return random_fault(random_, n, self.value, {self.value});
         };
@@ -135,6 +140,9 @@ class RandomChanges {
     }
 
     void lose(Machine& victim) {
+        if (random_.one_in(3) && victim.up() && std::exchange(may_lose_one_, false)) {
+            return victim.process.lose_disk(DiskPart::state);
+        }
         if (!victim.is_member() || victim.next_key || !std::exchange(may_lose_one_, false)) {
             return;
         }

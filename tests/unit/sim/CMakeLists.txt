@@ -9,3 +9,5 @@ loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp LINK loyal_sim LABELS sim)
 # Each behaviour of faults in a whole cluster: contained by up to f, seen when there are more.
 loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp LINK loyal_sim LABELS unit)
+# Changes of members: schedules that break a careless version, and a swarm.
+loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
