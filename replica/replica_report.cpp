@@ -134,6 +134,9 @@ Report Replica::report() const {
     r.epoch = membership_.epoch().value;
     r.guest = node_.standing().has_left() ? "leaver" : node_.standing().is_guest() ? "newcomer" : "";
     r.change = change_report();
+    r.window = cluster_.window;
+    r.checkpoint_interval = cluster_.checkpoint_interval;
+    r.history_revisions = cluster_.history_revisions;
     r.old_clients = node_.old_clients();
     r.core = node_.status();
     r.node = node_.counters();

@@ -249,6 +249,9 @@ std::string status_json(const Report& report) {
     json["transfer"] = transfer_json(report);
     json["epoch"] = report.epoch;
     json["change"] = change_json(report);
+    json["settings"] = {{"window", report.window},
+                        {"checkpoint_interval", report.checkpoint_interval},
+                        {"history_revisions", report.history_revisions}};
     json["old_clients"] = report.old_clients;
     return json.dump();
 }

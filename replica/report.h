@@ -45,6 +45,7 @@ struct Report {
     std::uint32_t epoch = 0;
     std::string guest;  // "newcomer" or "leaver"; empty: it is a member
     std::optional<ChangeReport> change;
+    std::uint64_t window = 0, checkpoint_interval = 0, history_revisions = 0;  // that it runs with
     std::size_t old_clients = 0;  // links of releases that cannot follow a change
     consensus::Status core;
     NodeCounters node;

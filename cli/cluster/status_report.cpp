@@ -168,14 +168,16 @@ Json change_told(const Json& rows, std::size_t believed) {
 std::string members_lines(const Json& document) {
     std::string names, text;
     for (const Json& row : document["replicas"]) {
-        names += row.contains("name") ? fmt::format(", {} is {}", cell(row["id"]), cell(row["name"])) : "";
+        names += row.contains("name")
+                     ? fmt::format("{} {} is {}", names.empty() ? ":" : ",", cell(row["id"]), cell(row["name"]))
+                     : "";
     }
     if (document["epoch"] != 0 || !names.empty()) {
         text = fmt::format("epoch {}{}\n", cell(document["epoch"]), names);
     }
     if (const Json& change = document["change"]; change.is_object()) {
         const Json waits_for = change.value("waits_for", Json::array());
-        text += shortened(fmt::format("change {} has waited {} for {}", cell(change["id"]),
+        text += shortened(fmt::format("change {:.16} has waited {} for {}", cell(change["id"]),
                                       uptime_cell(change.value("pending_s", Json())),
                                       waits_for.empty() ? "approvals" : "replicas " + cell(waits_for)),
                           alarm_bytes_max) +

@@ -13,7 +13,7 @@
 namespace loyal::cli {
 namespace {
 
-constexpr std::uint64_t member_look_ms = 2'000;
+constexpr std::uint64_t member_look_ms = 2'000, members_glance_ms = 3'000;
 // --timeout is for a whole change, which may take days.
 constexpr std::uint64_t members_step_ms = 15'000;
 
@@ -58,17 +58,18 @@ Outlook ApproverClient::ask_members() {
     return outlook;
 }
 
-Answer<void> ApproverClient::ask_proposals(Outlook& outlook) {
+Answer<void> ApproverClient::ask_proposals(Outlook& outlook, Patience patience) {
     const ReplicaNumbers older = of_older_releases(outlook.members);
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     if (older.size() > quorum.n - quorum.q) {
         return refuse_older_releases(older);
     }
     consensus::Governance governance;
-    // It takes a block to make a proposal expire, and a read in order is one.
+    const client::CallOptions call{patience == Patience::brief ? members_glance_ms : 0};
+    // It takes a block to make a proposal expire, or the approvers of a new epoch operators; a read in order is one.
     for (const bool in_order : {false, true}) {
-        const client::ReadResult read = in_order ? client_->read_in_order_sync(kvstore::MembersQuery{})
-                                                 : client_->read_sync(kvstore::MembersQuery{});
+        const client::ReadResult read = in_order ? client_->read_in_order_sync(kvstore::MembersQuery{}, call)
+                                                 : client_->read_sync(kvstore::MembersQuery{}, call);
         if (const Answer<void> judged = judge(read); !judged) {
             return older.empty() || judged.error().exit == Exit::not_allowed ? judged : refuse_older_releases(older);
         }
@@ -77,7 +78,8 @@ Answer<void> ApproverClient::ask_proposals(Outlook& outlook) {
             return refuse_malformed_answer();
         }
         governance = std::move(*decoded);
-        if (std::none_of(governance.proposals.begin(), governance.proposals.end(),
+        if (governance.epoch() >= client_->cluster().membership().epoch() &&
+            std::none_of(governance.proposals.begin(), governance.proposals.end(),
                          [](const auto& each) { return each.roster.expires < hlc_in(0); })) {
             break;
         }
@@ -92,9 +94,9 @@ Answer<void> ApproverClient::ask_proposals(Outlook& outlook) {
     return {};
 }
 
-Answer<Outlook> ApproverClient::look() {
+Answer<Outlook> ApproverClient::look(Patience patience) {
     Outlook outlook = ask_members();
-    TRY(ask_proposals(outlook));
+    TRY(ask_proposals(outlook, patience));
     return outlook;
 }
 
@@ -173,10 +175,11 @@ void ApproverClient::vouch_for(const consensus::Roster& next) {
 }
 
 tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {
-    return refuse(Exit::negative, "upgrade_first",
-                  fmt::format("replica {} runs a release that knows no changes of members; upgrade it first. `loyal "
-                              "status` shows the versions",
-                              fmt::join(numbers, " and replica ")));
+    return refuse(
+        Exit::negative, "upgrade_first",
+        fmt::format(
+            "upgrade replica{} {} first: that release knows no changes of members. `loyal status` shows the versions",
+            numbers.size() > 1 ? "s" : "", list_of(numbers)));
 }
 
 tl::unexpected<Failure> refuse_no_approver(const consensus::Roster& roster) {

@@ -19,6 +19,11 @@ struct Outlook {
     [[nodiscard]] const consensus::Proposal* proposal(const consensus::Roster& next) const;
 };
 
+enum class Patience : std::uint8_t {
+    full,
+    brief,  // of who will ask again, and looks for Ctrl-C in between
+};
+
 class ApproverClient {
  public:
     // Signs in as "admin" unless told otherwise.
@@ -30,8 +35,8 @@ class ApproverClient {
     // Without the proposals: any client may, and it takes no quorum.
     [[nodiscard]] Outlook ask_members();
     // Adds them. Exit 1 where the replicas' release has none.
-    [[nodiscard]] Answer<void> ask_proposals(Outlook& outlook);
-    [[nodiscard]] Answer<Outlook> look();
+    [[nodiscard]] Answer<void> ask_proposals(Outlook& outlook, Patience patience = Patience::full);
+    [[nodiscard]] Answer<Outlook> look(Patience patience = Patience::full);
 
     // Each gives the Status that kvstore/state/governor.h tells of, but for `denied` and `invalid`, which are failures.
     [[nodiscard]] Answer<kvstore::Status> propose(const consensus::Roster& next);

@@ -73,14 +73,13 @@ class ChangeFollower {
             approver_.vouch_for(next_);
         }
         Outlook outlook = approver_.ask_members();
-        if (outlook.roster.epoch < next_.epoch) {
-            if (const Answer<void> asked = approver_.ask_proposals(outlook); !asked) {
-                tell({"the cluster does not answer now; still waiting"});
-                return asked.error().exit == Exit::not_allowed ? asked : Answer<void>();
-            }
-        }
+        const Answer<void> asked = approver_.ask_proposals(outlook, Patience::brief);
         if (outlook.roster.epoch >= next_.epoch) {
-            return take_new_epoch(outlook);
+            return take_new_epoch(outlook, asked.has_value());
+        }
+        if (!asked) {
+            tell({"the cluster does not answer now; still waiting"});
+            return asked.error().exit == Exit::not_allowed ? asked : Answer<void>();
         }
         const consensus::Proposal* proposal = outlook.proposal(next_);
         if (proposal == nullptr) {
@@ -95,7 +94,7 @@ class ChangeFollower {
         return {};
     }
 
-    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook) {
+    [[nodiscard]] Answer<void> take_new_epoch(const Outlook& outlook, bool serves) {
         const consensus::Membership membership = outlook.cluster.membership();
         if (membership.roster(next_.epoch).id() != next_.id()) {
             return over("another change came first");
@@ -110,7 +109,7 @@ class ChangeFollower {
         }
         progress_.waits_for.clear();
         progress_.confirmed = confirming(outlook.cluster, outlook.members);
-        progress_.state = progress_.confirmed.size() >= membership.quorum().q ? "done" : "in_force";
+        progress_.state = serves && progress_.confirmed.size() >= membership.quorum().q ? "done" : "in_force";
         if (progress_.state == "done") {
             config::cache_epochs(outlook.cluster);
         }
@@ -193,22 +192,17 @@ ChangeProgress progress_of(const ApproverClient& approver, const Outlook& outloo
     if (!proposal.approved) {
         return progress;
     }
-    ReplicaNumbers silent;
     for (const consensus::Member& member : proposal.roster.members) {
+        const auto said = std::find_if(outlook.members.begin(), outlook.members.end(),
+                                       [&member](const MemberStatus& each) { return each.number == member.number; });
         if (proposal.is_ready(member.key, hlc_in(0))) {
             progress.ready.push_back(member.number);
-        } else if (outlook.roster.member(member.key) != nullptr) {
-            silent.push_back(member.number);
-        } else if (!outlook.decided) {
+        } else if (outlook.decided) {
+            continue;
+        } else if (outlook.roster.member(member.key) == nullptr) {
             progress.waits_for[member.number] = "(new) " + why_newcomer_lags(approver, outlook, member);
-        }
-    }
-    const auto quorum = consensus::Quorum::of(outlook.cluster.fault_model, proposal.roster.members.size());
-    if (!outlook.decided && silent.size() > quorum.n - quorum.q) {
-        for (const MemberStatus& member : outlook.members) {
-            if (std::find(silent.begin(), silent.end(), member.number) != silent.end()) {
-                progress.waits_for[member.number] = member.reachable ? "is not ready" : "does not answer";
-            }
+        } else if (said != outlook.members.end() && (!said->reachable || !said->problem.empty())) {
+            progress.waits_for[member.number] = said->reachable ? "is not ready: " + said->problem : "does not answer";
         }
     }
     return progress;

@@ -12,8 +12,6 @@
 #include "cli/members/change_progress.h"
 #include "cli/members/change_text.h"
 #include "config/assemble.h"
-#include "config/epochs.h"
-#include "config/processes.h"
 
 namespace loyal::cli {
 namespace {
@@ -97,26 +95,6 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
     return {};
 }
 
-// A member that moves is ready wherever it is, so nothing but this notices a typing error in its new host.
-Answer<void> check_moves(const ApproverClient& approver, const Outlook& outlook, const consensus::Roster& next) {
-    for (const consensus::Member& member : next.members) {
-        const config::ReplicaEntry* was = outlook.cluster.replica(member.number);
-        const config::ReplicaEntry is = config::entry_of(outlook.cluster, member);
-        if (was == nullptr || was->public_key != member.key || was->advertise == is.advertise) {
-            continue;
-        }
-        config::ReplicaEntry on_old_ports = *was;
-        on_old_ports.advertise = is.advertise;
-        if (approver.key_at(is) != member.key && approver.key_at(on_old_ports) != member.key) {
-            return refuse(Exit::negative, "not_there",
-                          fmt::format("replica {} does not answer at {}, so nothing was proposed; start it there "
-                                      "first (`loyald --listen`), or give --unchecked-address",
-                                      member.number, is.advertise));
-        }
-    }
-    return {};
-}
-
 void show_change(const Globals& globals, const Outlook& outlook, const consensus::Roster& next) {
     const consensus::Roster in_file = outlook.cluster.membership().roster();
     if (in_file != outlook.roster) {
@@ -153,7 +131,7 @@ Answer<consensus::Roster> put_forward(ApproverClient& approver, const consensus:
     if (status == kvstore::Status::mismatch) {
         return refuse(Exit::negative, "another_change", "the members have just changed; look at `loyal members` again");
     }
-    const Answer<Outlook> outlook = approver.look();
+    const Answer<Outlook> outlook = approver.look(Patience::brief);
     const consensus::Proposal* first = outlook ? same_change_in(*outlook, next) : nullptr;
     if (first != nullptr && first->roster != next) {
         TRY(approver.withdraw(next));
@@ -190,7 +168,8 @@ std::optional<consensus::Epoch> epoch_made_by(const consensus::Membership& membe
 }
 
 Answer<void> check_change_id(const std::string& id) {
-    if (!id.empty() && (id.size() < change_id_digits_min || id.find_first_not_of("0123456789abcdef") != id.npos)) {
+    if (!id.empty() &&
+        (id.size() < change_id_digits_min || id.find_first_not_of("0123456789abcdef") != std::string::npos)) {
         return refuse_input(
             fmt::format("\"{}\" is no id of a change: give at least {} of the hexadecimal digits that "
                         "`loyal members` shows",
@@ -254,7 +233,6 @@ Answer<Exit> propose_change(const Globals& globals, const ChangeArguments& argum
         return refuse_second_change("change " + change_id(approved->roster));
     } else {
         TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
-        TRY(arguments.unchecked_address ? Answer<void>() : check_moves(approver, outlook, *next));
         next->expires = hlc_in(std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms));
         Answer<consensus::Roster> proposed = put_forward(approver, *next);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {

@@ -11,7 +11,6 @@ struct ChangeArguments {
     std::string within = "24h";
     bool no_wait = false;
     bool old_clients_may_break = false;
-    bool unchecked_address = false;
 };
 
 // Joins a proposal that is the same.

@@ -10,6 +10,8 @@
 namespace loyal::cli {
 namespace {
 
+constexpr std::size_t problem_bytes_max = 300;
+
 const Json& part_of(const Json& said, const char* field) {
     static const Json none;
     return said.is_object() && said.contains(field) ? said[field] : none;
@@ -28,13 +30,15 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.number = answer.replica.value;
     status.reachable = answer.reachable && said.is_object();
     status.denied = answer.denied;
-    const auto rules = whole_number_of(said, "execution_rules");
-    status.knows_changes = rules ? *rules >= consensus::execution_rules_members : part_of(said, "epoch").is_number();
+    status.knows_changes = whole_number_of(said, "execution_rules").value_or(0) >= consensus::execution_rules_members;
     const auto in_force = whole_number_of(said, "execution_rules_in_force");
     status.rules_wait = in_force && *in_force < consensus::execution_rules_members;
     status.epoch = whole_number_of(said, "epoch").value_or(0);
     status.executed = whole_number_of(said, "executed").value_or(0);
     status.old_clients = whole_number_of(said, "old_clients").value_or(0);
+    if (const Json& problem = part_of(part_of(said, "change"), "problem"); problem.is_string()) {
+        status.problem = printable(view_of(problem.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain);
+    }
     const Json& transfer = part_of(said, "transfer");
     if (const std::uint64_t all = whole_number_of(transfer, "of").value_or(0); all > 0) {
         status.copied_percent = std::min(whole_number_of(transfer, "buckets").value_or(0), all) * 100 / all;

@@ -17,6 +17,7 @@ struct MemberStatus {
     std::uint64_t epoch = 0, executed = 0, old_clients = 0;
     std::optional<std::uint64_t> copied_percent;  // while it gets the state from the others
     std::map<std::string, std::uint64_t> settings;
+    std::string problem;  // why it is not ready for a change; fit for a terminal
 };
 
 [[nodiscard]] MemberStatus member_status_of(const client::ReplicaStatus& answer);

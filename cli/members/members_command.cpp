@@ -139,10 +139,6 @@ class ChangeParser {
     void offer_fewer_faults() const {
         command->add_flag("--fewer-faults", typed->words.fewer_faults, "Also if fewer faults are tolerated afterwards");
     }
-    void offer_unchecked_address() const {
-        command->add_flag("--unchecked-address", typed->unchecked_address,
-                          "Also if the replica does not answer at its new host now");
-    }
     CLI::Option* offer_count(const char* name) const {
         return command->add_option(name, typed->words.add_here, "So many are made and started in this folder")
             ->check(CLI::Range(std::size_t{1}, limits::replicas_max));
@@ -192,7 +188,6 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         ->add_option("--base-port", move.typed->base_port,
                      "It listens on P (peers), P+100 (clients), P+200 (HTTP) (default: as before)")
         ->type_name("PORT");
-    move.offer_unchecked_address();
 
     const ChangeParser set(group, context, "set", "Change what all replicas have alike, or who approves",
                            "loyal members set history_revisions=500000 window=16\n"
@@ -221,7 +216,6 @@ void add_joint_change(CLI::App& group, CommandContext& context) {
     option("--set", words.set, "NAME=VALUE");
     change.offer_fewer_faults();
     change.offer_keep_approvers();
-    change.offer_unchecked_address();
 }
 
 }  // namespace

@@ -1,13 +1,15 @@
 """`loyal key`, `cluster assemble`, `cluster check` and `loyal members`, as people type them."""
 import contextlib
 import json
+import os
 import shutil
 import signal
 import socket
+import subprocess
 import tomllib
 
 import pytest
-from rig import Cluster, Running, free_ports, run, soon
+from rig import PATIENCE_S, Cluster, Running, environment, free_ports, run, soon
 
 WAIT = "--timeout 90s"
 ORGS = ("org-a", "org-b", "org-c", "org-d")
@@ -35,6 +37,13 @@ class Party:
 
     def json(self, line, code=0):
         return json.loads(self.loyal(f"-w json {line}", code).splitlines()[0])
+
+    def answer(self, line, typed):
+        keyboard, terminal = os.openpty()
+        with open(keyboard, "wb", buffering=0) as keys, open(terminal, "rb") as stdin:
+            keys.write(f"{typed}\n".encode())
+            return subprocess.run(f"loyal --as {self.name}-admin {line}".split(), stdin=stdin, cwd=self.folder,
+                                  env=environment(), timeout=PATIENCE_S).returncode
 
     def begin(self, line):
         return Running(f"loyal --as {self.name}-admin {line}", self.folder / "terminal", self.at_end)
@@ -151,6 +160,9 @@ def test_three_of_four_replace_the_fourth(tmp_path, at_end, orgs):
     assert a.json(f"{replace} --no-wait", 4)["approved_by"] == ["org-a-admin"], "one alone removes nobody"
     assert b.json(f"{replace} --no-wait", 4)["change"] == change["change"]
     assert "--yes" in d.loyal("members approve", 2)
+    assert d.answer("members approve", "no") == 1
+    assert d.answer("members approve --no-wait", "yes") == 4
+    assert d.json("members")["changes"][0]["state"] == "approved"
     shown = d.loyal(f"members approve {change['change'][:4]} --yes --no-wait", 4)
     for line in ("instead of org-c", "org-c-admin (key", "becomes an approver", "does not answer at",
                  "do not switch off the old replica 2"):
@@ -160,8 +172,8 @@ def test_three_of_four_replace_the_fourth(tmp_path, at_end, orgs):
 
     e.start(tmp_path / "shared/cluster.toml", join=True)
     assert "the old replica 2 may be switched off" in a.loyal(f"members approve {change['change']}")
-    assert c.replica.wait() == 72
     now = e.json("members")
+    assert c.replica.wait() == 72
     assert (now["epoch"], names(now)[2], now["approvals"]) == (1, "org-e", 3)
     assert approvers(now) == ["org-a-admin", "org-b-admin", "org-d-admin", "org-e-admin"]
     assert "nothing to change" in b.loyal(replace)
@@ -247,7 +259,7 @@ def test_numbers_stay_when_one_in_the_middle_goes(cluster):
     assert [each["id"] for each in cluster.json("fault clear")["faults"]] == [0, 2, 3, 4, 5]
 
     assert [each["id"] for each in cluster.json("cluster down --only 5")["replicas"]] == [5]
-    assert "replica 5 is running" not in cluster.loyal("cluster wipe --yes", 2)
+    assert "is running" in cluster.loyal("cluster wipe --yes", 2)
     cluster.loyal("cluster down")
     (cluster.folder / "cluster.epochs").unlink()  # it is only a cache
     cluster.loyal(f"cluster up {WAIT}")
@@ -279,7 +291,7 @@ def test_a_lost_disk_is_replaced_although_all_stop_in_between(cluster):
     assert cluster.loyal("get a").strip() == "1"
 
 
-def test_next_key_and_new_ports_in_the_same_process(cluster):
+def test_next_key_and_new_address_in_the_same_process(tmp_path, at_end, cluster):
     key, description = cluster.folder / "keys/replica-1.key", cluster.folder / "keys/replica-1.toml"
     pid = (cluster.folder / "run/replica-1.pid").read_text()
     made = cluster.json(f"key next {key}")
@@ -290,9 +302,15 @@ def test_next_key_and_new_ports_in_the_same_process(cluster):
     assert after == before | {"public_key": made["public_key"]}
     soon(lambda: not key.with_name("replica-1.key.next").exists(), "the next key's new name")
 
-    assert "does not answer at 127.0.0.2" in cluster.loyal("members move 1 --host 127.0.0.2", 1)
     port = base_port()
-    assert cluster.json(f"members move 1 --base-port {port} {WAIT}")["members"][1]["client_port"] == port + 100
+    with socket.create_server(("127.0.0.1", port + 100)):
+        terminal = Running(f"loyal --cluster {cluster.folder} members move 1 --base-port {port}", tmp_path / "terminal",
+                           at_end)
+        terminal.says(f"is not ready: replica 1 does not answer at 127.0.0.1:{port}")
+        cluster.loyal("members withdraw")
+        assert terminal.wait() == 1
+    moved = cluster.json(f"members move 1 --host 127.0.0.2 --base-port {port} {WAIT}")["members"][1]
+    assert (moved["advertise"], moved["client_port"]) == ("127.0.0.2", port + 100)
     all_take_part(cluster, [0, 1, 2, 3])
     assert [each["pid"] for each in cluster.json("cluster up --only 1")["replicas"]] == [int(pid)]
 
