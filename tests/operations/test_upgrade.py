@@ -227,7 +227,7 @@ def test_the_released_cluster_takes_part_in_its_first_change(released):
     new.loyal("cluster up --only 0,1,2")
     released.start(3, old)
     released.await_health()
-    assert "replica 3 runs a release that knows no changes" in new.loyal("members replace 2", 1)
+    assert "upgrade replica 3 first" in new.loyal("members replace 2", 1)
     released.stop(3)
     assert "--upgrade-without" in new.loyal("members replace 3", 1)
     new.loyal("cluster up --only 3")
