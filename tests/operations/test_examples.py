@@ -51,14 +51,16 @@ class Compose:
         self.running[name] = rig.Running(self.line(name, self.services[name]["command"]), self.folder / f"{name}.log",
                                          self.at_end)
 
+    def status_says(self, verdict):
+        rig.soon(lambda: verdict in rig.run(self.line("org-a", "loyal status --as org-a-admin".split()), None), verdict)
+
     def type(self, words):
         match words:
             case ["up", "--detach"]:
                 founders = [name for name, service in self.services.items() if "profiles" not in service]
                 for name in founders:
                     self.start(name)
-                for name in founders:
-                    self.running[name].says("event=start")
+                self.status_says("healthy: 4 replicas")
             case ["--profile", "spare", "up", "--detach", name]:
                 self.start(name)
                 rig.soon((self.folder / name / "cluster.toml").exists)
@@ -84,6 +86,7 @@ def test_the_commands_of_the_containers(tmp_path, at_end):
         compose.running[name].kill()
     compose.start("org-a")
     compose.start("org-e")
+    compose.status_says("writes commit, and no further fault")
     compose.type("exec org-a loyal put greeting again --as org-a-admin".split())
 
     shutil.rmtree(tmp_path / "org-d")
