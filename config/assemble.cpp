@@ -25,6 +25,8 @@ ReplicaEntry founder_of(const Description& description, const consensus::Address
     return replica;
 }
 
+}  // namespace
+
 Result<void> take_parties(const Parties& parties, Cluster& cluster) {
     crypto::CanonicalWriter nonces;
     std::set<std::string> names;
@@ -55,8 +57,6 @@ Result<void> take_parties(const Parties& parties, Cluster& cluster) {
     cluster.instance = to_hex(crypto::digest_of("instance", nonces.view()).view().first(16));
     return {};
 }
-
-}  // namespace
 
 std::uint8_t usual_approvals(consensus::FaultModel model, std::size_t approvers) {
     return static_cast<std::uint8_t>(consensus::Quorum::of(model, std::max<std::size_t>(approvers, 1)).q);

@@ -23,6 +23,9 @@ struct Parties {
 // Of `options` it takes the fault model, crash mode, experiments and settings. Errc::invalid_argument.
 [[nodiscard]] Result<Cluster> assemble_cluster(const Parties& parties, const InitOptions& options);
 
+// Their replicas, clients and instance, into a cluster that has none yet. Errc::invalid_argument.
+[[nodiscard]] Result<void> take_parties(const Parties& parties, Cluster& cluster);
+
 // A quorum of the approvers: the faulty can neither make a change nor hinder one.
 [[nodiscard]] std::uint8_t usual_approvals(consensus::FaultModel model, std::size_t approvers);
 // What the admin key in a replica's description is called, as a client and as an approver.

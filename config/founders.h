@@ -4,13 +4,12 @@
 #include <vector>
 
 #include "config/cluster.h"
-#include "config/description.h"
 
 namespace loyal::config {
 
 struct Founders {
-    std::vector<Description> members;  // each with an address; none: InitOptions says how many are made, and where
-    std::vector<ClientEntry> clients;  // instead of `default` and `admin`, unless there is none
+    std::vector<ReplicaEntry> members;  // none: InitOptions says how many are made, and where
+    std::vector<ClientEntry> clients;   // instead of `default` and `admin`, unless there is none
     std::uint8_t approvals = 0;
     std::uint64_t window = limits::window_default;
 };

@@ -133,21 +133,6 @@ Result<void> assign_addresses(const InitOptions& options, Cluster& cluster) {
     return {};
 }
 
-void seat_members(const std::vector<Description>& members, Cluster& cluster) {
-    for (const Description& member : members) {
-        auto& replica = cluster.replicas.emplace_back();
-        replica.id = static_cast<std::uint16_t>(cluster.replicas.size() - 1);
-        replica.name = member.name;
-        replica.public_key = member.key;
-        replica.advertise = member.address->host;
-        replica.listen = listen_of(replica.advertise);
-        replica.http_listen = http_listen_of(replica.listen);
-        replica.peer_port = member.address->peer_port;
-        replica.client_port = member.address->client_port;
-        replica.http_port = member.address->http_port;
-    }
-}
-
 class Initializer {
  public:
     Initializer(std::filesystem::path directory, const InitOptions& options, const Founders& founders)
@@ -157,7 +142,7 @@ class Initializer {
 
     [[nodiscard]] Result<InitReport> run() {
         fill_in_options();
-        seat_members(founders_.members, cluster_);
+        cluster_.replicas = founders_.members;
         if (founders_.members.empty()) {
             TRY(assign_addresses(options_, cluster_));
         }

@@ -7,7 +7,6 @@
 #include <set>
 
 #include "base/limits.h"
-#include "consensus/culprit.h"
 #include "crypto/identity.h"
 
 namespace loyal::replica {
@@ -19,11 +18,13 @@ using consensus::Evidence;
 // Room for what is around the proofs.
 constexpr std::size_t text_margin_bytes = 4096;
 
-Json json_of(const Evidence& proof) {
+Json json_of(const Evidence& proof, const consensus::Culprit& culprit) {
     const auto subject = consensus::subject_of(proof);
     return Json{{"id", consensus::evidence_id(proof).hex()},
                 {"kind", consensus::name_of(proof.kind)},
-                {"culprit", proof.culprit.value},
+                {"culprit", culprit.number},
+                {"epoch", culprit.epoch.value},
+                {"place", proof.culprit.value},
                 {"view", subject ? Json(subject->view.value) : Json()},
                 {"height", subject && subject->height.value != 0 ? Json(subject->height.value) : Json()},
                 {"first", to_hex(proof.first)},
@@ -33,20 +34,25 @@ Json json_of(const Evidence& proof) {
 
 }  // namespace
 
-std::uint16_t EvidenceBook::count(const Evidence& proof) {
-    const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof);
-    const std::uint16_t number = culprit ? culprit->number : proof.culprit.value;
-    ++accusations_by_[{number, consensus::name_of(proof.kind)}];
-    if (culprit && membership_.roster().member(culprit->key) != nullptr) {
-        convicted_.insert(number);
+void EvidenceBook::keep(Evidence proof, const consensus::Culprit& culprit) {
+    if (membership_.place_of(culprit.key).value < membership_.replicas.size()) {
+        ++accusations_by_[{culprit.number, consensus::name_of(proof.kind)}];
+        convicted_.insert(culprit.number);
     }
-    return number;
+    proofs_.push_back(std::move(proof));
+    culprits_.push_back(culprit);
 }
 
-void EvidenceBook::recovered(std::vector<Evidence> proofs) {
-    proofs_ = std::move(proofs);
-    for (const Evidence& proof : proofs_) {
-        count(proof);
+// What convicts nobody is of an epoch whose handover this replica has lost, and is read again when that is back.
+void EvidenceBook::replace(std::vector<Evidence> proofs) {
+    proofs_.clear();
+    culprits_.clear();
+    accusations_by_.clear();
+    convicted_.clear();
+    for (Evidence& proof : proofs) {
+        if (const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof)) {
+            keep(std::move(proof), *culprit);
+        }
     }
     if (!proofs_.empty()) {
         spdlog::info("event=evidence_recovered proofs={}", proofs_.size());
@@ -56,40 +62,35 @@ void EvidenceBook::recovered(std::vector<Evidence> proofs) {
 void EvidenceBook::add(const Evidence& proof) {
     const auto subject = consensus::subject_of(proof);
     ++accusations_;
-    const std::uint16_t culprit = count(proof);
-    proofs_.push_back(proof);
-    spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", culprit,
+    const std::uint16_t number = membership_.number_of(proof.culprit);
+    keep(proof, {membership_.epoch(), number, membership_.replicas.at(proof.culprit.value)});
+    spdlog::warn("event=accuse culprit={} evidence={} view={} height={} id={} why=\"{}\"", number,
                  consensus::name_of(proof.kind), subject ? subject->view.value : 0, subject ? subject->height.value : 0,
                  consensus::evidence_id(proof).hex(), consensus::explanation_of(proof.kind));
 }
 
 std::vector<Evidence> EvidenceBook::proofs_by_place() const {
-    std::vector<Evidence> found = proofs_;
-    std::erase_if(found, [this](const Evidence& proof) {
-        const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof);
-        return culprit && membership_.place_of(culprit->key) != proof.culprit;
-    });
+    std::vector<Evidence> found;
+    for (std::size_t i = 0; i < proofs_.size(); ++i) {
+        if (membership_.place_of(culprits_[i].key) == proofs_[i].culprit) {
+            found.push_back(proofs_[i]);
+        }
+    }
     return found;
 }
 
 // One of every culprit and kind first, then the rest, oldest first, as far as one answer goes.
-std::string EvidenceBook::json(consensus::ReplicaId self, const consensus::ClusterContext& context) const {
-    std::vector<const Evidence*> order;
-    std::set<std::pair<consensus::ReplicaId, consensus::EvidenceKind>> seen;
-    for (const Evidence& proof : proofs_) {
-        if (seen.emplace(proof.culprit, proof.kind).second) {
-            order.push_back(&proof);
-        }
+std::string EvidenceBook::json(std::uint16_t own_number) const {
+    std::vector<std::size_t> order, rest;
+    std::set<std::pair<crypto::PublicKey, consensus::EvidenceKind>> seen;
+    for (std::size_t i = 0; i < proofs_.size(); ++i) {
+        (seen.emplace(culprits_[i].key, proofs_[i].kind).second ? order : rest).push_back(i);
     }
-    for (const Evidence& proof : proofs_) {
-        if (std::find(order.begin(), order.end(), &proof) == order.end()) {
-            order.push_back(&proof);
-        }
-    }
+    order.insert(order.end(), rest.begin(), rest.end());
     Json list = Json::array();
     std::size_t bytes = text_margin_bytes;
-    for (const Evidence* proof : order) {
-        Json each = json_of(*proof);
+    for (const std::size_t i : order) {
+        Json each = json_of(proofs_[i], culprits_[i]);
         bytes += each.dump().size() + 1;
         if (bytes > limits::control_text_bytes_max) {
             break;
@@ -97,8 +98,8 @@ std::string EvidenceBook::json(consensus::ReplicaId self, const consensus::Clust
         list.push_back(std::move(each));
     }
     const std::size_t omitted = order.size() - list.size();
-    return Json{{"replica", self.value},
-                {"cluster_id", context.cluster_id.hex()},
+    return Json{{"replica", own_number},
+                {"cluster_id", membership_.context.cluster_id.hex()},
                 {"held", proofs_.size()},
                 {"omitted", omitted},
                 {"evidence", std::move(list)}}

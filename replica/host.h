@@ -55,6 +55,7 @@ class Host {
     [[nodiscard]] std::string retire();
 
     KeptPorts ports;
+    std::vector<std::shared_ptr<const kvstore::BlockResults>> results;  // for receipts, between two Replicas
     std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 
  private:

@@ -187,11 +187,12 @@ Ending Replica::run() {
     }
     // Before the node starts: it must not accuse anew of what is in the log.
     if (Result<std::vector<consensus::Evidence>> found = data_.log->evidence()) {
-        evidence_.recovered(std::move(*found));
+        evidence_.replace(std::move(*found));
         node_.remember(evidence_.proofs_by_place());
     } else {
         alarms_.set("evidence", "evidence of earlier runs cannot be read: " + found.error().message);
     }
+    node_.receipts().inherit(std::exchange(host_.results, {}));
     node_.start(clock_.now_ms());
     begin_input();
     peers_.dial_all();
@@ -204,6 +205,7 @@ Ending Replica::run() {
     if (!ending_.next) {
         host_.ports.clear();
     }
+    host_.results = node_.receipts().results();
     ending_.state_is_whole = workers_.executor && node_.stance().state_lost.empty();
     workers_.stop();
     keep_clock();

@@ -300,7 +300,7 @@ Result<std::string> Replica::answer(const faults::ControlCommand& command) {
         return experiments_->trace.json(since->us);
     }
     return std::holds_alternative<faults::NetShow>(command) ? Result<std::string>(experiments_->links.json())
-                                                            : evidence_.json(self_, membership_.context);
+                                                            : evidence_.json(own_.id);
 }
 
 // Experiments: allowed by the cluster file; a disabled switch answers with an error, never with success.

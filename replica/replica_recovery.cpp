@@ -20,6 +20,9 @@ KeeperOptions Replica::keeper_options() const {
     result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;
     result.quorum = membership_.quorum();
+    for (consensus::Epoch epoch; epoch < membership_.epoch(); epoch = epoch.next()) {
+        result.earlier_quorums.push_back(membership_.in(epoch).quorum().q);
+    }
     result.genesis_state = cluster_.genesis_state;
     return result;
 }

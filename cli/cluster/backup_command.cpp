@@ -47,6 +47,10 @@ class ClientSource final : public backup::Source {
     void snapshot(consensus::ReplicaId replica, consensus::Height from, OnCheckpoint done) override {
         client_.checkpoint(replica, std::move(done), from);
     }
+    std::optional<consensus::Membership> later_than(consensus::Epoch epoch) override {
+        const config::Cluster now = client_.cluster();
+        return now.as_changed && now.as_changed->epoch() > epoch ? std::optional(*now.as_changed) : std::nullopt;
+    }
 
  private:
     client::Client& client_;
@@ -85,12 +89,12 @@ std::string size_text(std::uint64_t bytes) {
     return unit == 0 ? fmt::format("{} bytes", bytes) : fmt::format("{:.1f} {}", value, units[unit]);
 }
 
-// The whole file as it stands, comments and all.
+// The whole file as it stands, comments and all. Handovers have sections of their own.
 std::string cluster_text_of(const config::Cluster& cluster) {
     Bytes buffer(std::size_t{1} << 20);
     const Result<std::size_t> size = read_file(cluster.directory / "cluster.toml", buffer, Secrecy::open_to_all);
     if (!size) {
-        return config::render_cluster(cluster);  // --cluster named a file of another name
+        return config::render_cluster(cluster.founded());  // --cluster named a file of another name
     }
     return string_of(ByteView(buffer).first(*size));
 }
@@ -114,6 +118,9 @@ Answer<Exit> take_into_file(const Globals& globals, const BackupArguments& argum
     }
     Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = backup_timeout_ms, .fail_fast = true}));
+    if (arguments.checkpoint) {
+        (void)connection.client->status_sync(1'000);  // no write will tell it of the present members
+    }
     ProgressLine progress;
     ClientSource source(*connection.client);
     backup::TakeOptions options;
@@ -148,6 +155,7 @@ Answer<Exit> take_into_file(const Globals& globals, const BackupArguments& argum
                         {"sequence", report.root.height.value},
                         {"timestamp", json_of(report.time)},
                         {"current", report.is_current},
+                        {"epoch", report.epoch.value},
                         {"state_root", report.root.root.hex()},
                         {"records", report.records},
                         {"bytes", report.file_bytes},
@@ -165,6 +173,7 @@ Json document_of(const backup::BackupFacts& facts) {
                 {"cluster_id", facts.cluster.cluster_id.hex()},
                 {"fault_model", facts.proved_by_signatures() ? "byzantine" : "crash"},
                 {"n", facts.cluster.replicas.size()},
+                {"epoch", facts.cluster.membership().epoch().value},
                 {"height", facts.meta.height.value},
                 {"sequence", facts.meta.height.value},
                 {"state_root", facts.root().root.hex()},
@@ -178,6 +187,9 @@ Json document_of(const backup::BackupFacts& facts) {
 void print_facts(const std::string& file, const backup::BackupFacts& facts) {
     print(fmt::format("{}: whole, {}\n", file, size_text(facts.file_bytes)));
     print(fmt::format("  cluster    {}\n", facts.cluster.cluster_id.hex()));
+    if (facts.cluster.as_changed) {
+        print(fmt::format("  epoch      {}\n", facts.cluster.membership().epoch().value));
+    }
     print(fmt::format("  height     {}\n", facts.meta.height.value));
     print(fmt::format("  revision   {}\n", facts.meta.revision.value));
     print(fmt::format("  keys       {}, values {}\n", facts.keys, size_text(facts.value_bytes)));
@@ -185,7 +197,7 @@ void print_facts(const std::string& file, const backup::BackupFacts& facts) {
     print(fmt::format("  root       {}\n", facts.root().root.hex()));
     if (facts.proved_by_signatures()) {
         print(fmt::format("  proved by the signatures of {} of its {} replicas\n", facts.signatures(),
-                          facts.cluster.replicas.size()));
+                          facts.signers().replicas.size()));
     } else {
         print(
             "  not proved by signatures: in the crash fault model nobody signs; the file agrees with itself, and that "
@@ -206,10 +218,10 @@ Answer<Exit> verify_file(const Globals& globals, const BackupArguments& argument
     });
     progress.clear();
     const backup::BackupFacts facts = TRY(std::move(verified).map_error(input_failure_of));
-    if (expected && expected->cluster_id != facts.cluster.cluster_id) {
-        return refuse(Exit::integrity, "another_cluster",
-                      fmt::format("{} is a backup of cluster {}, not of {}, which --cluster names", arguments.file,
-                                  facts.cluster.cluster_id.hex(), expected->cluster_id.hex()));
+    if (const auto is_of = expected ? backup::check_is_of(facts, *expected) : Result<void>(); !is_of) {
+        return refuse(
+            Exit::integrity, "another_cluster",
+            fmt::format("{} is not of the cluster that --cluster names: {}", arguments.file, is_of.error().message));
     }
     if (globals.format == OutputFormat::json) {
         print_json(document_of(facts));

@@ -215,14 +215,16 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
                                              : document_of_record(*record));
         document["cluster_id"] = cluster.cluster_id.hex();
         document["replicas"] = json_of(proven->signers);
+        document["epoch"] = proven->epoch.value;
         print_json(document);
         return Exit::done;
     }
     print(fmt::format("proven: {}\n", options.file));
     print(operation != nullptr ? text_of_operation(cluster, *operation, options.form)
                                : text_of_record(*record, options.form));
-    print(fmt::format("  signed by  replica {} of {}\n  cluster    {}\n", text_of_signers(*proven),
-                      cluster.replicas.size(), cluster.cluster_id.hex()));
+    print(fmt::format("  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(*proven), proven->replicas,
+                      proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value),
+                      cluster.cluster_id.hex()));
     return Exit::done;
 }
 

@@ -23,23 +23,15 @@ namespace {
 
 constexpr std::size_t id_digits_min = 4;
 constexpr std::size_t id_digits_shown = 12;
+constexpr std::uint64_t epoch_wait_ms = 1'000;
 
 struct EvidenceOptions {
     std::string id, file;
 };
 
-// What check_evidence needs, from the cluster file alone.
-struct Judge {
-    explicit Judge(const config::Cluster& cluster) : membership(cluster.membership()) {}
-    [[nodiscard]] const crypto::Digest& cluster_id() const { return membership.context.cluster_id; }
-
-    consensus::Membership membership;
-    crypto::Ed25519Verifier signatures;
-    consensus::MessageVerifier verifier{membership, signatures};
-};
-
 struct Held {
-    Evidence evidence;
+    Charge charge;
+    bool is_member = false;  // the culprit's key still is one
     std::vector<std::uint16_t> holders;
 };
 struct Said {  // by one replica
@@ -50,22 +42,30 @@ struct Said {  // by one replica
 struct Collected {
     std::map<std::string, Held> proofs;  // by id
     std::map<std::uint16_t, Said> said;
+    consensus::Epoch epoch;  // that the cluster is in
 };
 
-std::string heading_of(const Evidence& evidence) {
+std::string heading_of(const Charge& charge) {
+    const Evidence& evidence = charge.evidence;
     const auto subject = consensus::subject_of(evidence);
     const std::string where = !subject ? std::string()
                               : subject->height.value == 0
                                   ? fmt::format(" (view {})", subject->view.value)
                                   : fmt::format(" (view {}, height {})", subject->view.value, subject->height.value);
-    return fmt::format("replica {}: {}{}", evidence.culprit.value, consensus::explanation_of(evidence.kind), where);
+    const consensus::Epoch epoch = charge.members.epoch();
+    return fmt::format("replica {}{}: {}{}", charge.culprit(),
+                       epoch.value == 0 ? "" : fmt::format(" of epoch {}", epoch.value),
+                       consensus::explanation_of(evidence.kind), where);
 }
 
-Json evidence_json(const Evidence& evidence) {
+Json evidence_json(const Charge& charge) {
+    const Evidence& evidence = charge.evidence;
     const auto subject = consensus::subject_of(evidence);
     return Json{{"id", consensus::evidence_id(evidence).hex()},
                 {"kind", consensus::name_of(evidence.kind)},
-                {"culprit", evidence.culprit.value},
+                {"culprit", charge.culprit()},
+                {"epoch", charge.members.epoch().value},
+                {"key", crypto::to_base64(charge.members.replicas.at(evidence.culprit.value).bytes)},
                 {"view", subject ? Json(subject->view.value) : Json()},
                 {"height", subject && subject->height.value != 0 ? Json(subject->height.value) : Json()},
                 {"sequence", subject && subject->height.value != 0 ? Json(subject->height.value) : Json()},
@@ -74,7 +74,7 @@ Json evidence_json(const Evidence& evidence) {
 
 // ---- Asking
 
-void take_answer(const Judge& judge, std::uint16_t replica, const std::string& text, Collected& all) {
+void take_answer(const consensus::Membership& members, std::uint16_t replica, const std::string& text, Collected& all) {
     Said& said = all.said[replica];
     const Json document = Json::parse(text, nullptr, false);
     if (document.is_discarded() || !document.is_object() || !document.contains("evidence") ||
@@ -94,34 +94,38 @@ void take_answer(const Judge& judge, std::uint16_t replica, const std::string& t
             said.unproven.push_back(evidence.error().message);
             continue;
         }
-        if (const Result<void> proven = consensus::check_evidence(judge.verifier, *evidence); !proven) {
-            said.unproven.push_back(proven.error().message);
+        const auto culprit = consensus::convict(members, crypto::Ed25519Verifier(), *evidence);
+        if (!culprit) {
+            said.unproven.push_back(culprit.error().message);
             continue;
         }
         Held& held = all.proofs[consensus::evidence_id(*evidence).hex()];
-        held.evidence = *evidence;
+        held.charge = {*evidence, members.in(culprit->epoch)};
+        held.is_member = members.roster().member(culprit->key) != nullptr;
         held.holders.push_back(replica);
     }
 }
 
 // All replicas at once. Fails when none of them answers.
-Answer<Collected> collect(const Connection& connection, const Judge& judge) {
-    const std::size_t n = connection.cluster.replicas.size();
+Answer<Collected> collect(client::Client& client, const config::Cluster& cluster) {
+    const consensus::Membership members = cluster.membership();
+    const std::size_t n = cluster.replicas.size();
     std::vector<std::future<Result<std::string>>> answers;
     for (std::size_t i = 0; i < n; ++i) {
         auto promise = std::make_shared<std::promise<Result<std::string>>>();
         answers.push_back(promise->get_future());
-        connection.client->control(consensus::ReplicaId(static_cast<std::uint16_t>(i)), "evidence",
-                                   [promise](const Result<std::string>& answer) { promise->set_value(answer); });
+        client.control(consensus::ReplicaId(cluster.replicas[i].id), "evidence",
+                       [promise](const Result<std::string>& answer) { promise->set_value(answer); });
     }
     Collected all;
+    all.epoch = members.epoch();
     std::optional<Failure> last;
     std::size_t failed = 0;
     for (std::size_t i = 0; i < n; ++i) {
-        const auto replica = static_cast<std::uint16_t>(i);
+        const std::uint16_t replica = cluster.replicas[i].id;
         const Result<std::string> answer = answers[i].get();
         if (answer) {
-            take_answer(judge, replica, *answer, all);
+            take_answer(members, replica, *answer, all);
         } else {
             last = all.said[replica].failure = failure_of(answer.error());
             ++failed;
@@ -133,17 +137,19 @@ Answer<Collected> collect(const Connection& connection, const Judge& judge) {
     return all;
 }
 
-struct Inquiry {
-    std::unique_ptr<Judge> judge;
-    Collected found;
-};
-
-Answer<Inquiry> inquire(const Globals& globals) {
+// The present members, of whom the cluster file may not know.
+Answer<Collected> inquire(const Globals& globals) {
     const Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true}));
-    Inquiry inquiry{std::make_unique<Judge>(connection.cluster), {}};
-    inquiry.found = TRY(collect(connection, *inquiry.judge));
-    return inquiry;
+    client::Client& client = *connection.client;
+    (void)client.status_sync(epoch_wait_ms);
+    while (true) {
+        const config::Cluster cluster = client.cluster();
+        Answer<Collected> found = collect(client, cluster);
+        if (client.cluster().membership().epoch() == cluster.membership().epoch()) {
+            return found;
+        }
+    }
 }
 
 // ---- list
@@ -154,9 +160,9 @@ std::vector<const Held*> in_order(const Collected& found) {
         all.push_back(&held);
     }
     const auto rank = [](const Held* held) {
-        const auto subject = consensus::subject_of(held->evidence);
-        return std::tuple(held->evidence.culprit, subject ? subject->view : consensus::View(), held->evidence.kind,
-                          subject ? subject->height : consensus::Height());
+        const auto subject = consensus::subject_of(held->charge.evidence);
+        return std::tuple(held->charge.culprit(), subject ? subject->view : consensus::View(),
+                          held->charge.evidence.kind, subject ? subject->height : consensus::Height());
     };
     std::stable_sort(all.begin(), all.end(), [&](const Held* a, const Held* b) { return rank(a) < rank(b); });
     return all;
@@ -192,39 +198,45 @@ void warn(const Collected& found) {
 }
 
 Answer<Exit> list_evidence(const Globals& globals) {
-    const Inquiry inquiry = TRY(inquire(globals));
+    const Collected found = TRY(inquire(globals));
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"ID", "CULPRIT", "KIND", "VIEW", "HEIGHT", "HELD BY", "WHAT"}};
-    for (const Held* held : in_order(inquiry.found)) {
-        Json each = evidence_json(held->evidence);
+    if (found.epoch.value > 0) {
+        rows[0].insert(rows[0].begin() + 2, {"EPOCH", "MEMBER"});
+    }
+    for (const Held* held : in_order(found)) {
+        Json each = evidence_json(held->charge);
         rows.push_back({each["id"].get<std::string>().substr(0, id_digits_shown), each["culprit"].dump(),
-                        consensus::name_of(held->evidence.kind), each["view"].dump(),
+                        consensus::name_of(held->charge.evidence.kind), each["view"].dump(),
                         each["height"].is_null() ? "-" : each["height"].dump(),
                         fmt::format("{}", fmt::join(held->holders, ",")), each["explanation"].get<std::string>()});
+        if (found.epoch.value > 0) {
+            rows.back().insert(rows.back().begin() + 2, {each["epoch"].dump(), held->is_member ? "still" : "no more"});
+        }
+        each["member"] = held->is_member;
         each["held_by"] = held->holders;
         list.push_back(std::move(each));
     }
     if (globals.format == OutputFormat::json) {
-        print_json(Json{{"evidence", list}, {"replicas", replicas_json(inquiry.found)}});
+        print_json(Json{{"evidence", list}, {"replicas", replicas_json(found)}});
         return Exit::done;
     }
-    warn(inquiry.found);
+    warn(found);
     print(list.empty() ? std::string("no evidence against any replica\n") : table(rows));
     return Exit::done;
 }
 
 // ---- show, save
 
-Answer<Held> find(const Globals& globals, const std::string& id, std::unique_ptr<Judge>& judge) {
+Answer<Held> find(const Globals& globals, const std::string& id) {
     if (id.size() < id_digits_min || id.find_first_not_of("0123456789abcdef") != std::string::npos) {
         return refuse_input(
             fmt::format("\"{}\" is no id of evidence: give at least {} of its hexadecimal digits, as "
                         "`loyal evidence list` shows them",
                         id, id_digits_min));
     }
-    Inquiry inquiry = TRY(inquire(globals));
-    judge = std::move(inquiry.judge);
-    const auto& proofs = inquiry.found.proofs;
+    const Collected found = TRY(inquire(globals));
+    const auto& proofs = found.proofs;
     const auto first = proofs.lower_bound(id);
     if (first == proofs.end() || !first->first.starts_with(id)) {
         return refuse(Exit::negative, "not_found",
@@ -276,36 +288,36 @@ Json shown_json(const std::vector<ShownStatement>& shown) {
 }
 
 Answer<Exit> show_evidence(const Globals& globals, const EvidenceOptions& options) {
-    std::unique_ptr<Judge> judge;
-    const Held held = TRY(find(globals, options.id, judge));
+    const Held held = TRY(find(globals, options.id));
     if (!options.file.empty()) {
-        TRY(write_evidence_file(options.file, held.evidence, judge->cluster_id()));
+        TRY(write_evidence_file(options.file, held.charge));
     }
-    const std::vector<ShownStatement> shown = statements_of(judge->verifier, held.evidence);
+    const std::vector<ShownStatement> shown = statements_of(held.charge);
     if (globals.format == OutputFormat::json) {
-        Json document = evidence_json(held.evidence);
+        Json document = evidence_json(held.charge);
+        document["member"] = held.is_member;
         document["held_by"] = held.holders;
         document["statements"] = shown_json(shown);
-        document["proof"] = evidence_document(held.evidence, judge->cluster_id());
+        document["proof"] = evidence_document(held.charge);
         print_json(document);
         return Exit::done;
     }
-    print(fmt::format("{}\nevidence {} {}, held by replica {}\n\n{}", heading_of(held.evidence),
-                      consensus::name_of(held.evidence.kind), consensus::evidence_id(held.evidence).hex(),
+    const Evidence& evidence = held.charge.evidence;
+    print(fmt::format("{}\nevidence {} {}, held by replica {}\n\n{}", heading_of(held.charge),
+                      consensus::name_of(evidence.kind), consensus::evidence_id(evidence).hex(),
                       fmt::join(held.holders, ", "), side_by_side(shown)));
     return Exit::done;
 }
 
 Answer<Exit> save_evidence(const Globals& globals, const EvidenceOptions& options) {
-    std::unique_ptr<Judge> judge;
-    const Held held = TRY(find(globals, options.id, judge));
-    TRY(write_evidence_file(options.file, held.evidence, judge->cluster_id()));
+    const Held held = TRY(find(globals, options.id));
+    TRY(write_evidence_file(options.file, held.charge));
     if (globals.format == OutputFormat::json) {
-        Json document = evidence_json(held.evidence);
+        Json document = evidence_json(held.charge);
         document["file"] = options.file;
         print_json(document);
     } else {
-        print(fmt::format("{}: {}\n", options.file, heading_of(held.evidence)));
+        print(fmt::format("{}: {}\n", options.file, heading_of(held.charge)));
     }
     return Exit::done;
 }
@@ -314,18 +326,18 @@ Answer<Exit> save_evidence(const Globals& globals, const EvidenceOptions& option
 
 Answer<Exit> verify_evidence(const Globals& globals, const EvidenceOptions& options) {
     const config::Cluster cluster = TRY(load_cluster_of(globals.cluster));
-    const Judge judge(cluster);
-    const Evidence evidence = TRY(read_evidence_file(options.file, judge.cluster_id()));
-    if (const Result<void> proven = consensus::check_evidence(judge.verifier, evidence); !proven) {
+    const Charge charge = TRY(read_evidence_file(options.file, cluster.membership()));
+    const crypto::Ed25519Verifier signatures;
+    if (const auto proven = consensus::check_evidence({charge.members, signatures}, charge.evidence); !proven) {
         return refuse(Exit::integrity, "unproven",
                       fmt::format("{}: proves nothing: {}", options.file, proven.error().message));
     }
     if (globals.format == OutputFormat::json) {
-        Json document = evidence_json(evidence);
+        Json document = evidence_json(charge);
         document["proven"] = true;
         print_json(document);
     } else {
-        print(fmt::format("proven: {}\n", heading_of(evidence)));
+        print(fmt::format("proven: {}\n", heading_of(charge)));
     }
     return Exit::done;
 }

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "cli/terminal/bytes_argument.h"
 #include "consensus/evidence_parts.h"
+#include "crypto/identity.h"
 
 namespace loyal::cli {
 
@@ -16,8 +17,8 @@ using consensus::EvidenceKind;
 
 namespace {
 
-constexpr const char* format_name = "loyalkv-evidence-1";
-constexpr std::size_t file_bytes_max = 2 * limits::evidence_bytes_max + 4096;  // hexadecimal, and what is around it
+// In hexadecimal, with thousands of handovers.
+constexpr std::uintmax_t file_bytes_max = 2 * limits::evidence_bytes_max + (std::uintmax_t{48} << 20U);
 constexpr std::uint8_t evidence_kinds = 7;
 
 tl::unexpected<Failure> altered(std::string message) {
@@ -53,38 +54,38 @@ ShownStatement show(const consensus::MessageVerifier& verifier, const consensus:
              {"flags", std::to_string(header.flags)}}};
 }
 
-ShownStatement show(const consensus::Vote& vote) {
+ShownStatement show(const consensus::Membership& members, const consensus::Vote& vote) {
     return {"vote",
             {{"view", std::to_string(vote.view.value)},
-             {"voter", std::to_string(vote.voter.value)},
+             {"voter", std::to_string(members.number_of(vote.voter))},
              {"prepare_head", text_of_block(vote.prep)},
              {"commit_head", vote.has_commit() ? text_of_block(vote.com) : "none"}}};
 }
 
-ShownStatement show(const consensus::ViewChange& change) {
+ShownStatement show(const consensus::Membership& members, const consensus::ViewChange& change) {
     const std::string lock = change.lock.view.is_genesis()
                                  ? std::string("none (genesis)")
                                  : fmt::format("view {}, {}", change.lock.view.value, text_of_block(change.lock.block));
     return {"view change",
             {{"new_view", std::to_string(change.new_view.value)},
-             {"voter", std::to_string(change.voter.value)},
+             {"voter", std::to_string(members.number_of(change.voter))},
              {"lock", lock},
              {"last_prepared",
               fmt::format("view {}, {}", change.last_prep.view.value, text_of_block(change.last_prep.block))}}};
 }
 
-ShownStatement show(const consensus::NewView& message) {
+ShownStatement show(const consensus::Membership& members, const consensus::NewView& message) {
     ShownStatement shown{
         "new view",
         {{"view", std::to_string(message.view.value)},
-         {"leader", std::to_string(message.leader.value)},
+         {"leader", std::to_string(members.number_of(message.leader))},
          {"base", fmt::format("view {}, {}", message.base.view.value, text_of_block(message.base.block))}}};
     for (std::size_t i = 0; i < message.view_changes.size(); ++i) {
         const consensus::ViewChange& change = message.view_changes[i];
         shown.fields.emplace_back(
             fmt::format("view_change_{}", i),
-            fmt::format("of replica {} for view {}: lock of view {}, {}", change.voter.value, change.new_view.value,
-                        change.lock.view.value, text_of_block(change.lock.block)));
+            fmt::format("of replica {} for view {}: lock of view {}, {}", members.number_of(change.voter),
+                        change.new_view.value, change.lock.view.value, text_of_block(change.lock.block)));
     }
     return shown;
 }
@@ -106,27 +107,35 @@ std::string fault_of_body(const consensus::MessageVerifier& verifier, const cons
 
 }  // namespace
 
-Json evidence_document(const Evidence& evidence, const crypto::Digest& cluster_id) {
-    return Json{{"format", format_name},
-                {"cluster_id", cluster_id.hex()},
-                {"id", consensus::evidence_id(evidence).hex()},
-                {"kind", consensus::name_of(evidence.kind)},
-                {"culprit", evidence.culprit.value},
-                {"first", to_hex(evidence.first)},
-                {"second", to_hex(evidence.second)},
-                {"path", to_hex(evidence.path)}};
+Json evidence_document(const Charge& charge) {
+    const auto& [evidence, members] = charge;
+    Json document{{"format", members.handovers.empty() ? "loyalkv-evidence-1" : "loyalkv-evidence-2"},
+                  {"cluster_id", members.context.cluster_id.hex()},
+                  {"id", consensus::evidence_id(evidence).hex()},
+                  {"kind", consensus::name_of(evidence.kind)},
+                  {"culprit", charge.culprit()},
+                  {"first", to_hex(evidence.first)},
+                  {"second", to_hex(evidence.second)},
+                  {"path", to_hex(evidence.path)}};
+    if (!members.handovers.empty()) {
+        document["epoch"] = members.epoch().value;
+        document["place"] = evidence.culprit.value;
+        document["handovers"] = to_hex(members.handovers_from({}));
+    }
+    return document;
 }
 
 Answer<Evidence> evidence_of_json(const Json& document) {
     const auto is_text = [&](const char* name) {
         return document.is_object() && document.contains(name) && document[name].is_string();
     };
-    if (!is_text("kind") || !is_text("first") || !is_text("second") || !is_text("path") ||
-        !document.contains("culprit") || !document["culprit"].is_number_unsigned()) {
+    const char* place = document.contains("place") ? "place" : "culprit";
+    if (!is_text("kind") || !is_text("first") || !is_text("second") || !is_text("path") || !document.contains(place) ||
+        !document[place].is_number_unsigned()) {
         return refuse_input("no evidence: it lacks kind, culprit, first, second or path");
     }
     const auto kind = kind_of(document["kind"].get<std::string>());
-    const auto culprit = document["culprit"].get<std::uint64_t>();
+    const auto culprit = document[place].get<std::uint64_t>();
     if (!kind || culprit >= limits::replicas_max) {
         return altered("not a kind of evidence, or not a replica");
     }
@@ -145,8 +154,10 @@ Answer<Evidence> evidence_of_json(const Json& document) {
     return evidence;
 }
 
-Answer<Evidence> read_evidence_file(const std::filesystem::path& path, const crypto::Digest& cluster_id) {
-    Bytes buffer(file_bytes_max);
+Answer<Charge> read_evidence_file(const std::filesystem::path& path, const consensus::Membership& known) {
+    std::error_code error;
+    const std::uintmax_t whole = std::filesystem::file_size(path, error);
+    Bytes buffer(error ? 0 : std::min(whole, file_bytes_max));
     const Result<std::size_t> size = read_file(path, buffer, Secrecy::open_to_all);
     if (!size) {
         return tl::unexpected<Failure>(input_failure_of(size.error()));
@@ -158,22 +169,29 @@ Answer<Evidence> read_evidence_file(const std::filesystem::path& path, const cry
     Answer<Evidence> evidence = evidence_of_json(document);
     if (!evidence) {
         evidence.error().message = fmt::format("{}: {}", path.string(), evidence.error().message);
-        return evidence;
+        return tl::unexpected(evidence.error());
     }
-    if (document.contains("cluster_id") && document["cluster_id"] != cluster_id.hex()) {
+    if (document.contains("cluster_id") && document["cluster_id"] != known.context.cluster_id.hex()) {
         return altered(fmt::format("{}: it is about another cluster than the one of --cluster", path.string()));
     }
+    const bool carries = document.contains("handovers") && document["handovers"].is_string();
+    const auto handovers =
+        decode_text(carries ? document["handovers"].get<std::string>() : "", TextForm::hex, "handovers");
+    auto members = consensus::carried_epoch(known, crypto::Ed25519Verifier(), handovers.value_or(Bytes()));
+    if (!members) {
+        return altered(fmt::format("{}: {}", path.string(), members.error().message));
+    }
+    Charge charge{std::move(*evidence), std::move(*members)};
     // In any order of fields, but these and no others.
-    if (nlohmann::json(document) != nlohmann::json(evidence_document(*evidence, cluster_id))) {
+    if (nlohmann::json(document) != nlohmann::json(evidence_document(charge))) {
         return altered(fmt::format("{}: not what `loyal evidence save` wrote; its id, or something else, was changed",
                                    path.string()));
     }
-    return evidence;
+    return charge;
 }
 
-Answer<void> write_evidence_file(const std::filesystem::path& path, const Evidence& evidence,
-                                 const crypto::Digest& cluster_id) {
-    const std::string text = evidence_document(evidence, cluster_id).dump(2) + "\n";
+Answer<void> write_evidence_file(const std::filesystem::path& path, const Charge& charge) {
+    const std::string text = evidence_document(charge).dump(2) + "\n";
     const Result<void> written = write_new_file(path, view_of(text), 0644);
     if (!written) {
         return tl::unexpected<Failure>(input_failure_of(written.error()));
@@ -181,7 +199,10 @@ Answer<void> write_evidence_file(const std::filesystem::path& path, const Eviden
     return {};
 }
 
-std::vector<ShownStatement> statements_of(const consensus::MessageVerifier& verifier, const Evidence& evidence) {
+std::vector<ShownStatement> statements_of(const Charge& charge) {
+    const auto& [evidence, members] = charge;
+    const crypto::Ed25519Verifier signatures;
+    const consensus::MessageVerifier verifier(members, signatures);
     std::vector<ShownStatement> shown;
     const auto header = [&](const Bytes& bytes) {
         if (const auto statement = consensus::read_signed_header(bytes)) {
@@ -205,11 +226,11 @@ std::vector<ShownStatement> statements_of(const consensus::MessageVerifier& veri
         default:
             for (const Bytes* bytes : {&evidence.first, &evidence.second}) {
                 if (const auto vote = consensus::decode_vote(*bytes)) {
-                    shown.push_back(show(*vote));
+                    shown.push_back(show(members, *vote));
                 } else if (const auto change = consensus::decode_view_change(*bytes)) {
-                    shown.push_back(show(*change));
+                    shown.push_back(show(members, *change));
                 } else if (const auto message = consensus::decode_new_view(*bytes)) {
-                    shown.push_back(show(*message));
+                    shown.push_back(show(members, *message));
                 }
             }
     }

@@ -3,6 +3,8 @@
 //   "LKVBACK1" | zstd stream of sections | H("backup", all bytes before) 32
 //   section = kind u8 | length u32 | payload, in this order:
 //     1 cluster   the text of cluster.toml (public)
+//     6 handovers from epoch 1 on: some of them, as Membership::handovers_from; as many such sections as it takes to
+//                 reach the epoch in which the backup was taken
 //     2 proof     CheckpointProof, canonical; or 5 snapshot: kvstore::SnapshotProof
 //     3 records   some records of the state, as kvstore::encode_records; names ascend through all of these sections
 //     4 end       number of records, u64
@@ -23,7 +25,7 @@
 
 namespace loyal::backup {
 
-enum class SectionKind : std::uint8_t { cluster = 1, proof = 2, records = 3, end = 4, snapshot = 5 };
+enum class SectionKind : std::uint8_t { cluster = 1, proof = 2, records = 3, end = 4, snapshot = 5, handovers = 6 };
 inline constexpr std::size_t section_bytes_max = std::size_t{4} << 20;
 
 struct Section {

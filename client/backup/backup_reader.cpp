@@ -161,7 +161,7 @@ Result<Section> BackupReader::next() {
     const auto kind = in.number<std::uint8_t>();
     const auto size = in.number<std::uint32_t>();
     if (kind < static_cast<std::uint8_t>(SectionKind::cluster) ||
-        kind > static_cast<std::uint8_t>(SectionKind::snapshot) || size > section_bytes_max) {
+        kind > static_cast<std::uint8_t>(SectionKind::handovers) || size > section_bytes_max) {
         return state_->damaged("an unknown section");
     }
     Section section{static_cast<SectionKind>(kind), Bytes(size)};

@@ -13,8 +13,9 @@ Result<void> check_snapshot(const consensus::MessageVerifier& verifier, const kv
     for (const kvstore::SnapshotProof::Word& word : proof.words) {
         if (!verifier.signature_ok(word.replica, consensus::SignDomain::state_root,
                                    kvstore::root_content(proof.state(), word.replica), word.signature)) {
-            return fail(Errc::unauthentic,
-                        "the signature of replica " + std::to_string(word.replica.value) + " is not over this state");
+            return fail(Errc::unauthentic, "the signature of replica " +
+                                               std::to_string(verifier.membership().number_of(word.replica)) +
+                                               " is not over this state");
         }
     }
     return {};

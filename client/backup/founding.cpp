@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <set>
 #include <utility>
 #include <vector>
 
 #include "base/files.h"
 #include "client/backup/file_io.h"
+#include "config/assemble.h"
 #include "kvstore/checkpoint/state_builder.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
@@ -99,26 +99,13 @@ Result<void> build_state(kvstore::Store& store, const kvstore::CheckpointOptions
     return feed.finish();
 }
 
-Result<config::Founders> founders_of(std::vector<config::Description> members) {
-    config::Founders founders;
-    std::set<std::string> names;
-    for (const config::Description& member : members) {
-        if (!member.address) {
-            return fail(Errc::invalid_argument, "the description of " + member.name +
-                                                    " has no address; make one with: loyal key new NAME --host HOST");
-        }
-        if (!names.insert(member.name).second) {
-            return fail(Errc::invalid_argument, "two descriptions have the name " + member.name);
-        }
-        if (member.admin_key) {
-            founders.clients.push_back({member.name + "-admin", *member.admin_key, kvstore::rights_all});
-        }
-    }
+Result<config::Founders> founders_of(const std::vector<config::Description>& members, consensus::FaultModel model) {
+    config::Cluster described;
+    TRY(config::take_parties({members, {}, {}}, described));
+    config::Founders founders{described.replicas, described.clients};
     if (!founders.clients.empty()) {
-        const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, founders.clients.size());
-        founders.approvals = static_cast<std::uint8_t>(quorum.q);
+        founders.approvals = config::usual_approvals(model, founders.clients.size());
     }
-    founders.members = std::move(members);
     return founders;
 }
 

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <functional>
 
+#include "config/description.h"
 #include "config/founders.h"
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/store/store.h"
@@ -21,7 +22,8 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
 
 // These members; who has an admin key becomes client NAME-admin, and a change of members needs a quorum of them.
 // Errc::invalid_argument: one is no replica's description, or there twice.
-[[nodiscard]] Result<config::Founders> founders_of(std::vector<config::Description> members);
+[[nodiscard]] Result<config::Founders> founders_of(const std::vector<config::Description>& members,
+                                                   consensus::FaultModel model);
 
 // `records` give `root`, with the salt of `old`. Leaves nothing behind when it fails.
 [[nodiscard]] Result<config::InitReport> found_cluster(const std::filesystem::path& directory, config::InitOptions init,

@@ -5,14 +5,6 @@
 namespace loyal::backup {
 namespace {
 
-Result<void> check_name_is_free(const kvstore::ClientDirectory& clients, const std::string& name) {
-    if (clients.find_name(name)) {
-        return fail(Errc::invalid_argument, "the old cluster has a client " + name +
-                                                " with another key; choose another name, or give --new-clients");
-    }
-    return {};
-}
-
 std::uint8_t rights_to_all_keys(const kvstore::ClientRecord& client) {
     return !client.grants.empty() && client.grants.front().prefix.empty() ? client.grants.front().rights : 0;
 }
@@ -26,12 +18,15 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
     kvstore::ClientDirectory kept = clients;
     for (const config::ClientEntry& approver : founders.clients) {
         kept.remove(consensus::client_id_of(approver.public_key));
-    }
-    for (const config::ClientEntry& approver : founders.clients) {
-        TRY(check_name_is_free(kept, approver.name));
+        if (const auto namesake = kept.find_name(approver.name)) {
+            kept.remove(*namesake);
+        }
     }
     for (const config::ClientRequest& request : made) {
-        TRY(check_name_is_free(kept, request.name));
+        if (kept.find_name(request.name)) {
+            return fail(Errc::invalid_argument, "--client: the old cluster has a client " + request.name +
+                                                    "; choose another name, or give --new-clients");
+        }
     }
     const bool keeps_approvers = founders.clients.empty();
     const auto approves = [&](const kvstore::ClientRecord& client) {

@@ -11,7 +11,8 @@ namespace loyal::backup {
 
 // cluster.toml knows rights to all keys only, and makes an approver of each admin. So clients are added to `founders`
 // as far as it can say them, and what it cannot is returned, for the state. Approvers that `founders` has already take
-// the place of those of `roster`. `made`: further clients, whose keys are new. Errc::invalid_argument: a name is taken.
+// the place of those of `roster`, and of clients with their names or keys. `made`: further clients, whose keys are new.
+// Errc::invalid_argument: the name of one is taken.
 [[nodiscard]] Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDirectory& clients,
                                                                       const consensus::Roster& roster,
                                                                       const std::vector<config::ClientRequest>& made,

@@ -61,12 +61,13 @@ Result<void> Restoring::read_again(const TakeRecord& take) const {
 }
 
 Result<RestoreReport> Restoring::run() {
-    auto founders = TRY(founders_of(options_.members));
+    TRY(founders_of(options_.members, options_.init.fault_model));  // before the long part
     auto facts = TRY(verify());
     config::InitOptions init = options_.init;
     if (options_.settle) {
         options_.settle(facts, init);
     }
+    auto founders = TRY(founders_of(options_.members, init.fault_model));
     auto made = TRY(found_cluster(options_.directory, init, std::move(founders), facts.cluster, root_,
                                   [this](const TakeRecord& take) { return read_again(take); }));
     return RestoreReport{std::move(facts), std::move(made)};

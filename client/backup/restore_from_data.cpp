@@ -70,7 +70,6 @@ class DataRestoring {
 
     const DataRestoreOptions& options_;
     std::filesystem::path scratch_;
-    config::Founders founders_;
     std::unique_ptr<Survivors> left_;
     std::unique_ptr<Replay> state_;
     DataRestoreReport report_;
@@ -114,7 +113,7 @@ Result<void> DataRestoring::look_at_target() {
         return fail(Errc::conflict, target.string() + " already holds a cluster; name a new folder");
     }
     scratch_ = std::filesystem::is_directory(target, error) ? target : target.parent_path();
-    founders_ = TRY(founders_of(options_.members));
+    TRY(founders_of(options_.members, options_.init.fault_model));
     return {};
 }
 
@@ -364,10 +363,11 @@ Result<void> DataRestoring::found() {
     if (options_.settle) {
         options_.settle(cluster(), init);
     }
+    config::Founders founders = TRY(founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
     if (!options_.new_clients) {
         const auto& roster = machine.governance()->roster;
-        recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders_));
+        recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders));
         report_.clients_kept = clients->all().size();
     }
     TRY(state_->set_clients(recorded));
@@ -390,7 +390,7 @@ Result<void> DataRestoring::found() {
     };
     step("writing the new cluster");
     const crypto::Digest root = TRY(root_of(cluster(), records));
-    report_.made = TRY(found_cluster(options_.directory, init, founders_, cluster(), root, records));
+    report_.made = TRY(found_cluster(options_.directory, init, founders, cluster(), root, records));
     if (!options_.new_clients && options_.members.empty()) {
         copy_client_keys(*clients);
     }

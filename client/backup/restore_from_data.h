@@ -12,7 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "config/founders.h"
+#include "config/cluster.h"
+#include "config/description.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::backup {

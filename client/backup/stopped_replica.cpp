@@ -7,6 +7,7 @@
 #include <fstream>
 #include <utility>
 
+#include "config/folder_rules.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
@@ -63,7 +64,11 @@ Result<StoppedReplica> StoppedReplica::claim(const fs::path& path) {
         return fail(Errc::invalid_argument, path.string() + " is not a replica's data folder: it has no birth record");
     }
     const config::Birth born = TRY(std::move(birth));
+    if (config::read_folder_rules(path).value_or(0) > consensus::execution_rules_newest) {
+        return fail(Errc::invalid_argument, path.string() + " is of a later release; restore with that one");
+    }
     StoppedReplica replica{path, born};
+    (void)read_file(path / "nonce", replica.nonce.bytes, Secrecy::open_to_all);
     replica.lock = FileHandle(::open((path / "lock").c_str(), O_RDONLY | O_CLOEXEC));
     if (!replica.lock.valid() && errno != ENOENT) {
         return fail_errno("cannot open", path / "lock", errno);

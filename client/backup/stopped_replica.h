@@ -19,6 +19,7 @@ namespace loyal::backup {
 struct StoppedReplica {
     std::filesystem::path path;
     config::Birth birth;
+    crypto::Digest nonce = {};  // zero: it has none
     FileHandle lock = {};
     std::unique_ptr<kvstore::ConsensusLog> log = {};  // null: there is none that can be read
     std::unique_ptr<kvstore::Store> state = {};       // likewise

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "config/epochs.h"
-#include "consensus/culprit.h"
+#include "consensus/any_epoch.h"
 
 namespace loyal::backup {
 
@@ -132,14 +132,16 @@ std::string Survivors::doubt_of(const Survivor& survivor) const {
     if (member == nullptr) {
         return fmt::format("its replica is no member in epoch {}", membership_.epoch().value);
     }
-    // Another key under its number is its own next one if it has voted since, and otherwise a successor's.
+    // G8: a handover names the folder with which a key came. Another one is that key's once it has voted.
     const Epoch since = member_since(membership_, member->key);
     const bool has_voted = consensus::epoch_of(voting.prep.view) >= since &&
                            voting.prep.block.height > membership_.in(since).first_block().height;
-    const bool was_born_with_it = since.value == 0 || member->key == survivor.folder.birth.joined_with;
-    if (!has_voted && !(was_born_with_it && consensus::epoch_of(voting.entered) >= since)) {
-        return fmt::format("it has not taken part with the key that replica {} has since epoch {}", member->number,
-                           since.value);
+    const auto names_it = [&](const consensus::Newcomer& newcomer) {
+        return newcomer.key == member->key && newcomer.folder == survivor.folder.nonce;
+    };
+    if (since.value > 0 && !has_voted &&
+        std::ranges::none_of(membership_.handovers[since.value - 1]->decision.newcomers, names_it)) {
+        return fmt::format("replica {} has had another folder since epoch {}", member->number, since.value);
     }
     if (std::find(liars_.begin(), liars_.end(), member->key) != liars_.end()) {
         return "there is evidence that its replica lied";

@@ -37,6 +37,7 @@ constexpr std::uint64_t checkpoint_wait_ms = 3'000;
 constexpr std::uint64_t checkpoint_again_ms = 500;
 // Outstanding at once: half of what a replica holds for a client that reads slowly.
 constexpr std::size_t answers_bytes_max = limits::client_outbound_bytes_max / 2;
+constexpr std::uint32_t handovers_a_section = section_bytes_max / (limits::handover_bytes_max + 4);
 constexpr auto pause = std::chrono::milliseconds(20);
 
 // What callbacks bring, for the thread that waits. Outlives the backup: a late answer finds nobody.
@@ -114,13 +115,17 @@ class Taking {
         : options_(options),
           source_(source),
           membership_(options.cluster.membership()),
-          verifier_(membership_, signatures_),
           salt_(kvstore::salt_of(options.cluster.salt_id())) {}
 
     [[nodiscard]] Result<TakeReport> run();
 
  private:
     [[nodiscard]] std::size_t replicas() const { return membership_.replicas.size(); }
+    // In here replicas are places; the source and people know their numbers.
+    [[nodiscard]] ReplicaId number_of(ReplicaId place) const { return ReplicaId(membership_.number_of(place)); }
+    [[nodiscard]] consensus::MessageVerifier verifier() const { return {membership_, signatures_}; }
+    // True: the members have changed, and answers that are on their way count no more (G12).
+    bool follow_members();
     void note(const std::string& text);
     // What is known of a state, and how the file says it.
     struct Proved {
@@ -128,11 +133,13 @@ class Taking {
         consensus::Hlc time;
         SectionKind kind = SectionKind::proof;
         Bytes content;
+        consensus::Epoch epoch;
     };
     [[nodiscard]] Result<Proved> prove_state();
     // Asks every replica; `take` says whether that is enough. Waits for everybody, but not long for the last ones.
+    // False: the members changed meanwhile.
     template <class Ask, class Take>
-    void ask_all(const Ask& ask, const Take& take);
+    [[nodiscard]] bool ask_all(const Ask& ask, const Take& take);
     [[nodiscard]] Result<Proved> newest_checkpoint();
     // Gives up when for so long too few replicas got any further.
     [[nodiscard]] Result<Proved> snapshot_from(consensus::Height height, std::uint64_t patience_ms);
@@ -140,6 +147,8 @@ class Taking {
     [[nodiscard]] bool is_word_of(ReplicaId from, const kvstore::SnapshotProof& proof);
     [[nodiscard]] Error why_no_checkpoint() const;
     [[nodiscard]] Result<void> fetch_all();
+    // False: they have changed before it was done.
+    [[nodiscard]] Result<bool> fetch_from_members();
     void send(kvstore::StateFetch& fetch);
     bool take_parts(kvstore::StateFetch& fetch);
     [[nodiscard]] bool follow(kvstore::StateFetch& fetch);
@@ -149,9 +158,8 @@ class Taking {
 
     const TakeOptions& options_;
     Source& source_;
-    const consensus::Membership membership_;
+    consensus::Membership membership_;
     const crypto::Ed25519Verifier signatures_;
-    const consensus::MessageVerifier verifier_;
     const kvstore::Salt salt_;
     std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
     std::unique_ptr<Spool> spool_;
@@ -171,19 +179,33 @@ void Taking::note(const std::string& text) {
     }
 }
 
+bool Taking::follow_members() {
+    auto later = source_.later_than(membership_.epoch());
+    if (later) {
+        membership_ = std::move(*later);
+        mailbox_ = std::make_shared<Mailbox>();
+        liars_.clear();
+    }
+    return later.has_value();
+}
+
 template <class Ask, class Take>
-void Taking::ask_all(const Ask& ask, const Take& take) {
+bool Taking::ask_all(const Ask& ask, const Take& take) {
     (void)mailbox_->answers_within(std::chrono::milliseconds(0));
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(ReplicaId(id), [mailbox = mailbox_, id](const Result<wire::CheckpointAnswer>& answer) {
+        ask(number_of(ReplicaId(id)), [mailbox = mailbox_, id](const Result<wire::CheckpointAnswer>& answer) {
             mailbox->put(ReplicaId(id), answer);
         });
     }
     std::size_t answered = 0;
     const std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
     while (answered < replicas() && (monotonic_ms() < until_ms)) {
-        for (auto& [from, answer] : mailbox_->answers_within(pause)) {
+        auto answers = mailbox_->answers_within(pause);
+        if (follow_members()) {
+            return false;
+        }
+        for (auto& [from, answer] : answers) {
             ++answered;
             if (!answer) {
                 last_error_ = answer.error();
@@ -192,10 +214,11 @@ void Taking::ask_all(const Ask& ask, const Take& take) {
             }
             executed_max_ = std::max(executed_max_, answer->executed);
             if (take(from, *answer)) {
-                return;
+                return true;
             }
         }
     }
+    return true;
 }
 
 // Of those that prove themselves the highest.
@@ -205,26 +228,34 @@ Result<Taking::Proved> Taking::newest_checkpoint() {
         if (!answer.proof) {
             return false;
         }
-        if (auto checked = verifier_.check_checkpoint(*answer.proof); !checked) {
-            note(fmt::format("replica {} sent a certificate that does not verify ({}); going on without it", from.value,
-                             checked.error().message));
+        if (auto checked = verifier().check_checkpoint(*answer.proof); !checked) {
+            note(fmt::format("replica {} sent a certificate that does not verify ({}); going on without it",
+                             number_of(from).value, checked.error().message));
         } else if (!best || best->root().height < answer.proof->root().height) {
             best = answer.proof;
         }
         return false;
     };
-    ask_all([this](ReplicaId id, Source::OnCheckpoint done) { source_.checkpoint(id, std::move(done)); }, take);
+    if (!ask_all([this](ReplicaId id, Source::OnCheckpoint done) { source_.checkpoint(id, std::move(done)); }, take)) {
+        return newest_checkpoint();
+    }
     if (!best) {
         return tl::unexpected(why_no_checkpoint());
     }
-    return Proved{best->root(), best->block.hlc, SectionKind::proof, consensus::encode_checkpoint_proof(*best)};
+    return Proved{best->root(), best->block.hlc, SectionKind::proof, consensus::encode_checkpoint_proof(*best),
+                  membership_.epoch()};
 }
 
 bool Taking::is_word_of(ReplicaId from, const kvstore::SnapshotProof& proof) {
     const bool right =
-        proof.words.size() == 1 && proof.words.front().replica == from && check_snapshot(verifier_, proof, 1);
-    if (!right && liars_.insert(from).second) {
-        note(fmt::format("replica {} sent a signature that does not verify; going on without it", from.value));
+        proof.words.size() == 1 && proof.words.front().replica == from && check_snapshot(verifier(), proof, 1);
+    const auto is_of_last_epoch = [&] {
+        const consensus::Membership before = membership_.in(membership_.epoch().minus(1));
+        return before.epoch() != membership_.epoch() && check_snapshot({before, signatures_}, proof, 1);
+    };
+    if (!right && !is_of_last_epoch() && liars_.insert(from).second) {
+        note(fmt::format("replica {} sent a signature that does not verify; going on without it",
+                         number_of(from).value));
     }
     return right;
 }
@@ -257,10 +288,16 @@ Result<Taking::Proved> Taking::snapshot_from(consensus::Height height, std::uint
             }
             return agreed.has_value();
         };
-        ask_all([&](ReplicaId id, Source::OnCheckpoint done) { source_.snapshot(id, height, std::move(done)); }, take);
+        const auto ask = [&](ReplicaId id, Source::OnCheckpoint done) {
+            source_.snapshot(id, height, std::move(done));
+        };
+        if (!ask_all(ask, take)) {
+            // Those who kept that state may have left.
+            return prove_state();
+        }
         if (agreed) {
             return Proved{agreed->state(), agreed->block.hlc, SectionKind::snapshot,
-                          kvstore::encode_snapshot_proof(*agreed)};
+                          kvstore::encode_snapshot_proof(*agreed), membership_.epoch()};
         }
         if (denials_ >= membership_.quorum().w) {
             return tl::unexpected(*last_error_);
@@ -281,6 +318,7 @@ Result<Taking::Proved> Taking::prove_state() {
         return tl::unexpected(why_no_checkpoint());
     }
     const auto height = TRY(source_.keep_state());
+    follow_members();
     report_.is_current = height != consensus::Height(0);
     return report_.is_current ? snapshot_from(height, options_.patience_ms) : newest_checkpoint();
 }
@@ -318,9 +356,10 @@ Error Taking::why_no_checkpoint() const {
 
 void Taking::send(kvstore::StateFetch& fetch) {
     for (auto& [to, request] : fetch.take_requests()) {
-        source_.part(to, request, [mailbox = mailbox_, to = to, request = request](const Result<StateChunk>& chunk) {
-            mailbox->put(Mailbox::Part{to, request, chunk});
-        });
+        source_.part(number_of(to), request,
+                     [mailbox = mailbox_, to = to, request = request](const Result<StateChunk>& chunk) {
+                         mailbox->put(Mailbox::Part{to, request, chunk});
+                     });
     }
 }
 
@@ -368,7 +407,16 @@ void Taking::show(const kvstore::StateFetch& fetch) {
                           false, progress.records_fetched, progress.bytes});
 }
 
+// What is in the spool stays.
 Result<void> Taking::fetch_all() {
+    for (bool done = false; !done;) {
+        done = TRY(fetch_from_members());
+    }
+    return {};
+}
+
+Result<bool> Taking::fetch_from_members() {
+    const consensus::Epoch epoch = membership_.epoch();
     kvstore::FetchOptions fetch_options;
     fetch_options.self = ReplicaId(static_cast<std::uint16_t>(replicas()));  // nobody of them
     fetch_options.replicas = replicas();
@@ -389,12 +437,16 @@ Result<void> Taking::fetch_all() {
             last_progress_ms = monotonic_ms();
         }
         for (const kvstore::DroppedPeer& dropped : fetch.take_dropped()) {
-            note(fmt::format("replica {} sent {}; going on without it", dropped.peer.value, dropped.why));
+            note(fmt::format("replica {} sent {}; going on without it", number_of(dropped.peer).value, dropped.why));
         }
         if (fetch.stale() && follow(fetch)) {
             last_progress_ms = monotonic_ms();
         }
         show(fetch);
+        if (follow_members() || membership_.epoch() != epoch) {
+            report_.fetched_bytes += fetch.progress().bytes;
+            return false;
+        }
         if (monotonic_ms() - last_progress_ms > options_.patience_ms) {
             return fail(Errc::unavailable,
                         fmt::format("no part of checkpoint {} came for {} s{}", proof_.root.height.value,
@@ -405,8 +457,8 @@ Result<void> Taking::fetch_all() {
     if (fetch.failed()) {
         return tl::unexpected(*fetch.failed());
     }
-    report_.fetched_bytes = fetch.progress().bytes;
-    return {};
+    report_.fetched_bytes += fetch.progress().bytes;
+    return true;
 }
 
 Result<void> Taking::write_file(const std::filesystem::path& partial) {
@@ -415,6 +467,10 @@ Result<void> Taking::write_file(const std::filesystem::path& partial) {
     RootCalculator root(salt_);
     if (auto added = writer.add(SectionKind::cluster, view_of(options_.cluster_text)); !added) {
         return added;
+    }
+    const consensus::Membership signers = membership_.in(proof_.epoch);
+    for (consensus::Epoch from; from < signers.epoch(); from = from.plus(handovers_a_section)) {
+        TRY(writer.add(SectionKind::handovers, signers.handovers_from(from, handovers_a_section)));
     }
     if (auto added = writer.add(proof_.kind, proof_.content); !added) {
         return added;
@@ -478,6 +534,7 @@ Result<TakeReport> Taking::run() {
     }
     report_.root = proof_.root;
     report_.time = proof_.time;
+    report_.epoch = proof_.epoch;
     return std::move(report_);
 }
 

@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,8 @@
 
 namespace loyal::backup {
 
-// The replicas, as a backup sees them. Each question is answered once: with an answer or why there is none.
+// The replicas, by their numbers, as a backup sees them. Each question is answered once: with an answer or why there is
+// none.
 class Source {
  public:
     virtual ~Source() = default;
@@ -38,6 +40,10 @@ class Source {
     // Of the newest state that was kept so, from a height on.
     virtual void snapshot(consensus::ReplicaId /*replica*/, consensus::Height /*from*/, OnCheckpoint done) {
         done(fail(Errc::unavailable, "there are no snapshots"));
+    }
+    // The cluster, if it has heard of a later epoch than that one.
+    [[nodiscard]] virtual std::optional<consensus::Membership> later_than(consensus::Epoch /*epoch*/) {
+        return std::nullopt;
     }
 };
 
@@ -64,6 +70,7 @@ struct TakeReport {
     consensus::StateRoot root;
     consensus::Hlc time;      // of the block that it is the state after
     bool is_current = false;  // all that was acknowledged before is in it; otherwise it is a checkpoint
+    consensus::Epoch epoch;   // that the file's handovers lead to
     std::uint64_t records = 0;
     std::uint64_t fetched_bytes = 0;
     std::uint64_t file_bytes = 0;

@@ -6,6 +6,8 @@
 #include "client/backup/backup_file.h"
 #include "client/backup/check_snapshot.h"
 #include "client/backup/root_calculator.h"
+#include "config/epochs.h"
+#include "consensus/any_epoch.h"
 #include "consensus/verifier.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
@@ -53,13 +55,22 @@ Result<void> Verification::read_cluster() {
     if (!cluster) {
         return wrong("its cluster file: " + cluster.error().message);
     }
-    facts_.cluster = std::move(*cluster);
+    facts_.cluster = cluster->founded();
     root_.emplace(kvstore::salt_of(facts_.cluster.salt_id()));
     return {};
 }
 
 Result<void> Verification::read_proof() {
-    const auto section = TRY(reader_->next());
+    auto section = TRY(reader_->next());
+    while (section.kind == SectionKind::handovers) {
+        // Whoever vouches for the cluster file in it does so for these; check_is_of() takes nobody's word.
+        auto later = config::with_handovers(facts_.cluster, section.payload, {.all = true});
+        if (!later) {
+            return wrong("its handovers: " + later.error().message);
+        }
+        facts_.cluster = std::move(*later);
+        section = TRY(reader_->next());
+    }
     const consensus::Membership membership = facts_.cluster.membership();
     const crypto::Ed25519Verifier signatures;
     const consensus::MessageVerifier verifier(membership, signatures);
@@ -179,6 +190,16 @@ Result<BackupFacts> Verification::run() {
 Result<BackupFacts> verify_backup(const std::filesystem::path& path, const OnRecord& on_record,
                                   const OnProgress& on_progress) {
     return Verification(path, on_record, on_progress).run();
+}
+
+Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluster) {
+    if (facts.cluster.cluster_id != cluster.cluster_id) {
+        return fail(Errc::unauthentic, "it is a backup of cluster " + facts.cluster.cluster_id.hex() + ", not of " +
+                                           cluster.cluster_id.hex());
+    }
+    const consensus::Membership known = cluster.membership();
+    TRY(consensus::carried_epoch(known, crypto::Ed25519Verifier(), facts.cluster.membership().handovers_from({})));
+    return consensus::check_within(known, facts.signers().epoch(), facts.meta.height);
 }
 
 }  // namespace loyal::backup

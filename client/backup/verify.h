@@ -30,6 +30,11 @@ struct BackupFacts {
     [[nodiscard]] std::size_t signatures() const {
         return snapshot ? snapshot->words.size() : proof.commit ? proof.commit->votes.size() : 0;
     }
+    // Of the epoch in which they were given.
+    [[nodiscard]] consensus::Membership signers() const {
+        const consensus::Membership members = cluster.membership();
+        return !snapshot && proof.commit ? members.in(consensus::epoch_of(proof.commit->view)) : members;
+    }
     // In the crash fault model a certificate has no signatures: then the file is whole and agrees with itself, and that
     // is all. One replica's word for a snapshot is no more there.
     [[nodiscard]] bool proved_by_signatures() const { return cluster.fault_model == consensus::FaultModel::byzantine; }
@@ -44,5 +49,8 @@ using OnProgress = std::function<void(double fraction)>;
 // order of their names. Errc::corrupted or Errc::unauthentic: it is not what it says; nothing of it may be used.
 [[nodiscard]] Result<BackupFacts> verify_backup(const std::filesystem::path& path, const OnRecord& on_record = {},
                                                 const OnProgress& on_progress = {});
+
+// That it is of this cluster, which may be in an earlier or a later epoch. Errc::unauthentic.
+[[nodiscard]] Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluster);
 
 }  // namespace loyal::backup

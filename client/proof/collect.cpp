@@ -22,6 +22,33 @@ constexpr auto ask_again = std::chrono::milliseconds(20);
 // What the slower replicas get, once one has given a valid proof: theirs may be of a newer checkpoint.
 constexpr auto newer_wait = std::chrono::milliseconds(50);
 
+// For the replicas to say which epoch they are in.
+constexpr std::uint64_t epoch_wait_ms = 1'000;
+
+consensus::Epoch epoch_of(const client::Client& client) {
+    return client.cluster().membership().epoch();
+}
+
+// Answers of different epochs never add up (G12), and while one ends questions go unanswered: `collect` begins anew
+// when it has failed, and the members have changed.
+template <class Collect>
+Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadline, const Collect& collect) {
+    while (true) {
+        const config::Cluster cluster = client.cluster();
+        const consensus::Epoch epoch = cluster.membership().epoch();
+        auto proof = collect(cluster);
+        if (proof || Clock::now() >= deadline) {
+            return proof;
+        }
+        if (epoch_of(client) == epoch) {
+            (void)client.status_sync(epoch_wait_ms);
+        }
+        if (epoch_of(client) == epoch) {
+            return proof;
+        }
+    }
+}
+
 // What callbacks bring, for the thread that waits. Outlives the collection: a late answer finds nobody.
 template <class Answer>
 class Answers {
@@ -62,7 +89,7 @@ class ReceiptCollection {
     [[nodiscard]] Result<Proof> run(Clock::time_point deadline);
 
  private:
-    void ask(ReplicaId replica);
+    void ask(ReplicaId replica);  // by its place, as everywhere in here
     [[nodiscard]] std::size_t replicas() const { return verifier_.membership().replicas.size(); }
     // The signed receipt, when w replicas have given it.
     [[nodiscard]] std::optional<SignedReceipt> take(ReplicaId from, const wire::ReceiptAnswer& answer);
@@ -74,13 +101,14 @@ class ReceiptCollection {
     wire::ReceiptAsk ask_;
     std::shared_ptr<Answers<wire::ReceiptAnswer>> answers_ = std::make_shared<Answers<wire::ReceiptAnswer>>();
     std::map<Bytes, SignedReceipt> receipts_;  // by the receipt's encoding
-    std::map<Clock::time_point, ReplicaId> again_;
+    std::multimap<Clock::time_point, ReplicaId> again_;
     std::size_t never_ = 0;  // replicas that will not answer
     std::string why_;        // the last of them
 };
 
 void ReceiptCollection::ask(ReplicaId replica) {
-    client_.receipt(replica, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
+    const ReplicaId number(verifier_.membership().number_of(replica));
+    client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
         answers->put(replica, answer);
     });
 }
@@ -89,10 +117,16 @@ std::optional<SignedReceipt> ReceiptCollection::take(ReplicaId from, const wire:
     const kvstore::Receipt& receipt = answer.receipt;
     const auto digest = kvstore::executed_digest_of(receipt);
     const ReplicaSignature signature{from, answer.signature};
-    if (receipt.operation != operation_ || receipt.outcome != outcome_ || receipt.session != ask_.session || !digest ||
-        !verifier_.signature_ok(receipt, *digest, signature)) {
-        ++never_;
-        why_ = "replica " + std::to_string(from.value) + " gave a receipt that proves something else, or nothing";
+    const bool is_asked =
+        receipt.operation == operation_ && receipt.outcome == outcome_ && receipt.session == ask_.session && digest;
+    if (!is_asked || !verifier_.signature_ok(receipt, *digest, signature)) {
+        if (is_asked && verifier_.membership().epoch().value > 0) {
+            again_.emplace(Clock::now() + ask_again, from);  // it may still be in the epoch before
+        } else {
+            ++never_;
+        }
+        why_ = "replica " + std::to_string(verifier_.membership().number_of(from)) +
+               " gave a receipt that proves something else, or nothing";
         return std::nullopt;
     }
     SignedReceipt& of =
@@ -110,7 +144,7 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
     for (std::uint16_t id = 0; id < replicas(); ++id) {
         ask(ReplicaId(id));
     }
-    while (replicas() - never_ >= w) {
+    while (replicas() - never_ >= w && epoch_of(client_) == verifier_.membership().epoch()) {
         const auto now = Clock::now();
         if (now >= deadline) {
             return fail(Errc::timed_out, "the operation is done, but no " + std::to_string(w) +
@@ -127,11 +161,12 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
         const auto& [from, answer] = *given;
         if (answer) {
             if (auto complete = take(from, *answer)) {
-                return Proof{verifier_.membership().context.cluster_id, std::move(*complete)};
+                const consensus::Membership& members = verifier_.membership();
+                return Proof{members.context.cluster_id, std::move(*complete), members.handovers_from({})};
             }
         } else if (answer.error().code == Errc::unavailable) {
             why_ = answer.error().message;
-            again_.emplace(Clock::now() + ask_again + std::chrono::microseconds(from.value), from);
+            again_.emplace(Clock::now() + ask_again, from);
         } else {
             why_ = answer.error().message;
             ++never_;
@@ -141,25 +176,16 @@ Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
                                      " replicas: " + why_);
 }
 
-}  // namespace
-
-Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
-                              const kvstore::Operation& operation, const client::WriteResult& done,
-                              std::uint64_t timeout_ms) {
-    return ReceiptCollection(client, verifier, operation, done)
-        .run(Clock::now() + std::chrono::milliseconds(timeout_ms));
-}
-
-Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                  std::uint64_t timeout_ms) {
+Result<Proof> newest_state_proof(client::Client& client, const config::Cluster& cluster, const ProofVerifier& verifier,
+                                 ByteView key, Clock::time_point deadline) {
     const auto answers = std::make_shared<Answers<wire::StateProofAnswer>>();
-    const std::size_t n = verifier.membership().replicas.size();
-    for (std::uint16_t id = 0; id < n; ++id) {
+    const std::size_t n = cluster.replicas.size();
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        const std::uint16_t id = replica.id;
         client.state_proof(
             ReplicaId(id), Bytes(key.begin(), key.end()),
             [answers, id](const Result<wire::StateProofAnswer>& answer) { answers->put(ReplicaId(id), answer); });
     }
-    auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     std::optional<Proof> newest;
     Error why{Errc::timed_out, "no replica answered in time"};
     for (std::size_t missing = n; missing > 0; --missing) {
@@ -171,8 +197,11 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
             why = given->second.error();
             continue;
         }
-        Proof proof{verifier.membership().context.cluster_id, given->second->proof};
-        const auto& state = std::get<kvstore::StateProof>(proof.content);
+        const kvstore::StateProof& state = given->second->proof;
+        // A certificate may be of an earlier epoch than the replica that gives it.
+        const consensus::Membership now = client.cluster().membership();
+        const consensus::Epoch epoch = state.certified ? consensus::epoch_of(state.certified->view) : now.epoch();
+        Proof proof{cluster.cluster_id, state, now.handovers_from({}, epoch.value)};
         const bool is_asked = std::equal(state.record.key.begin(), state.record.key.end(), key.begin(), key.end());
         const auto checked = verifier.check(proof);
         if (!is_asked || !checked) {
@@ -186,6 +215,27 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
         deadline = std::min(deadline, Clock::now() + newer_wait);
     }
     return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
+}
+
+}  // namespace
+
+Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
+                              const kvstore::Operation& operation, const client::WriteResult& done,
+                              std::uint64_t timeout_ms) {
+    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
+    Proof proof = TRY(in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
+        return ReceiptCollection(client, ProofVerifier(cluster), operation, done).run(deadline);
+    }));
+    TRY(verifier.check(proof));
+    return proof;
+}
+
+Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                  std::uint64_t timeout_ms) {
+    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
+    return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
+        return newest_state_proof(client, cluster, verifier, key, deadline);
+    });
 }
 
 }  // namespace loyal::proof

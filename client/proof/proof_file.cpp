@@ -13,7 +13,7 @@ namespace loyal::proof {
 namespace {
 
 constexpr std::string_view magic = "LKVPROOF";
-constexpr std::uint16_t version = 1;
+constexpr std::uint16_t version_plain = 1, version_with_handovers = 2;
 constexpr std::uint8_t kind_operation = 1;
 constexpr std::uint8_t kind_state = 2;
 constexpr std::size_t checksum_bytes = 32;
@@ -56,10 +56,13 @@ Result<SignedReceipt> decode_signed(ByteView bytes) {
 Bytes encode_proof(const Proof& proof) {
     const auto* receipt = std::get_if<SignedReceipt>(&proof.content);
     crypto::CanonicalWriter out;
-    out.raw(view_of(magic)).number(version).number(receipt != nullptr ? kind_operation : kind_state);
-    out.digest(proof.cluster_id);
+    out.raw(view_of(magic)).number(proof.handovers.empty() ? version_plain : version_with_handovers);
+    out.number(receipt != nullptr ? kind_operation : kind_state).digest(proof.cluster_id);
     out.sized(receipt != nullptr ? encode_signed(*receipt)
                                  : kvstore::encode_state_proof(std::get<kvstore::StateProof>(proof.content)));
+    if (!proof.handovers.empty()) {
+        out.sized(proof.handovers);
+    }
     const crypto::Digest checksum = crypto::digest_of("proof-file", out.view());
     return out.digest(checksum).take();
 }
@@ -71,9 +74,10 @@ Result<Proof> decode_proof(ByteView bytes) {
                     "not a proof: `loyal put|cas|del|get --proof` and `get --proof-state` "
                     "write them");
     }
-    if (const auto found = in.number<std::uint16_t>(); in.ok() && found != version) {
+    const auto version = in.number<std::uint16_t>();
+    if (in.ok() && version != version_plain && version != version_with_handovers) {
         return fail(Errc::invalid_argument,
-                    "a proof of format " + std::to_string(found) + ", this program knows " + std::to_string(version));
+                    "a proof of format " + std::to_string(version) + ", this program knows 1 and 2");
     }
     if (bytes.size() < head_bytes + checksum_bytes || bytes.size() > proof_bytes_max) {
         return damaged("cut short, or too long");
@@ -87,7 +91,11 @@ Result<Proof> decode_proof(ByteView bytes) {
     Proof proof;
     proof.cluster_id = in.digest();
     const ByteView content = in.sized(proof_bytes_max);
-    if (!in.ok() || in.left() != checksum_bytes) {
+    if (version == version_with_handovers) {
+        const ByteView handovers = in.sized(proof_bytes_max);
+        proof.handovers.assign(handovers.begin(), handovers.end());
+    }
+    if (!in.ok() || in.left() != checksum_bytes || proof.handovers.empty() != (version == version_plain)) {
         return damaged("cut short, or with bytes left over");
     }
     if (kind == kind_operation) {
@@ -114,10 +122,12 @@ Result<void> write_proof_file(const std::filesystem::path& path, const Proof& pr
 }
 
 Result<Proof> read_proof_file(const std::filesystem::path& path) {
-    Bytes buffer(proof_bytes_max);
+    std::error_code error;
+    const std::uintmax_t whole = std::filesystem::file_size(path, error);
+    Bytes buffer(error ? 0 : std::min<std::uintmax_t>(whole, proof_bytes_max));
     const auto size = TRY(read_file(path, buffer, Secrecy::open_to_all));
-    return decode_proof(ByteView(buffer).first(size)).map_error([&](const Error& error) {
-        return Error{error.code, path.string() + " is " + error.message};
+    return decode_proof(ByteView(buffer).first(size)).map_error([&](const Error& why) {
+        return Error{why.code, path.string() + " is " + why.message};
     });
 }
 

@@ -5,6 +5,7 @@
 //   magic "LKVPROOF" | version u16 = 1 | kind u8 | cluster id 32 | content u32+bytes | H("proof-file", all before) 32
 //   kind 1, operation   receipt u32+bytes | signatures u16 + (replica u16 | signature 64)*, by ascending replica
 //   kind 2, state       a state proof
+// From epoch 1 on the version is 2, and `handovers u32+bytes` follows the content (G14). Replicas are places.
 // The checksum tells damage from fraud and does no more: anybody can compute it.
 #pragma once
 
@@ -32,11 +33,12 @@ struct SignedReceipt {
 struct Proof {
     crypto::Digest cluster_id;
     std::variant<SignedReceipt, kvstore::StateProof> content;
+    Bytes handovers = {};  // up to the epoch in which it was signed, as Membership::handovers_from
     friend bool operator==(const Proof&, const Proof&) = default;
 };
 
-// The largest operation with the largest result, or a record in a full bucket.
-inline constexpr std::size_t proof_bytes_max = std::size_t{8} << 20U;
+// The largest operation with the largest result, or a record in a full bucket, and thousands of handovers.
+inline constexpr std::size_t proof_bytes_max = std::size_t{32} << 20U;
 
 [[nodiscard]] Bytes encode_proof(const Proof& proof);
 // Errc::invalid_argument: no proof file, or one of another version. Errc::corrupted: a damaged one.

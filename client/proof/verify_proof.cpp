@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "consensus/any_epoch.h"
 #include "consensus/receipt.h"
 
 namespace loyal::proof {
@@ -16,6 +17,9 @@ tl::unexpected<Error> not_proven(const std::string& why) {
 
 Result<void> check_certified(const consensus::MessageVerifier& verifier, const kvstore::CertifiedRoot& certified,
                              std::vector<consensus::ReplicaId>& signers) {
+    if (consensus::epoch_of(certified.view) != verifier.membership().epoch()) {
+        return not_proven("its votes are of another epoch than its handovers lead to");
+    }
     for (const consensus::Vote& vote : certified.votes) {
         if (!signers.empty() && !(signers.back() < vote.voter)) {
             return not_proven("its votes are not in order");
@@ -55,19 +59,33 @@ Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstor
 }  // namespace
 
 ProofVerifier::ProofVerifier(const config::Cluster& cluster)
-    : membership_(cluster.membership()), salt_(kvstore::salt_of(cluster.salt_id())), verifier_(membership_, ed25519_) {}
+    : membership_(cluster.membership()),
+      salt_(kvstore::salt_of(cluster.salt_id())),
+      signatures_(ed25519_),
+      verifier_(membership_, ed25519_) {}
 
 ProofVerifier::ProofVerifier(const consensus::Membership& membership, const kvstore::Salt& salt,
                              const crypto::SignatureVerifier& signatures)
-    : membership_(membership), salt_(salt), verifier_(membership_, signatures) {}
+    : membership_(membership), salt_(salt), signatures_(signatures), verifier_(membership_, signatures) {}
 
 Result<Proven> ProofVerifier::check(const Proof& proof) const {
     if (proof.cluster_id != membership_.context.cluster_id) {
         return not_proven("it is of cluster " + proof.cluster_id.short_hex() + ", not of " +
                           membership_.context.cluster_id.short_hex());
     }
+    const consensus::Membership members = TRY(consensus::carried_epoch(membership_, signatures_, proof.handovers));
+    const ProofVerifier then(members, salt_, signatures_);
     const auto* receipt = std::get_if<SignedReceipt>(&proof.content);
-    return receipt != nullptr ? check_receipt(*receipt) : check_state(std::get<kvstore::StateProof>(proof.content));
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    Proven proven = TRY(receipt != nullptr ? then.check_receipt(*receipt) : then.check_state(*state));
+    TRY(consensus::check_within(membership_, members.epoch(),
+                                receipt != nullptr ? receipt->receipt.outcome.height : state->root().height));
+    for (consensus::ReplicaId& signer : proven.signers) {
+        signer.value = members.number_of(signer);
+    }
+    proven.epoch = members.epoch();
+    proven.replicas = members.replicas.size();
+    return proven;
 }
 
 bool ProofVerifier::signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
@@ -94,7 +112,8 @@ Result<Proven> ProofVerifier::check_receipt(const SignedReceipt& of) const {
             return not_proven("its signatures are not of different replicas in order");
         }
         if (!signature_ok(of.receipt, *digest, each)) {
-            return not_proven("the signature of replica " + std::to_string(each.replica.value) + " is not over this");
+            return not_proven("the signature of replica " + std::to_string(membership_.number_of(each.replica)) +
+                              " is not over this");
         }
         proven.signers.push_back(each.replica);
     }

@@ -32,10 +32,12 @@ struct ProvenRecord {
 };
 struct Proven {
     std::variant<ProvenOperation, ProvenRecord> what;
-    std::vector<consensus::ReplicaId> signers;
+    std::vector<consensus::ReplicaId> signers;  // their numbers
+    consensus::Epoch epoch = {};                // in which they signed
+    std::size_t replicas = 0;                   // of that epoch
 };
 
-// Knows the cluster; checks any number of proofs.
+// Knows the cluster, in any epoch; checks any number of proofs, of any epoch.
 class ProofVerifier {
  public:
     explicit ProofVerifier(const config::Cluster& cluster);
@@ -47,7 +49,7 @@ class ProofVerifier {
 
     // Errc::unauthentic: it proves nothing; the message says why.
     [[nodiscard]] Result<Proven> check(const Proof& proof) const;
-    // One replica's signature under a receipt.
+    // One replica's signature under a receipt, in the epoch of membership().
     [[nodiscard]] bool signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
                                     const ReplicaSignature& signature) const;
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
@@ -59,6 +61,7 @@ class ProofVerifier {
     consensus::Membership membership_;
     kvstore::Salt salt_;
     crypto::Ed25519Verifier ed25519_;
+    const crypto::SignatureVerifier& signatures_;
     consensus::MessageVerifier verifier_;
 };
 

@@ -42,7 +42,7 @@ struct Elsewhere {
 };
 constexpr Elsewhere elsewhere[] = {
     {"/etcdserverpb.Auth/", "auth/", "it signs with one client's key, whose rights `loyal auth` sets"},
-    {"/etcdserverpb.Cluster/", "cluster/", "replicas are those of `loyal cluster init`; `loyal status` shows them"},
+    {"/etcdserverpb.Cluster/", "cluster/", "`loyal members` shows and changes the replicas"},
     {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use `loyal backup`"},
     {"/etcdserverpb.Maintenance/Hash", "maintenance/hash",
      "replicas compare their states themselves; see `loyal status`"},

@@ -75,6 +75,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     void tick(std::uint64_t monotonic_ms);
     // The core begins anew; what was with the executor is not answered any more.
     void restart();
+    [[nodiscard]] ReceiptBook& receipts() { return receipts_; }
 
     [[nodiscard]] ClientCounters counters() const;
     [[nodiscard]] std::size_t waiting_reads() const { return reads_.size(); }

@@ -13,7 +13,8 @@ void ReceiptBook::add(std::shared_ptr<const kvstore::BlockResults> results) {
         clear();
         return;
     }
-    if (!pages_.empty() && results->height != pages_.back().results->height.next()) {
+    const consensus::Height next = pages_.empty() ? results->height : pages_.back().results->height.next();
+    if (std::exchange(may_skip_, false) ? results->height < next : results->height != next) {
         clear();
     }
     const std::size_t bytes = results->bytes();
@@ -22,6 +23,21 @@ void ReceiptBook::add(std::shared_ptr<const kvstore::BlockResults> results) {
     while (pages_.size() > bounds_.heights_max || (bytes_ > bounds_.bytes_max && pages_.size() > 1)) {
         bytes_ -= pages_.front().bytes;
         pages_.pop_front();
+    }
+}
+
+ReceiptBook::Results ReceiptBook::results() const {
+    Results all;
+    for (const Page& page : pages_) {
+        all.push_back(page.results);
+    }
+    return all;
+}
+
+void ReceiptBook::inherit(const Results& results) {
+    for (const auto& each : results) {
+        add(each);
+        may_skip_ = true;
     }
 }
 
@@ -40,12 +56,13 @@ Result<wire::ReceiptAnswer> ReceiptBook::answer(const consensus::ClientId& clien
         return fail(Errc::not_found, "this replica keeps what receipts need from block " + std::to_string(first.value) +
                                          " on only; ask for one soon after the write");
     }
-    Page& page = pages_[ask.height.value - first.value];
+    Page& page = *std::partition_point(pages_.begin(), pages_.end(),
+                                       [&](const Page& each) { return each.results->height < ask.height; });
     const kvstore::BlockResults& results = *page.results;
     const auto found = std::find_if(results.operations.begin(), results.operations.end(), [&](const auto& each) {
         return each.client == client && each.session == ask.session && each.outcome.seq == ask.seq;
     });
-    if (found == results.operations.end()) {
+    if (results.height != ask.height || found == results.operations.end()) {
         return fail(Errc::not_found, "no such operation of this client was executed in that block");
     }
     if (!page.tree) {

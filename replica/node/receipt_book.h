@@ -7,6 +7,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "base/limits.h"
 #include "base/result.h"
@@ -30,6 +31,10 @@ class ReceiptBook {
     // Of the next height; anything else starts the book anew.
     void add(std::shared_ptr<const kvstore::BlockResults> results);
     void clear();
+    // From the book of one epoch to that of the next, which signs them anew (G14). Blocks may be missing behind them.
+    using Results = std::vector<std::shared_ptr<const kvstore::BlockResults>>;
+    [[nodiscard]] Results results() const;
+    void inherit(const Results& results);
 
     // A client gets the receipts of its own operations only. `signer` is asked once a block. Errc::unavailable: not
     // executed yet, or not to be signed now: ask again. Errc::not_found: forgotten, or no such operation was executed
@@ -51,7 +56,8 @@ class ReceiptBook {
     consensus::ClusterContext context_;
     consensus::ReplicaId self_;
     ReceiptBounds bounds_;
-    std::deque<Page> pages_;  // of consecutive heights
+    std::deque<Page> pages_;  // ascending
+    bool may_skip_ = false;
     std::size_t bytes_ = 0;
 };
 

@@ -130,7 +130,9 @@ Result<kvstore::StateProof> StateKeeper::proof_of(ByteView key) {
                 std::to_string(options_.setup.checkpoints.grid.interval()) +
                 " blocks, and is stable once as many more are committed (`cluster init --checkpoint-interval`)");
     }
-    auto certified = kvstore::certified_root(*checkpoint, options_.quorum.q);
+    const std::size_t epoch = checkpoint->commit ? consensus::epoch_of(checkpoint->commit->view).value : 0;
+    const std::vector<std::size_t>& earlier = options_.earlier_quorums;
+    auto certified = kvstore::certified_root(*checkpoint, epoch < earlier.size() ? earlier[epoch] : options_.quorum.q);
     if (!certified && checkpoint->commit) {
         return fail(Errc::unavailable, "this replica's certificate of the newest checkpoint is too long; ask another");
     }

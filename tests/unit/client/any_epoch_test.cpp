@@ -1,0 +1,214 @@
+// Files that carry their handovers: backups, proofs and evidence, judged by who knows more epochs, or fewer.
+#include "consensus/any_epoch.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "client/backup/restore.h"
+#include "client/proof/verify_proof.h"
+#include "config/epochs.h"
+#include "consensus/receipt.h"
+#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/client/backup_world.h"
+
+namespace loyal::backup {
+namespace {
+
+using consensus::Epoch;
+using consensus::Height;
+using consensus::Membership;
+using consensus::ReplicaId;
+using consensus::SignDomain;
+
+// Replica N has the key of seed N + 1, as in sample_cluster().
+crypto::Identity key_of_seed(unsigned number) {
+    std::array<std::uint8_t, 32> seed{};
+    seed.fill(static_cast<std::uint8_t>(number));
+    return crypto::Identity::from_seed(seed);
+}
+
+crypto::Signature signed_by(const Membership& members, ReplicaId place, SignDomain domain, ByteView content) {
+    return key_of_seed(members.number_of(place) + 1U).sign(consensus::signed_bytes(members.context, domain, content));
+}
+
+consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensus::View view,
+                        const consensus::BlockRef& block) {
+    consensus::Vote vote{view, block, block, ReplicaId(place), {}};
+    vote.signature = signed_by(members, vote.voter, SignDomain::vote, consensus::vote_content(vote));
+    return vote;
+}
+
+// The lowest number leaves and a new one comes, so every place is another's.
+Membership next_epoch(Membership members, std::uint64_t last_height, bool approved = true) {
+    consensus::Handover handover;
+    consensus::Roster& next = handover.decision.roster;
+    next = members.roster().successor();
+    next.members.erase(next.members.begin());
+    const std::uint16_t number = next.unused_number++;
+    next.members.push_back({number, "", key_of_seed(number + 1U).public_key(), {"host", 1, 2, 3}});
+    if (const crypto::Identity admin = key_of_seed(102); approved) {
+        handover.decision.approvals = {
+            {admin.public_key(), admin.sign(consensus::approval_bytes(members.context.cluster_id, next.id()))}};
+    }
+    consensus::Header& last = handover.last;
+    last.view = consensus::first_view_of(members.epoch());
+    last.height = Height(last_height);
+    last.flags = consensus::flag_last | consensus::flag_empty;
+    last.execution_rules = consensus::execution_rules_members;
+    last.body_root = handover.decision.id();
+    handover.commit = {consensus::CertKind::commit, last.view, last, {}, {}};
+    for (std::uint16_t place = 0; place < 3; ++place) {
+        handover.commit->votes.push_back(
+            vote_of(members, place, last.view, {last.height, consensus::header_id(members.context, last)}));
+    }
+    members.enter(std::make_shared<const consensus::Handover>(std::move(handover)));
+    return members;
+}
+
+class AnyEpoch : public testing::Test {
+ protected:
+    [[nodiscard]] Result<Membership> carried(const Membership& known, ByteView handovers) const {
+        return consensus::carried_epoch(known, signatures, handovers);
+    }
+    // Signed by the first two places.
+    [[nodiscard]] static proof::Proof receipt_in(const Membership& members, std::uint64_t height) {
+        proof::SignedReceipt of;
+        of.receipt.operation = kvstore::encode_operation(kvstore::Put{bytes_of("k"), bytes_of("v")});
+        of.receipt.outcome.height = Height(height);
+        of.receipt.leaves = 1;
+        for (const ReplicaId place : {ReplicaId(0), ReplicaId(1)}) {
+            const Bytes content = consensus::receipt_content(
+                {{Height(height), of.receipt.block_id}, kvstore::executed_digest_of(of.receipt).value(), place});
+            of.signatures.push_back({place, signed_by(members, place, SignDomain::receipt, content)});
+        }
+        return {members.context.cluster_id, of, members.handovers_from({})};
+    }
+    [[nodiscard]] Result<proof::Proven> check(const Membership& known, const proof::Proof& proof) const {
+        return proof::decode_proof(proof::encode_proof(proof)).and_then([&](const proof::Proof& read) {
+            return proof::ProofVerifier(config::in_epoch(cluster, known)).check(read);
+        });
+    }
+
+    const crypto::Ed25519Verifier signatures{};
+    const config::Cluster cluster = test::sample_cluster();
+    const Membership first = cluster.membership(), second = next_epoch(first, 100), third = next_epoch(second, 200);
+};
+
+TEST_F(AnyEpoch, a_receipt_of_each_epoch_verifies_in_each_and_names_numbers) {
+    for (const Membership* then : {&first, &second, &third}) {
+        const std::uint16_t lowest = then->number_of(ReplicaId(0));
+        const proof::Proof proof = receipt_in(*then, 50);
+        EXPECT_EQ(proof::encode_proof(proof)[8], then == &first ? 1 : 2);
+        for (const Membership* known : {&first, &second, &third}) {
+            const auto proven = check(*known, proof);
+            ASSERT_TRUE(proven) << proven.error().message;
+            EXPECT_EQ(proven->epoch, then->epoch());
+            EXPECT_THAT(proven->signers, testing::ElementsAre(ReplicaId(lowest), ReplicaId(lowest).next()));
+        }
+    }
+}
+
+TEST_F(AnyEpoch, a_receipt_needs_the_handovers_of_its_own_epoch_and_no_other) {
+    proof::Proof proof = receipt_in(second, 150);
+    for (const Membership* other : {&first, &third}) {
+        proof.handovers = other->handovers_from({});
+        EXPECT_FALSE(check(third, proof));
+    }
+}
+
+TEST_F(AnyEpoch, who_knows_the_end_of_an_epoch_believes_nothing_signed_in_it_of_later_blocks) {
+    EXPECT_TRUE(check(second, receipt_in(first, 100)));
+    EXPECT_THAT(check(second, receipt_in(first, 101)).error().message, testing::HasSubstr("had ended before"));
+}
+
+TEST_F(AnyEpoch, no_byte_of_carried_handovers_can_be_changed_even_where_they_are_known) {
+    const Bytes good = second.handovers_from({});
+    for (std::size_t at = 0; at < good.size(); at += 3) {
+        Bytes changed = good;
+        changed[at] ^= 1U;
+        EXPECT_FALSE(carried(third, changed)) << at;
+    }
+    Bytes twice = good;
+    twice.insert(twice.end(), good.begin(), good.end());
+    EXPECT_FALSE(carried(third, twice));
+    EXPECT_FALSE(carried(third, third.handovers_from(Epoch(1))));
+}
+
+TEST_F(AnyEpoch, another_end_of_a_known_epoch_is_refused_and_so_is_one_that_nobody_approved) {
+    const Bytes other = next_epoch(first, 101).handovers_from({});
+    EXPECT_TRUE(carried(first, other));
+    EXPECT_FALSE(carried(second, other));
+    const Membership unapproved = next_epoch(first, 100, false);
+    EXPECT_FALSE(carried(first, unapproved.handovers_from({})));
+    EXPECT_TRUE(carried(unapproved, unapproved.handovers_from({})));
+}
+
+TEST_F(AnyEpoch, evidence_convicts_who_had_the_place_when_it_signed_whichever_view_it_names) {
+    for (const Epoch named : {Epoch(0), Epoch(1), Epoch(7)}) {
+        const auto vote = [&](const char* block) {
+            return vote_of(second, 0, consensus::first_view_of(named), {Height(150), crypto::digest_of(block, {})});
+        };
+        const consensus::Evidence evidence = consensus::evidence_of_votes(vote("a"), vote("b"), {});
+        const auto culprit = consensus::convict(third, signatures, evidence);
+        ASSERT_TRUE(culprit) << culprit.error().message;
+        EXPECT_EQ(std::tuple(culprit->epoch, culprit->number, culprit->key),
+                  std::tuple(Epoch(1), 1, first.replicas[1]));
+        EXPECT_FALSE(consensus::convict(first, signatures, evidence));
+    }
+}
+
+// Replicas 0 to 3, of which 0 is gone when some parts were fetched, and 4 has come.
+class ChangingSource final : public Source {
+ public:
+    ChangingSource(const config::Cluster& cluster, Membership next) : next_(std::move(next)) {
+        const auto state = std::make_shared<const test::Snapshot>(cluster, 32, test::sample_data(300));
+        inner.current.assign(5, state);
+        inner.kept = Height(32);
+    }
+    void checkpoint(ReplicaId replica, OnCheckpoint done) override { inner.checkpoint(replica, std::move(done)); }
+    void part(ReplicaId replica, consensus::StateRequest request, OnPart done) override {
+        if (has_changed() && replica.value == 0) {
+            return done(fail(Errc::unavailable, "gone"));
+        }
+        inner.part(replica, std::move(request), std::move(done));
+    }
+    Result<Height> keep_state() override { return inner.keep_state(); }
+    void snapshot(ReplicaId replica, Height from, OnCheckpoint done) override {
+        inner.snapshot(replica, from, std::move(done));
+    }
+    std::optional<Membership> later_than(Epoch epoch) override {
+        return has_changed() && epoch < next_.epoch() ? std::optional(next_) : std::nullopt;
+    }
+
+    test::MemorySource inner{5};
+
+ private:
+    [[nodiscard]] bool has_changed() const { return inner.parts > 20; }
+    Membership next_;
+};
+
+TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures_that_it_has) {
+    const loyal::test::TemporaryFolder folder;
+    ChangingSource source(cluster, second);
+    TakeOptions options;
+    options.cluster = cluster;
+    options.cluster_text = config::render_cluster(cluster);
+    options.path = folder / "backup";
+    const auto taken = take_backup(options, source);
+    ASSERT_TRUE(taken) << taken.error().message;
+    EXPECT_GT(source.inner.asked[ReplicaId(4)], 0U);
+    const auto facts = verify_backup(options.path);
+    ASSERT_TRUE(facts) << facts.error().message;
+    EXPECT_EQ(facts->keys, 300U);
+    EXPECT_EQ(facts->signers().epoch(), Epoch(0));
+    EXPECT_TRUE(check_is_of(*facts, config::in_epoch(cluster, third)));
+    EXPECT_FALSE(check_is_of(*facts, config::in_epoch(cluster, next_epoch(first, 31))));
+}
+
+TEST_F(AnyEpoch, the_record_of_members_is_not_restored) {
+    EXPECT_EQ(restored_record({kvstore::StateTable::meta, bytes_of(kvstore::governance_key), {1, 2}}, 5).value(),
+              std::nullopt);
+}
+
+}  // namespace
+}  // namespace loyal::backup

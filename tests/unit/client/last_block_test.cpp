@@ -1,0 +1,137 @@
+// With which block survivors end, and which clients come along.
+#include "client/backup/last_block.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "client/backup/kept_clients.h"
+
+namespace loyal::backup {
+namespace {
+
+using consensus::BlockRef;
+using consensus::View;
+
+// A block is named by the way to it: "ab" is a child of "a", and "" is genesis.
+class LastBlockOf : public testing::Test {
+ protected:
+    BlockRef block(const std::string& way) {
+        const BlockRef ref{consensus::Height(way.size()), crypto::digest_of("way", view_of(way))};
+        if (!way.empty() && way != missing) {
+            parents_[ref] = block(way.substr(0, way.size() - 1));
+        }
+        return ref;
+    }
+    consensus::Lock lock(std::uint64_t view, const std::string& way) {
+        return {consensus::LockView(View(view)), block(way)};
+    }
+    consensus::Prepared vote(std::uint64_t view, const std::string& way) { return {View(view), block(way)}; }
+    [[nodiscard]] LastBlock last(const Heads& heads) const {
+        return last_block(heads, [this](const BlockRef& of) {
+            return parents_.contains(of) ? std::optional(parents_.at(of)) : std::nullopt;
+        });
+    }
+
+    std::string missing;
+
+ private:
+    std::map<BlockRef, BlockRef> parents_;
+};
+
+TEST_F(LastBlockOf, a_lock_above_every_commit_is_it) {
+    EXPECT_EQ(last({{lock(0, "a"), lock(0, "aa")}, {lock(0, "aa"), lock(0, "aaaa")}, {}, 2}).voted, block("aaaa"));
+}
+
+TEST_F(LastBlockOf, locks_is_the_one_of_the_later_view_though_it_is_lower) {
+    EXPECT_EQ(last({{lock(0, "a")}, {lock(1, "aaaa"), lock(2, "ab")}, {}, 2}).voted, block("ab"));
+    EXPECT_EQ(last({{lock(2, "a")}, {lock(1, "aaaa")}, {}, 2}).voted, block("a"));
+}
+
+// In the crash fault model only the view in which a committed block was proposed is known.
+TEST_F(LastBlockOf, a_commit_and_a_lock_beside_or_below_it_is_the_commit) {
+    EXPECT_EQ(last({{lock(1, "ab")}, {lock(2, "aaaa"), lock(3, "a")}, {}, 2}).voted, block("ab"));
+}
+
+TEST_F(LastBlockOf, votes_above_the_lock_is_what_enough_of_them_contain_in_whichever_later_view) {
+    const LastBlock found = last({{lock(1, "a")}, {lock(1, "aa")}, {vote(1, "aaaaa"), vote(2, "aaaab")}, 2});
+    EXPECT_EQ(found.certified, block("aa"));
+    EXPECT_EQ(found.voted, block("aaaa"));
+    EXPECT_TRUE(found.is_sure);
+}
+
+TEST_F(LastBlockOf, votes_of_an_earlier_view_or_beside_the_lock_is_the_lock) {
+    EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(1, "aaa"), vote(1, "aaa")}, 2}).voted, block("aa"));
+    EXPECT_EQ(last({{lock(2, "aa")}, {}, {vote(2, "aba"), vote(2, "aba")}, 2}).voted, block("aa"));
+}
+
+TEST_F(LastBlockOf, two_correct_replicas_and_a_liar_is_what_both_voted_for) {
+    for (const char* lie : {"a", "abbbb", "aab"}) {
+        EXPECT_EQ(last({{lock(0, "a")}, {}, {vote(0, lie), vote(0, "aaa"), vote(0, "aaa")}, 2}).voted, block("aaa"));
+    }
+}
+
+TEST_F(LastBlockOf, a_vote_for_what_is_damaged_is_not_sure) {
+    missing = "aa";
+    EXPECT_FALSE(last({{lock(0, "a")}, {}, {vote(0, "aaa"), vote(0, "aaa")}, 2}).is_sure);
+}
+
+class KeptClients : public testing::Test {
+ protected:
+    static kvstore::ClientRecord named(const std::string& name, std::uint8_t rights) {
+        crypto::PublicKey key;
+        key.bytes = crypto::digest_of("key", view_of(name)).bytes;
+        return kvstore::client_with(name, key, rights);
+    }
+    void add(const kvstore::ClientRecord& client) { clients.put(consensus::client_id_of(client.key), client); }
+    [[nodiscard]] std::map<std::string, int> in_file() const {
+        std::map<std::string, int> rights;
+        for (const config::ClientEntry& client : founders.clients) {
+            rights[client.name] = client.rights;
+        }
+        return rights;
+    }
+
+    kvstore::ClientDirectory clients;
+    consensus::Roster roster;
+    config::Founders founders;
+    const kvstore::ClientRecord a = named("a", 7), b = named("b", 7), c = named("c", 7);
+};
+
+TEST_F(KeptClients, an_operator_that_could_not_approve_stays_an_operator_that_cannot) {
+    for (const auto& each : {a, b, c}) {
+        add(each);
+    }
+    roster.approvals = 2;
+    roster.approvers = {{"a", a.key}, {"c", c.key}};
+    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{b});
+    EXPECT_EQ(in_file(), (std::map<std::string, int>{{"a", 7}, {"b", 3}, {"c", 7}}));
+    EXPECT_EQ(founders.approvals, 2);
+}
+
+TEST_F(KeptClients, the_admins_of_new_members_take_the_place_of_the_approvers) {
+    add(a);
+    add(b);
+    founders.clients = {{"x-admin", a.key, 7}};
+    founders.approvals = 1;
+    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{b});
+    EXPECT_EQ(in_file(), (std::map<std::string, int>{{"b", 3}, {"x-admin", 7}}));
+    founders.clients = {{"b", c.key, 7}};
+    EXPECT_EQ(keep_clients(clients, roster, {}, founders).value(), std::vector{a});
+    EXPECT_EQ(in_file(), (std::map<std::string, int>{{"a", 3}, {"b", 7}}));
+    founders = {};
+    EXPECT_EQ(keep_clients(clients, roster, {{"a", 1}}, founders).error().code, Errc::invalid_argument);
+}
+
+TEST_F(KeptClients, those_for_whom_the_file_has_no_room_are_in_the_state) {
+    for (std::size_t i = 0; i < limits::clients_max + 5; ++i) {
+        add(named("app" + std::to_string(i), 1));
+    }
+    add(named("zed", 7));
+    EXPECT_EQ(keep_clients(clients, roster, {{"new", 1}}, founders).value().size(), 7U);
+    EXPECT_EQ(founders.clients.size(), limits::clients_max - 1);
+    EXPECT_EQ(in_file()["zed"], 7);
+}
+
+}  // namespace
+}  // namespace loyal::backup
