@@ -97,7 +97,8 @@ FORBIDDEN = (
 )
 
 # The parser of faults asks which behaviours there are, and these implement an interface of its folder.
-ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults"}
+# A seed chooses between two worlds, of which the changing one is made of the other's parts.
+ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/members -> sim"}
 
 FILES_OF_A_KIND_MAX = 30
 
