@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <utility>
 
 namespace loyal::proof {
@@ -33,6 +34,7 @@ consensus::Epoch epoch_of(const client::Client& client) {
 // when it has failed, and the members have changed.
 template <class Collect>
 Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadline, const Collect& collect) {
+    std::optional<Clock::time_point> settled;
     while (true) {
         const config::Cluster cluster = client.cluster();
         const consensus::Epoch epoch = cluster.membership().epoch();
@@ -43,9 +45,16 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
         if (epoch_of(client) == epoch) {
             (void)client.status_sync(epoch_wait_ms);
         }
-        if (epoch_of(client) == epoch) {
+        if (epoch_of(client) != epoch) {
+            settled.reset();
+            continue;
+        }
+        // Replicas that have just entered an epoch may lack the last commits for a moment, and with them every proof.
+        settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms));
+        if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
             return proof;
         }
+        std::this_thread::sleep_for(ask_again);
     }
 }
 

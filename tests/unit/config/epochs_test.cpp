@@ -37,7 +37,7 @@ Cluster changed(const Cluster& cluster, const std::function<void(consensus::Rost
     handover.decision.roster = next.roster().successor();
     change(handover.decision.roster);
     handover.decision.approvals.push_back(
-        {admin.public_key(), admin.sign(approval_bytes(cluster.cluster_id, handover.decision.roster.id()))});
+        {admin.public_key(), admin.sign(consensus::approval_bytes(cluster.cluster_id, handover.decision.roster.id()))});
     handover.last.view = consensus::first_view_of(next.epoch());
     handover.last.height = next.first_block().height.plus(10);
     handover.last.flags = consensus::flag_last | consensus::flag_empty;
