@@ -27,8 +27,8 @@ std::optional<consensus::Envelope> Succession::tick(std::uint64_t now_ms, bool s
     if (now_ms < next_look_ms_) {
         return std::nullopt;
     }
-    const std::uint64_t heartbeat_ms = standing_.options.core.heartbeat_ms;
-    next_look_ms_ = now_ms + heartbeat_ms;
+    const std::uint64_t beat_ms = standing_.options.core.heartbeat_ms;
+    next_look_ms_ = now_ms + beat_ms;
     tell_height();
 
     const consensus::Proposal* change = standing_.change();
@@ -40,7 +40,7 @@ std::optional<consensus::Envelope> Succession::tick(std::uint64_t now_ms, bool s
         return std::nullopt;
     }
     auto said = say_ready(*change);
-    next_ready_ms_ = said ? now_ms + ready_again_heartbeats * heartbeat_ms : 0;
+    next_ready_ms_ = said ? now_ms + ready_again_heartbeats * beat_ms : 0;
     return said;
 }
 
