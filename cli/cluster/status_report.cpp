@@ -215,7 +215,7 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
 
 std::string status_table(const Json& document) {
     std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK",
-                                                   "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VERSION"}};
+                                                   "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VER"}};
     std::string below = members_lines(document);  // and what would make a row too long for a terminal
     for (const Json& row : document["replicas"]) {
         const std::string name = "replica " + cell(row["id"]) + ": ";

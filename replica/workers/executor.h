@@ -76,7 +76,7 @@ struct ExecutorOptions {
     std::uint64_t freeze_ms = 2'000;
     std::size_t overlay_bytes_max = 0;  // 0: limits
     bool short_tasks_here = true;       // false: run_here() does nothing
-    consensus::CheckpointGrid checkpoints;
+    consensus::CheckpointGrid checkpoints = {};
     const std::atomic<bool>* keeper_works = nullptr;  // StateKeeper::works
     ExecutionWitness* witness = nullptr;              // it knows where the machine is
 };
