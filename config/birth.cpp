@@ -71,7 +71,7 @@ Result<BirthRecord> read_birth_record(const std::filesystem::path& data) {
                   : fail(Errc::corrupted, path.string() + " is damaged: its checksum does not match");
 }
 
-std::string name_of(const Birth& birth) {
+std::string owner_in(const Birth& birth) {
     return birth.joined_with == crypto::PublicKey()
                ? "replica " + std::to_string(birth.replica)
                : "the replica with key " + to_hex(ByteView(birth.joined_with.bytes).first(8));
@@ -110,12 +110,12 @@ Result<void> raise_folder_rules(const std::filesystem::path& data, std::uint8_t 
 Result<void> check_birth(const std::filesystem::path& data, const Birth& expected) {
     const auto birth = read_birth(data);
     if (!birth && birth.error().code == Errc::not_found) {
-        return fail(Errc::not_found, data.string() + " has no birth record: the data folder of " + name_of(expected) +
+        return fail(Errc::not_found, data.string() + " has no birth record: the data folder of " + owner_in(expected) +
                                          " was never initialised here, or its disk is lost");
     }
     if (render_birth(TRY(birth)) != render_birth(expected)) {
         return fail(Errc::conflict, data.string() + " belongs to another cluster or replica, not to " +
-                                        name_of(expected) + " of cluster " + expected.cluster_id.short_hex() +
+                                        owner_in(expected) + " of cluster " + expected.cluster_id.short_hex() +
                                         "; name the right data folder");
     }
     return {};
