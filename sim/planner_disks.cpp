@@ -6,8 +6,6 @@
 
 namespace loyal::sim {
 
-using faults::Machine;
-
 namespace {
 
 constexpr std::int64_t one_in_ten_ppm = 100'000;
@@ -71,32 +69,32 @@ void Planner::rot(TimeUs now, std::uint16_t victim) {
     }
     if (random_.one_in(3)) {  // noticed at a start at the latest
         const TimeUs crash = now + random_.between(50, 200) * ms;
-        order(crash, victim, Machine{Machine::Kind::kill});
+        order(crash, victim, faults::Machine{faults::Machine::Kind::kill});
         back_up(crash + random_.between(1, 100) * ms, victim);
     }
 }
 
 void Planner::lose_disk(TimeUs now, std::uint16_t victim) {
-    order(now, victim, Machine{Machine::Kind::lose_disk, some_part()});
+    order(now, victim, faults::Machine{faults::Machine::Kind::lose_disk, some_part()});
     back_up(now + a_while(), victim);
 }
 
 void Planner::roll_back(TimeUs now, std::uint16_t victim) {
     const DiskPart part = s_.quorum().fb > 0 ? some_part() : DiskPart::state;
-    order(now, victim, Machine{Machine::Kind::save_disk});
+    order(now, victim, faults::Machine{faults::Machine::Kind::save_disk});
     const TimeUs later = now + random_.between(50, 900) * ms;
-    order(later, victim, Machine{Machine::Kind::roll_back_disk, part});
+    order(later, victim, faults::Machine{faults::Machine::Kind::roll_back_disk, part});
     back_up(later + random_.between(1, 200) * ms, victim);
 }
 
 // Long enough that the others' logs no longer reach down to where it was.
 void Planner::stay_away(TimeUs now, std::uint16_t victim) {
-    order(now, victim, Machine{Machine::Kind::kill});
+    order(now, victim, faults::Machine{faults::Machine::Kind::kill});
     back_up(now + random_.between(300, 1'500) * ms, victim);
 }
 
 void Planner::back_up(TimeUs at, std::uint16_t victim) {
-    order(at, victim, Machine{Machine::Kind::start});
+    order(at, victim, faults::Machine{faults::Machine::Kind::start});
     down_until_[victim] = std::min(at, s_.faults_end_us);
 }
 
