@@ -85,7 +85,7 @@ struct KeeperOptions {
     consensus::ClusterContext context;
     crypto::Digest genesis_state;  // root at height 0; zero: empty
     consensus::Quorum quorum;
-    kvstore::FetchPeers::IsLinked is_linked = {};  // called by the background's thread
+    kvstore::FetchPeers::IsLinked is_linked = {};   // called by the background's thread
     std::vector<std::size_t> earlier_quorums = {};  // q, by epoch
 };
 
