@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "config/log_quota.h"
 #include "config/ports.h"
+#include "config/timers.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
 
@@ -321,6 +322,12 @@ std::vector<Finding> findings_about(const Cluster& cluster) {
     }
     find_in_timers(cluster.timers, found);
     return found;
+}
+
+Result<void> check_timers(const Timers& timers) {
+    Findings found;
+    find_in_timers(timers, found);
+    return found.empty() ? Result<void>() : invalid(found.front().text);
 }
 
 Result<void> check_cluster(const Cluster& cluster) {

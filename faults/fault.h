@@ -48,6 +48,7 @@ struct Links {
     std::vector<std::uint16_t> to;  // ascending; empty: all peers
     bool clients = false;           // instead of peers
     LinkFault fault;
+    bool requests = false;  // with `clients`: what it hears of them, instead of what it answers
     friend bool operator==(const Links&, const Links&) = default;
 };
 
@@ -91,8 +92,10 @@ enum class Special : std::uint8_t {
 // What is known of a behaviour without making one: for help texts, validation and docs.
 struct BehaviourInfo {
     std::string_view name;
-    std::string_view argument;  // "IDS", "OFFSET", ...; empty: takes none; in brackets: may be left out
-    std::string_view what;      // one line
+    std::string_view argument;      // "IDS", "OFFSET", ...; empty: takes none; in brackets: may be left out
+    std::string_view what;          // one line
+    std::string_view plain = {};    // a few words after "Replica 2", for who knows no protocol; empty: `what`
+    std::string_view example = {};  // of an argument that is needed and is no IDS
     Special special = Special::none;
 };
 [[nodiscard]] const std::vector<BehaviourInfo>& behaviours();
@@ -107,6 +110,7 @@ struct BehaviourInfo {
 //     fault [byzantine] BEHAVIOUR...      equivocate, mute-to=1,2, corrupt-bits=0.001, ...
 //     net heal
 //     net to=IDS|all|clients [drop=0.3] [delay=20ms] [jitter=5ms] [duplicate=0.1] [reorder=0.1] [rate=65536] [cut]
+//     net to=requests ...                 the same, of what clients ask of it
 //     clock offset=-5s | drift=200ppm | jump=10s | freeze | mend
 //     disk slow=20ms | full | fail-sync | rot[=N] | mend
 //     pause 15s

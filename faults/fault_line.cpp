@@ -223,10 +223,11 @@ Result<Fault> parse_net(const Words& words, std::size_t replicas) {
         return refuse("unknown word " + quoted(words.front()) + "; " + std::string(help));
     }
     Links links;
-    if (*to.value == "clients") {
+    if (*to.value == "clients" || *to.value == "requests") {
+        links.requests = *to.value == "requests";
         links.clients = true;
     } else if (*to.value != "all") {
-        links.to = TRY(parse_ids(*to.value, replicas, "write to=1,2 or to=all or to=clients",
+        links.to = TRY(parse_ids(*to.value, replicas, "write to=1,2 or to=all or to=clients or to=requests",
                                  "; this cluster has 0 to " + std::to_string(replicas - 1)));
     }
     links.fault = TRY(link_fault_of(Words(words.begin() + 1, words.end())));

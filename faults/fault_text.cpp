@@ -41,7 +41,8 @@ struct Printer {
     std::string operator()(const Links& links) const {
         const std::string fault = to_string(links.fault);
         return "to=" +
-               (links.clients      ? "clients"
+               (links.requests     ? "requests"
+                : links.clients    ? "clients"
                 : links.to.empty() ? "all"
                                    : joined(links.to)) +
                (fault.empty() ? "" : " " + fault);

@@ -105,7 +105,7 @@ Result<std::vector<Order>> parse_partition(std::string_view text, std::size_t re
     return orders;
 }
 
-// "0,1 -> 2,3 drop=0.3", "all -> clients cut"
+// "0,1 -> 2,3 drop=0.3", "all -> clients cut", "clients -> 0 cut"
 Result<std::vector<Order>> parse_links_order(std::string_view value, std::size_t replicas) {
     const std::size_t arrow = value.find("->");
     if (arrow == std::string_view::npos) {
@@ -113,10 +113,11 @@ Result<std::vector<Order>> parse_links_order(std::string_view value, std::size_t
                             ": expected \"heal\", \"partition 0 | 1,2,3\" or links and their fault, such as \"0 -> 1,2 "
                             "drop=0.3 delay=20ms\"");
     }
-    Who from = TRY(parse_who(value.substr(0, arrow), replicas));
     const auto [to, line] = first_word(value.substr(arrow + 2));
     Links links;
-    links.clients = to == "clients";
+    links.requests = trimmed(value.substr(0, arrow)) == "clients";
+    links.clients = links.requests || to == "clients";
+    Who from = TRY(parse_who(links.requests ? to : value.substr(0, arrow), replicas));
     if (to != "all" && !links.clients) {
         links.to = TRY(parse_named(to, replicas));
     }
@@ -275,11 +276,15 @@ std::string in_words(const Order& order) {
     }
     const auto& fault = std::get<Fault>(order.what);
     if (const auto* links = std::get_if<Links>(&fault)) {
+        const std::string what = links->fault.none() ? "no fault" : to_string(links->fault);
+        if (links->requests) {
+            return "network: clients -> " + in_words(order.who) + " " + what;
+        }
         return "network: " + in_words(order.who) + " -> " +
                (links->clients      ? "clients"
                 : links->to.empty() ? "all"
                                     : listed(links->to, ",")) +
-               " " + (links->fault.none() ? "no fault" : to_string(links->fault));
+               " " + what;
     }
     return fault == Fault(Mend{Mend::Part::links}) ? "network: healed" : in_words(order.who) + ": " + in_words(fault);
 }

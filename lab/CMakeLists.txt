@@ -10,14 +10,24 @@ add_custom_command(
     COMMENT "Embedding scenarios")
 loyal_generated(lab_scenarios ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp)
 
+loyal_library(loyal_lab_plan
+    SOURCES
+        plan/cues.cpp plan/edit.cpp plan/lesson_table.cpp plan/library.cpp plan/scenario.cpp plan/scenario_file.cpp
+        plan/steps.cpp plan/toml_fields.cpp ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
+    PUBLIC loyal_config loyal_faults loyal_consensus
+    PRIVATE Boost::headers tomlplusplus::tomlplusplus fmt::fmt)
+
 loyal_library(loyal_lab
     SOURCES
-        judge/checks.cpp judge/judge.cpp judge/verdict.cpp judge/verdict_json.cpp
-        plan/library.cpp plan/scenario.cpp plan/scenario_file.cpp plan/steps.cpp plan/toml_fields.cpp
+        judge/checks.cpp judge/judge.cpp judge/measures.cpp judge/verdict_json.cpp
         run/answers.cpp run/cluster_service.cpp run/injector.cpp run/lab_cluster.cpp run/load.cpp run/lock_service.cpp
         run/matrix.cpp run/naive_store.cpp run/observer.cpp run/runner.cpp run/sim_plan.cpp run/sim_runner.cpp
-        ${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp
+        run/experiment.cpp run/janitor.cpp run/people.cpp run/step_facts.cpp
+        live/live.cpp live/real_cluster.cpp live/web_server.cpp sweep/plot.cpp sweep/sweep.cpp sweep/tables.cpp
     PUBLIC loyal_client loyal_processes loyal_lab_report loyal_config loyal_faults loyal_consensus nlohmann_json::nlohmann_json
-    PRIVATE loyal_control loyal_sim tomlplusplus::tomlplusplus fmt::fmt)
+    PRIVATE loyal_control loyal_sim Boost::headers fmt::fmt)
+# Data, and Beast: each takes its own time, and changes for reasons of its own.
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/shipped_scenarios.cpp live/web_server.cpp
+    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/lab/scenarios DESTINATION share/loyalkv FILES_MATCHING PATTERN "*.toml")
 add_subdirectory(report)

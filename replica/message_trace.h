@@ -1,47 +1,63 @@
-// MessageTrace: the last protocol messages that a replica sent to its peers and took from them, for the lab's sequence
-// diagrams (`trace since=US`). Sent is what left the replica, whatever a bad link made of it then; received is what
-// decoded and verified. Bounded: limits::message_trace_max, the oldest go first. Single-threaded.
+// MessageTrace: the last messages that a replica sent and took, and when it executed, for the lab's player
+// (`trace since=US`). Sent is what left the replica, whatever a bad link made of it then; received is what decoded and
+// verified. Bounded: limits::message_trace_max, the oldest go first. Single-threaded.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/limits.h"
-#include "consensus/messages.h"
+#include "replica/node/message_gist.h"
 
 namespace loyal::replica {
 
 class MessageTrace {
  public:
+    using Delay = std::optional<std::uint64_t>;  // us that an experiment held it up; absent: it lost it
+
     explicit MessageTrace(consensus::ReplicaId self, std::size_t entries_max = limits::message_trace_max)
         : self_(self), entries_max_(entries_max) {}
 
     // `now_us` of CLOCK_MONOTONIC, which all processes of a machine share.
     void sent(consensus::ReplicaId to, const consensus::PeerMessage& message, std::uint64_t now_us) {
-        add(true, to, message, now_us);
+        add({now_us, Way::sent, gist_of(message), to});
     }
     void received(consensus::ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_us) {
-        add(false, from, message, now_us);
+        add({now_us, Way::received, gist_of(message), from});
+    }
+    void asked(const consensus::ClientId& by, Gist gist, std::uint64_t now_us, Delay delay) {
+        add({now_us, Way::asked, std::move(gist), {}, by, delay});
+    }
+    void answered(const consensus::ClientId& to, Gist gist, std::uint64_t now_us, Delay delay) {
+        add({now_us, Way::answered, std::move(gist), {}, to, delay});
+    }
+    void executed(consensus::Height height, std::uint64_t now_us) {
+        add({now_us, Way::executed, {"", 0, height.value}});
     }
 
-    // {"replica": 0, "messages": [{"us", "dir": "sent"|"received", "peer", "kind", "view", "height", "detail"}, ...],
-    // "more": false}, oldest first, from `since_us` on, at most `bytes_max` long; "more" says that newer ones were left
-    // out.
+    // Oldest first, from `since_us` on, at most `bytes_max` long; "more" says that newer ones were left out:
+    //   {"replica": 0, "more": false,
+    //    "messages": [{"us", "dir": "sent"|"received", "peer", "kind", "view", "height", "detail", "says"}, ...],
+    //    "clients":  [{"us", "dir": "asked"|"answered", "client", "delay_us", "kind", ... as above}, ...],
+    //    "executed": [{"us", "height"}, ...]}
     [[nodiscard]] std::string json(std::uint64_t since_us,
                                    std::size_t bytes_max = limits::control_text_bytes_max) const;
 
  private:
+    enum class Way : std::uint8_t { sent, received, asked, answered, executed };
     struct Entry {
         std::uint64_t at_us = 0;
-        bool sent = false;
-        consensus::ReplicaId peer;
-        const char* kind = "";
-        std::uint64_t view = 0, height = 0;
-        std::string detail;
+        Way way = Way::sent;
+        Gist gist;
+        consensus::ReplicaId peer = {};
+        consensus::ClientId client = {};
+        Delay delay = {};
     };
-    void add(bool sent, consensus::ReplicaId peer, const consensus::PeerMessage& message, std::uint64_t now_us);
+    void add(Entry entry);
+    [[nodiscard]] static std::string text_of(const Entry& entry);
 
     consensus::ReplicaId self_;
     std::size_t entries_max_;

@@ -163,6 +163,7 @@ class Replica final : private NodePort {
     void on_verified(VerifyResult result);
     void on_peer_result(consensus::ReplicaId from, VerifyResult result);
     void on_client_result(const consensus::ClientId& client, VerifyResult result);
+    void take_client_result(const consensus::ClientId& client, VerifyResult result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
     void on_served(ServedRange range);

@@ -180,6 +180,20 @@ void Replica::on_bell() {
     flush();
 }
 
+namespace {
+
+// Of what an experiment may lose: writes and reads. Operators' orders always pass.
+std::optional<Gist> gist_of_request(const VerifyResult& result) {
+    if (const auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
+        return gist_of(**envelope);
+    }
+    const auto* request = std::get_if<wire::ClientMessage>(&result.outcome);
+    return request != nullptr && std::holds_alternative<wire::Read>(*request) ? std::optional(gist_of(*request))
+                                                                              : std::nullopt;
+}
+
+}  // namespace
+
 void Replica::on_verified(VerifyResult result) {
     if (const auto* peer = std::get_if<PeerFrame>(&result.author)) {
         on_peer_result(peer->from, std::move(result));
@@ -218,6 +232,24 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult r
         return;  // closed meanwhile: nobody waits for an answer
     }
     link->handled(result.frame_bytes);
+    std::optional<Gist> gist = experiments_ ? gist_of_request(result) : std::nullopt;
+    if (!gist) {
+        return take_client_result(client, std::move(result));
+    }
+    if (!experiments_->links.spoils_requests()) {
+        experiments_->trace.asked(client, std::move(*gist), monotonic_us(), 0);
+        return take_client_result(client, std::move(result));
+    }
+    const auto delay = experiments_->links.hear(result.link, result.frame_bytes, [this, client, result] {
+        if (!stopping_ && clients_.find(result.link) != nullptr) {
+            begin_input();
+            take_client_result(client, result);
+        }
+    });
+    experiments_->trace.asked(client, std::move(*gist), monotonic_us(), delay);
+}
+
+void Replica::take_client_result(const consensus::ClientId& client, VerifyResult result) {
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
         if (node_.standing().is_guest()) {
             return;  // G9, G10: it answers no operation
@@ -263,6 +295,9 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
 void Replica::on_executor_result(ExecutorResult result) {
     if (const auto* block = std::get_if<kvstore::ExecutedBlock>(&result)) {
         stage_times_.executed(block->height);
+        if (experiments_) {
+            experiments_->trace.executed(block->height, monotonic_us());
+        }
         if (block->clients) {
             clients_.set_clients(block->clients);
         }

@@ -40,12 +40,18 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
 }
 
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
+    FaultyLinks::Delay delay;
     for (Bytes& frame : wire::encode_frames(message)) {
         SharedBytes shared = std::make_shared<const Bytes>(std::move(frame));
         if (experiments_) {
-            experiments_->links.send(link, std::move(shared));
+            delay = experiments_->links.send(link, std::move(shared));
         } else {
             clients_.send(link, std::move(shared));
+        }
+    }
+    if (experiments_) {
+        if (const auto client = client_of_.find(link); client != client_of_.end()) {
+            experiments_->trace.answered(client->second, gist_of(message), monotonic_us(), delay);
         }
     }
 }

@@ -49,6 +49,13 @@ find_clang() {
     return 1
 }
 
+# Runs a command in the folder of the lab's player, with the tools of its package-lock.json.
+in_player() (
+    cd "$root/lab/player" || exit
+    [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --silent --no-audit --no-fund || exit
+    "$@"
+)
+
 # Configures a preset when it was not, or when the presets or the list of arguments changed.
 configure() {
     local preset="$1"

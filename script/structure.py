@@ -51,6 +51,8 @@ lab/plan            :
 lab/judge           : lab/plan
 lab/run             : lab/plan lab/judge
 lab/report          : lab/plan lab/judge
+lab/live            : lab/plan lab/judge lab/run lab/report
+lab/sweep           : lab/plan lab/judge lab/run lab/report
 cli                 : base crypto consensus kvstore config faults client lab
 cli/terminal        :
 cli/records         : cli/terminal

@@ -47,6 +47,7 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::crash_entering: return "crash entering";
         case Kind::cut_client: return "cut client";
         case Kind::heal_clients: return "heal clients";
+        case Kind::cue: return "cue";
     }
     return "?";
 }
@@ -107,6 +108,7 @@ std::string text_of(const SimFault& fault) {
                                           : fmt::format(" {} from {}", fault.a, fault.b));
         case Kind::begin_anew: return text + fmt::format(" {} ms later", fault.arg);
         case Kind::set_time:
+        case Kind::cue:
         case Kind::heal_clients: return text;
         case Kind::forget_clock:
         case Kind::crash_in_sync:

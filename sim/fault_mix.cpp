@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <array>
 
-#include "base/assert.h"
-
 namespace loyal::sim {
 
 using faults::BehaviourInfo;
@@ -48,7 +46,7 @@ std::string_view one_alternative(Random& random, std::string_view form) {
     return form.substr(0, form.find('|'));
 }
 
-// What stands for a word in capitals; any other word stands for itself.
+// What stands for a word in capitals; any other word stands for itself. Empty: a placeholder that is not known here.
 std::string random_word(Random& random, std::string_view word, std::size_t n, std::uint16_t self) {
     if (word == "IDS") {
         return some_others(random, n, self);
@@ -66,8 +64,7 @@ std::string random_word(Random& random, std::string_view word, std::size_t n, st
         return fmt::format("k{}", random.below(4));
     }
     const bool is_placeholder = std::any_of(word.begin(), word.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
-    LOYAL_ASSERT(!is_placeholder, "the simulator knows every placeholder of a behaviour's argument");
-    return std::string(word);
+    return is_placeholder ? "" : std::string(word);
 }
 
 }  // namespace
@@ -75,7 +72,7 @@ std::string random_word(Random& random, std::string_view word, std::size_t n, st
 std::optional<std::string> random_argument(Random& random, const BehaviourInfo& info, std::size_t n, std::uint16_t self,
                                            const std::vector<std::uint16_t>& traitors) {
     std::string_view form = info.argument;
-    if (form.empty()) {
+    if (form.empty() || form == "[SHARE]") {  // the default is what hurts most
         return "";
     }
     if (form.front() == '[') {
@@ -90,7 +87,8 @@ std::optional<std::string> random_argument(Random& random, const BehaviourInfo& 
     form = one_alternative(random, form);
     const std::size_t colon = form.find(':');
     const std::size_t begin = colon == std::string_view::npos ? 0 : colon + 1;
-    return std::string(form.substr(0, begin)) + random_word(random, form.substr(begin), n, self);
+    const std::string word = random_word(random, form.substr(begin), n, self);
+    return word.empty() ? std::string(info.example) : std::string(form.substr(0, begin)) + word;
 }
 
 faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,

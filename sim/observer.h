@@ -8,7 +8,9 @@
 #include "consensus/core.h"
 #include "consensus/evidence.h"
 #include "kvstore/state/state_machine.h"
+#include "replica/node/message_gist.h"
 #include "sim/checkers/linearizability.h"
+#include "sim/fact.h"
 #include "sim/scheduler.h"
 
 namespace loyal::sim {
@@ -24,10 +26,8 @@ struct ReplicaSample {
 
 struct MessageSeen {
     std::uint64_t id = 0;            // of this message to this receiver
-    std::uint16_t from = 0, to = 0;  // clients count from 1000
-    const char* kind = "";
-    std::uint64_t view = 0, height = 0;
-    std::string detail;
+    std::uint16_t from = 0, to = 0;  // numbered as in cue.h
+    replica::Gist gist;
 };
 
 struct OperationSeen {
@@ -57,6 +57,8 @@ class Observer {
     [[nodiscard]] virtual bool wants_messages(TimeUs) { return false; }
     virtual void sent(TimeUs, const MessageSeen&) {}
     virtual void received(TimeUs, std::uint64_t /*id*/) {}
+    virtual void refused(std::uint64_t /*id*/) {}  // what was received did not decode or verify
+    virtual void noted(TimeUs, const Fact&) {}
     virtual void executed(consensus::ReplicaId, consensus::Height, const crypto::Digest&) {}
     virtual void answered(const OperationSeen&) {}
     // A key read after everything else (Ending::read_back); absent: no such key. `version` is kvstore::Item's.

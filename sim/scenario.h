@@ -12,6 +12,7 @@
 
 #include "consensus/core.h"
 #include "faults/order.h"
+#include "sim/cue.h"
 #include "sim/network.h"
 
 namespace loyal::sim {
@@ -62,6 +63,7 @@ struct SimFault {
         crash_entering,  // each of `mask` dies when it has entered its next view, and is back after `arg` ms
         cut_client,      // client `a` loses its link to replica `b` until heal_clients; `arg` 1: to all of `mask`
         heal_clients,
+        cue,  // number `arg` of Scenario::cues
     };
     Kind kind = Kind::storm;
     std::uint16_t a = 0, b = 0;
@@ -107,11 +109,13 @@ inline constexpr const char* newcomer_name = "newcomer";
 
 struct WorkloadShape {
     std::size_t clients = 2;
-    bool shared_key = false;          // the first two sessions use one client key
-    bool one_key = false;             // all of them do
-    bool newcomer = false;            // the last one has no rights until the first one gives it some
-    std::size_t operations = 20;      // of each client during the faults
-    std::size_t last_operations = 3;  // of each client once the faults are over: all of them must succeed
+    bool shared_key = false;                // the first two sessions use one client key
+    bool two_keys = false;                  // those with even numbers use one, the others another
+    std::size_t people = 0;                 // the last so many have keys of their own, and only run errands (cue.h)
+    std::vector<std::string> peoples_keys;  // read back besides the others
+    bool newcomer = false;                  // the last one has no rights until the first one gives it some
+    std::size_t operations = 20;            // of each client during the faults
+    std::size_t last_operations = 3;        // of each client once the faults are over: all of them must succeed
     std::size_t outstanding = 2;
     std::size_t watches = 0;  // of each client, one after the other as long as the faults last
     std::size_t keys = 3;
@@ -167,6 +171,8 @@ struct Scenario {
     WorkloadShape workload;
     std::vector<std::uint16_t> traitors;
     std::vector<PlannedFault> plan;  // in order of time
+    std::vector<Cue> cues;
+    std::vector<std::uint16_t> twins;  // traitors that run twice (twin.h)
     TimeUs faults_end_us = 2 * second;
     TimeUs recovery_max_us = 60 * second;  // everything completes within this time after the faults
     // So long clients go on with a steady load after the faults, while traitors go on lying (endurance.h).

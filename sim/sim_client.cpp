@@ -45,6 +45,9 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     options.rules_off = context.scenario.state_rules_off;
     session_ = std::make_unique<client::Session>(context.membership, signer, options);
     next_issue_ = random_.below(2 * context.scenario.workload.think_us + 1);
+    if (index + context.scenario.workload.people >= context.scenario.workload.clients) {
+        issued_ = context.scenario.workload.operations;
+    }
     may_ask_ = !is_newcomer();
     newcomer_waits_ = context.scenario.workload.newcomer && index == 0;
     if (may_ask_) {

@@ -3,6 +3,7 @@
 // the checkers judge.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -61,6 +62,7 @@ class SimClient {
     void disconnected(consensus::ReplicaId replica);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message);
     void tick();
+    void run_errand(const Errand& errand);
     // It has rights from now on (WorkloadShape::newcomer).
     void admitted();
     // The faults are over: finish what is left, then the last operations, each of which must succeed.
@@ -129,6 +131,15 @@ class SimClient {
     [[nodiscard]] std::size_t last_operations() const;
     [[nodiscard]] std::string new_value();
 
+    // sim_client_errands.cpp
+    void begin_errand();
+    void put_errand(const Errand& errand);
+    void get_errand(const Errand& errand);
+    void acquire();
+    void end_errand(const client::WriteResult& result, const char* success);
+    void end_errand(const char* outcome, const std::string& said = {});
+    void tell(const Fact& fact);
+
     std::size_t index_;
     ClientContext context_;
     consensus::ClientId id_;
@@ -154,6 +165,13 @@ class SimClient {
     std::map<std::uint64_t, Call> open_writes_;
     std::map<std::string, std::vector<RegisterOp>> history_;  // by key
     ClientCounters counters_;
+    std::deque<Errand> errands_;  // the first one is under way
+    struct HeldLock {             // as far as this client knows
+        std::string key;
+        kvstore::LeaseId lease;
+        std::uint64_t token = 0;
+        bool has_read = false;
+    } held_;
 };
 
 }  // namespace loyal::sim

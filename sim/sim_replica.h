@@ -66,6 +66,11 @@ struct ReplicaContext {  // all outlive the replica
     const std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>>& traitors_keys;
     const std::map<std::string, consensus::ClientId>& client_names;
     const std::int64_t& wall_off_ms;  // of all machines' wall clocks, now
+
+    [[nodiscard]] ReplicaContext within(ReplicaWorld& other) const {
+        return {scenario, membership, verifier,      state_options, scheduler,
+                trace,    other,      traitors_keys, client_names,  wall_off_ms};
+    }
 };
 
 class SimReplica final : private replica::NodePort {

@@ -86,6 +86,7 @@ World::World(Scenario scenario, const RunOptions& options)
         replicas_.push_back(std::make_unique<SimReplica>(id, replica_context, replica_keys_[i],
                                                          Random(scenario_.seed, replica_stream + i)));
     }
+    make_twins(replica_context);
     const ClientContext client_context{scenario_, membership_, scheduler_, trace_, *this};
     const bool is_signed = scenario_.fault_model == consensus::FaultModel::byzantine;
     for (std::size_t i = 0; i < scenario_.workload.clients; ++i) {
@@ -103,8 +104,8 @@ void World::make_members() {
     if (scenario_.workload.shared_key && client_keys_.size() > 1) {
         client_keys_[1] = client_keys_[0];
     }
-    if (scenario_.workload.one_key) {
-        std::fill(client_keys_.begin(), client_keys_.end(), client_keys_.front());
+    for (std::size_t i = 2; scenario_.workload.two_keys && i + scenario_.workload.people < client_keys_.size(); ++i) {
+        client_keys_[i] = client_keys_[i % 2];
     }
     membership_ = make_membership(scenario_, replica_keys_);
     for (const SimSigner& signer : replica_keys_) {
@@ -272,6 +273,7 @@ void World::sample() {
             seen.status = replica->node().status();
             seen.executed = replica->executed();
             seen.digest = replica->digest();
+            witness_.sampled(*replica);
         }
         options_.observer->sampled(scheduler_.now(), seen);
     }
@@ -338,7 +340,7 @@ void World::read_back_when_idle() {
         return;
     }
     if (idle) {
-        std::vector<std::string> keys;
+        std::vector<std::string> keys = scenario_.workload.peoples_keys;
         for (std::size_t i = 0; i < scenario_.workload.keys; ++i) {
             keys.push_back(scenario_.workload.key(i));
         }
@@ -487,6 +489,7 @@ void World::on_recovered(ReplicaId replica, const consensus::Recovered& recovere
 }
 
 void World::on_executed(ReplicaId replica, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+    witness_.executed(replica.value, block, result);
     if (!is_correct(replica) || is_deceived(replica)) {
         return;
     }
@@ -506,6 +509,7 @@ void World::on_executed(ReplicaId replica, const consensus::Block& block, const 
             violation(*finding);
         }
         check_leases();
+        witness_.committed(chain_.model(), client_ids_);
     }
 }
 
@@ -580,6 +584,7 @@ void World::on_ended_itself(ReplicaId replica) {
 }
 
 void World::on_step(ReplicaId replica, const consensus::Stance& status) {
+    witness_.stepped(replica.value, *replicas_[replica.value], status);
     if (status.amnesiac && replicas_[replica.value]->node().waiting_sends() == 0) {
         put_back_.erase(replica.value);  // what it had signed before it knew has left
     }

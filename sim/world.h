@@ -19,6 +19,7 @@
 #include "sim/network.h"
 #include "sim/sim_client.h"
 #include "sim/sim_replica.h"
+#include "sim/twin.h"
 
 namespace loyal::sim {
 
@@ -162,16 +163,26 @@ class World final : private ReplicaWorld, private ClientWorld {
     void arm_entering(const SimFault& fault);
     void crash_if_entering(consensus::ReplicaId replica, const consensus::VotingState& durable);
 
+    // world_cues.cpp; parties are numbered as in cue.h
+    void follow(const Cue& cue);
+    void make_twins(const ReplicaContext& context);
+    [[nodiscard]] SimReplica& process(std::uint16_t party);
+    // Clients with odd numbers reach a replica's twin in its place.
+    [[nodiscard]] std::uint16_t server_of(std::size_t client, std::size_t replica) const;
+    void send_to_copies(std::uint16_t sender, consensus::ReplicaId to,
+                        const std::shared_ptr<const replica::OutgoingFrame>& frame);
+    [[nodiscard]] bool is_split(std::uint16_t sender, std::uint16_t receiver, const consensus::PeerMessage& message);
+
     // world_messages.cpp
     template <class Message>
     [[nodiscard]] std::uint64_t observe_sent(std::uint16_t from, std::uint16_t to, const Message& message);
     void observe_received(std::uint64_t id);
     void observe_cost(consensus::ReplicaId from, std::size_t bytes);
-    void send_frame(consensus::ReplicaId from, consensus::ReplicaId to,
+    void send_frame(std::uint16_t sender, std::uint16_t receiver,
                     const std::shared_ptr<const replica::OutgoingFrame>& frame);
-    void deliver_to_peer(consensus::ReplicaId from, consensus::ReplicaId to, const replica::OutgoingFrame& frame,
-                         const Arrival& arrival);
-    void deliver_frame(consensus::ReplicaId from, consensus::ReplicaId to, ByteView frame);
+    void deliver_to_peer(consensus::ReplicaId from, SimReplica& receiver, const replica::OutgoingFrame& frame,
+                         const Arrival& arrival, std::uint64_t id);
+    void deliver_frame(consensus::ReplicaId from, SimReplica& receiver, ByteView frame, std::uint64_t id);
     void deliver_damaged(consensus::ReplicaId from, Bytes frame, std::uint64_t entropy);
     void client_tick(std::size_t client);
     void greedy_tick();
@@ -241,6 +252,9 @@ class World final : private ReplicaWorld, private ClientWorld {
     std::uint64_t bytes_sent_ = 0, messages_sent_ = 0;  // by correct replicas; counted for an observer
     std::vector<std::uint64_t> verifications_;          // by receiver
     std::vector<Adversary::Views> views_;               // by replica, as of its last step
+    Witness witness_{scheduler_, options_.observer};
+    std::map<std::uint16_t, std::unique_ptr<Twin>> twins_;
+    std::vector<Split> splits_;
 };
 
 }  // namespace loyal::sim

@@ -220,6 +220,7 @@ void World::apply(const SimFault& fault) {
         case Kind::crash_entering: return arm_entering(fault);
         case Kind::cut_client: return cut_client(fault);
         case Kind::heal_clients: return heal_clients();
+        case Kind::cue: return follow(scenario_.cues.at(static_cast<std::size_t>(fault.arg)));
     }
 }
 
@@ -346,7 +347,11 @@ void World::separate(std::uint32_t mask, bool both_ways) {
 
 void World::spoil_links(const faults::Links& links, ReplicaId from) {
     for (std::size_t client = 0; links.clients && client < clients_.size(); ++client) {
-        network_.set_fault(from.value, client_process(client), links.fault);
+        if (links.requests) {
+            network_.set_fault(client_process(client), from.value, links.fault);
+        } else {
+            network_.set_fault(from.value, client_process(client), links.fault);
+        }
     }
     for (std::uint16_t to = 0; !links.clients && to < scenario_.n; ++to) {
         const bool is_named = links.to.empty() || std::find(links.to.begin(), links.to.end(), to) != links.to.end();
@@ -357,12 +362,14 @@ void World::spoil_links(const faults::Links& links, ReplicaId from) {
 }
 
 void World::heal_peers() {
+    splits_.clear();
     for (std::size_t a = 0; a < scenario_.n; ++a) {
         for (std::size_t b = 0; b < scenario_.n; ++b) {
             network_.unblock(a, b);
         }
         for (std::size_t to = 0; to < scenario_.n + clients_.size(); ++to) {
             network_.set_fault(a, to, {});
+            network_.set_fault(to, a, {});
         }
     }
 }
@@ -379,6 +386,7 @@ void World::heal_clients() {
 // Traitors stay what they are while a run recovers: a cluster must bear them for ever.
 void World::heal_all() {
     network_.heal();
+    splits_.clear();
     network_.set_quality(scenario_.quality);
     break_peer_links();  // what a storm took from one that stayed up is said again
     for (const auto& replica : replicas_) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "replica/node/refused_frames.h"
-#include "sim/message_text.h"
 #include "sim/world.h"
 #include "wire/codec.h"
 
@@ -17,8 +16,7 @@ namespace {
 constexpr TimeUs reconnect_us = 40 * ms;
 constexpr TimeUs peer_link_tick_us = 10 * ms;
 constexpr TimeUs greedy_tick_us = 1'000;
-constexpr std::uint16_t first_client = 1'000;  // in what an observer sees
-constexpr std::size_t signature_bytes = 64;    // none is checked that did not arrive
+constexpr std::size_t signature_bytes = 64;  // none is checked that did not arrive
 
 // Changes 1 to 4 bytes.
 void corrupt(Bytes& frame, std::uint64_t entropy) {
@@ -41,12 +39,8 @@ std::uint64_t World::observe_sent(std::uint16_t from, std::uint16_t to, const Me
     if (observer == nullptr || !observer->wants_messages(scheduler_.now())) {
         return 0;
     }
-    MessageSeen what = seen(message);
-    what.id = ++messages_seen_;
-    what.from = from;
-    what.to = to;
-    observer->sent(scheduler_.now(), what);
-    return what.id;
+    observer->sent(scheduler_.now(), {++messages_seen_, from, to, replica::gist_of(message)});
+    return messages_seen_;
 }
 
 void World::observe_received(std::uint64_t id) {
@@ -79,37 +73,40 @@ void World::peer_send(ReplicaId from, const std::vector<ReplicaId>& to, const re
     }
     const auto shared = std::make_shared<const replica::OutgoingFrame>(frame);
     for (const ReplicaId receiver : to) {
-        send_frame(from, receiver, shared);
+        send_to_copies(from.value, receiver, shared);
     }
 }
 
-void World::send_frame(ReplicaId from, ReplicaId to, const std::shared_ptr<const replica::OutgoingFrame>& frame) {
-    const std::uint64_t id = observe_sent(from.value, to.value, frame->message());
+void World::send_frame(std::uint16_t sender, std::uint16_t receiver,
+                       const std::shared_ptr<const replica::OutgoingFrame>& frame) {
+    const ReplicaId from(sender % first_twin), to(receiver % first_twin);
+    const std::uint64_t id = observe_sent(sender, receiver, frame->message());
     const bool measured = options_.observer != nullptr || network_.has_rate(from.value, to.value);
     const std::size_t bytes = measured ? frame->bytes()->size() : 0;
     if (options_.observer != nullptr) {
         observe_cost(from, bytes);
     }
-    adversary_.schedule(from, to, frame->message(), [this, from, to, frame, id, bytes] {
+    if (is_split(sender, receiver, frame->message())) {
+        return;
+    }
+    adversary_.schedule(from, to, frame->message(), [this, from, to, receiver, frame, id, bytes] {
         network_.send(
             from.value, to.value,
-            [this, from, to, frame, id](const Arrival& arrival) {
-                observe_received(id);
-                deliver_to_peer(from, to, *frame, arrival);
+            [this, from, receiver, frame, id](const Arrival& arrival) {
+                deliver_to_peer(from, process(receiver), *frame, arrival, id);
             },
             bytes);
     });
 }
 
 // What came of one frame, as in loyald: what does not decode or verify is dropped, and may prove its author's guilt.
-void World::deliver_frame(ReplicaId from, ReplicaId to, ByteView frame) {
-    SimReplica& receiver = *replicas_[to.value];
+void World::deliver_frame(ReplicaId from, SimReplica& receiver, ByteView frame, std::uint64_t id) {
     auto decoded = wire::decode_peer(membership_.context, frame);
     const std::uint64_t before = signatures_.verifications();
     auto verified = std::move(decoded).and_then(
         [&](consensus::PeerMessage&& message) { return verifier_->verify(std::move(message), from); });
     const std::uint64_t checked = signatures_.verifications() - before;
-    verifications_[to.value] += checked;
+    verifications_[receiver.id().value] += checked;
     if (checked > 1 + frame.size() / signature_bytes) {
         violation(fmt::format("BOUND: {} signatures were checked for {} bytes of replica {}", checked, frame.size(),
                               from.value));
@@ -119,6 +116,9 @@ void World::deliver_frame(ReplicaId from, ReplicaId to, ByteView frame) {
     }
     if (is_correct(from)) {
         violation(fmt::format("a frame of correct replica {} was refused: {}", from.value, verified.error().message));
+    }
+    if (id != 0) {
+        options_.observer->refused(id);
     }
     if (auto proof = replica::proof_in_refused(*verifier_, frame)) {
         receiver.receive_proof(std::move(*proof));
@@ -135,11 +135,12 @@ void World::deliver_damaged(ReplicaId from, Bytes frame, std::uint64_t entropy) 
     }
 }
 
-void World::deliver_to_peer(ReplicaId from, ReplicaId to, const replica::OutgoingFrame& frame, const Arrival& arrival) {
-    SimReplica& receiver = *replicas_[to.value];
+void World::deliver_to_peer(ReplicaId from, SimReplica& receiver, const replica::OutgoingFrame& frame,
+                            const Arrival& arrival, std::uint64_t id) {
     if (!receiver.up()) {
         return;
     }
+    observe_received(id);
     if (arrival.corrupted) {
         return deliver_damaged(from, *frame.bytes(), arrival.entropy);
     }
@@ -150,7 +151,7 @@ void World::deliver_to_peer(ReplicaId from, ReplicaId to, const replica::Outgoin
     if (is_correct(from) && arrival.entropy % 1'000'000 >= scenario_.codec_ppm) {
         return receiver.receive(from, verifier_->own(frame.message()));
     }
-    deliver_frame(from, to, *frame.bytes());
+    deliver_frame(from, receiver, *frame.bytes(), id);
 }
 
 // Links between replicas come up when both ends run and hear each other; each end then tells the other what it holds of
@@ -216,15 +217,16 @@ void World::greedy_send(ReplicaId to, const consensus::Envelope& envelope) {
 
 void World::connect(std::size_t client, std::size_t replica) {
     ClientLink& link = links_[client][replica];
-    if (!replicas_[replica]->up() || replicas_[replica]->paused() ||
-        network_.blocked(client_process(client), replica) || network_.blocked(replica, client_process(client))) {
+    SimReplica& server = process(server_of(client, replica));
+    if (!server.up() || server.paused() || network_.blocked(client_process(client), replica) ||
+        network_.blocked(replica, client_process(client))) {
         link.next_attempt = scheduler_.now() + reconnect_us;
         return;
     }
     link.id = next_link_++;
     link_ends_[link.id] = {client, replica};
     trace_.event("link", client, replica, link.id);
-    replicas_[replica]->link_up(link.id, client_ids_[client]);
+    server.link_up(link.id, client_ids_[client]);
     clients_[client]->connected(ReplicaId(static_cast<std::uint16_t>(replica)));
 }
 
@@ -235,7 +237,7 @@ void World::drop_link(std::size_t client, std::size_t replica) {
     }
     trace_.event("unlink", client, replica, link.id);
     link_ends_.erase(link.id);
-    replicas_[replica]->link_down(link.id);
+    process(server_of(client, replica)).link_down(link.id);
     link.id = 0;
     link.next_attempt = scheduler_.now() + reconnect_us;
     // Not from within a step of either end.
@@ -249,7 +251,8 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
         return;
     }
     auto frame = std::make_shared<Bytes>(wire::encode(message));
-    const std::uint64_t id = observe_sent(static_cast<std::uint16_t>(first_client + client), to.value, message);
+    const std::uint64_t id =
+        observe_sent(static_cast<std::uint16_t>(first_client + client), server_of(client, to.value), message);
     const bool leaves =
         network_.send(client_process(client), to.value, [this, client, to, link, frame, id](const Arrival& arrival) {
             if (links_[client][to.value].id != link) {
@@ -266,7 +269,7 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
             }
             observe_received(id);
             const std::uint64_t before = signatures_.verifications();
-            replicas_[to.value]->receive(link, client_ids_[client], std::move(*decoded));
+            process(server_of(client, to.value)).receive(link, client_ids_[client], std::move(*decoded));
             verifications_[to.value] += signatures_.verifications() - before;
         });
     if (!leaves) {
@@ -281,7 +284,8 @@ void World::client_send(ReplicaId from, replica::LinkId link, const wire::Replic
     }
     const std::size_t client = ends->second.first;
     auto frame = std::make_shared<Bytes>(wire::encode(message));
-    const std::uint64_t id = observe_sent(from.value, static_cast<std::uint16_t>(first_client + client), message);
+    const std::uint64_t id =
+        observe_sent(server_of(client, from.value), static_cast<std::uint16_t>(first_client + client), message);
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
     }

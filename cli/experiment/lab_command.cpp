@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/experiment/lab_commands.h"
 #include "cli/experiment/lab_text.h"
 #include "cli/experiment/price_command.h"
 #include "cli/terminal/interrupt.h"
@@ -21,10 +22,8 @@
 #include "lab/judge/record_json.h"
 #include "lab/judge/verdict_json.h"
 #include "lab/report/report.h"
+#include "lab/run/experiment.h"
 #include "lab/run/matrix.h"
-#include "lab/run/naive_store.h"
-#include "lab/run/runner.h"
-#include "lab/run/sim_runner.h"
 
 namespace loyal::cli {
 
@@ -91,28 +90,20 @@ Answer<lab::Scenario> find(const std::string& name_or_path) {
     return std::move(*scenario);
 }
 
-Answer<void> write_text(const fs::path& path, const std::string& text) {
-    std::ofstream file(path, std::ios::binary | std::ios::trunc);
-    file << text;
-    file.close();
-    if (!file) {
-        return refuse(Exit::internal, "io", fmt::format("{} cannot be written", path.string()));
-    }
-    return {};
-}
-
 // The first run's files have plain names; those of other variants are numbered from 2.
 fs::path file_of(const fs::path& folder, const char* stem, const char* extension, std::size_t index) {
     return folder /
            (index == 0 ? fmt::format("{}.{}", stem, extension) : fmt::format("{}-{}.{}", stem, index + 1, extension));
 }
 
-Answer<void> store(const fs::path& folder, const std::string& scenario_toml, const std::vector<lab::Run>& runs) {
+Answer<void> make_out_folder(const fs::path& folder) {
     std::error_code error;
     fs::create_directories(folder, error);
-    if (error) {
-        return refuse_input(fmt::format("--out {}: {}", folder.string(), error.message()));
-    }
+    return error ? Answer<void>(refuse_input(fmt::format("--out {}: {}", folder.string(), error.message())))
+                 : Answer<void>();
+}
+
+Answer<void> store(const fs::path& folder, const std::string& scenario_toml, const std::vector<lab::Run>& runs) {
     std::vector<std::pair<fs::path, std::string>> files = {{folder / "scenario.toml", scenario_toml},
                                                            {folder / "verdict.json", lab::verdict_json(runs)},
                                                            {folder / "report.html", lab::render_report(runs)}};
@@ -128,72 +119,59 @@ Answer<void> store(const fs::path& folder, const std::string& scenario_toml, con
     return {};
 }
 
-lab::Run judged(const lab::Scenario& scenario, lab::Record record) {
-    lab::Run run{scenario, std::move(record), {}};
-    run.verdict = lab::judge(run.scenario, run.record);
-    for (lab::Event& event : lab::violation_events(run.verdict)) {
-        run.record.events.push_back(std::move(event));
+// What only the simulator can do needs no --sim.
+Answer<lab::Runner> runner_for(const lab::Scenario& scenario, bool simulate) {
+    const lab::Runner runner = simulate || !scenario.runs_real ? lab::Runner::simulator : lab::Runner::processes;
+    if (const auto able = lab::check_runner(scenario, runner); !able) {
+        const bool is_for_processes = able.error().message.find("needs real processes") != std::string::npos;
+        return refuse_input(able.error().message + (is_for_processes && simulate ? "; leave out --sim" : ""));
     }
-    return run;
-}
-
-Answer<lab::Run> run_one(const lab::Scenario& scenario, const LabRunArguments& arguments, std::uint64_t seed,
-                         const std::atomic<bool>& stop, LabDisplay& display) {
-    lab::RunOptions options;
-    options.seed = seed;
-    options.keep = arguments.keep;
-    options.stop = &stop;
-    options.progress = [&display](const lab::Progress& progress) { display.show(progress); };
-    Result<lab::Record> record = scenario.cluster.store == lab::Store::last_write_wins ? run_naive(scenario, options)
-                                 : arguments.simulate ? run_in_simulator(scenario, options)
-                                                      : run_on_processes(scenario, options);
-    display.clear();
-    if (!record) {
-        Failure failure = input_failure_of(record.error());
-        failure.message = fmt::format("scenario {}: {}", scenario.name, failure.message);
-        return tl::unexpected<Failure>(std::move(failure));
-    }
-    return judged(scenario, std::move(*record));
-}
-
-Answer<void> check_runner(const std::vector<lab::Scenario>& scenarios, bool simulate) {
-    for (const lab::Scenario& scenario : scenarios) {
-        if (simulate && !scenario.runs_simulated) {
-            return refuse_input(fmt::format("scenario {} needs real processes; leave out --sim", scenario.name));
-        }
-        if (!simulate && !scenario.runs_real) {
-            return refuse_input(fmt::format("scenario {} is for the simulator only; give --sim", scenario.name));
-        }
-    }
-    return {};
+    return runner;
 }
 
 Answer<Exit> run_scenario(const Globals& globals, const LabRunArguments& arguments) {
-    lab::Scenario scenario = TRY(find(arguments.scenario));
+    const lab::Scenario scenario = TRY(find(arguments.scenario));
+    const std::string text = lab::scenario_text(arguments.scenario).value_or("");
     const std::vector<lab::Scenario> variants = scenario.runs();
-    TRY(check_runner(variants, arguments.simulate));
-    const std::uint64_t seed = arguments.seed.value_or(crypto::random_u64() & 0xFFFFFFFFU);
+    std::vector<lab::Runner> runners;
+    for (const lab::Scenario& variant : variants) {
+        const lab::Runner runner = TRY(runner_for(variant, arguments.simulate));
+        runners.push_back(runner);
+    }
+    const fs::path folder = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
+    TRY(make_out_folder(folder));
     const bool json = globals.format == OutputFormat::json;
-    // A run that is stopped tidies up: its processes must not outlive it.
-    const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
     LabDisplay display(json);
+    lab::RunOptions options;
+    options.seed = arguments.seed.value_or(scenario.seed.value_or(crypto::random_u64() & 0xFFFFFFFFU));
+    options.keep = arguments.keep;
+    // A run that is stopped tidies up: its processes must not outlive it.
+    options.stop = &catch_interrupt(SecondInterrupt::is_ignored);
+    options.progress = [&display](const lab::Progress& progress) { display.show(progress); };
     std::vector<lab::Run> runs;
     for (const lab::Scenario& variant : variants) {
         if (!json && !variant.variant.empty()) {
             print_error(fmt::format("== {}\n", variant.variant));
         }
-        lab::Run run = TRY(run_one(variant, arguments, seed, stop, display));
-        runs.push_back(std::move(run));
+        Result<lab::Run> run = *options.stop ? fail(Errc::unavailable, "stopped before the run began")
+                                             : lab::run_experiment(variant, runners[runs.size()], options);
+        display.clear();
+        if (!run && runs.empty()) {
+            Failure failure = input_failure_of(run.error());
+            failure.message = fmt::format("scenario {}: {}", scenario.name, failure.message);
+            return tl::unexpected<Failure>(std::move(failure));
+        }
+        // What was finished is kept, whatever becomes of the rest.
+        runs.push_back(run ? std::move(*run) : lab::not_run(variant, options.seed, run.error().message));
         if (!json) {
             print(verdict_text(runs.back()));
         }
-        if (stop) {
-            break;
+        std::vector<lab::Run> all = runs;
+        for (std::size_t i = runs.size(); i < variants.size(); ++i) {
+            all.push_back(lab::not_run(variants[i], options.seed, "the lab ended before this was run"));
         }
+        TRY(store(folder, text, all));
     }
-    const fs::path folder = arguments.out.empty() ? fs::path("loyal-lab") / scenario.name : fs::path(arguments.out);
-    const Result<std::string> text = lab::scenario_text(arguments.scenario);
-    TRY(store(folder, text.value_or(""), runs));
     if (json) {
         print(lab::verdict_json(runs));
     } else {
@@ -291,20 +269,33 @@ void add_run(CLI::App& group, CommandContext& context) {
                     "Folder for verdict.json, history.jsonl, record.json and report.html "
                     "(default ./loyal-lab/NAME)");
     run->add_flag("--sim", arguments->simulate, "In the simulator, in virtual time, instead of real processes");
-    run->add_option("--seed", arguments->seed, "Of the workload, and of everything in the simulator (default: random)");
+    run->add_option("--seed", arguments->seed,
+                    "Of the workload, and of everything in the simulator (default: the scenario's, or random)");
     run->add_flag("--keep", arguments->keep, "Keep the cluster's folder");
     when_chosen(run, context, [&context, arguments] { return run_scenario(context.globals, *arguments); });
 }
 
 }  // namespace
 
+Answer<void> write_text(const fs::path& path, const std::string& text) {
+    std::ofstream file(path, std::ios::binary | std::ios::trunc);
+    file << text;
+    file.close();
+    if (!file) {
+        return refuse(Exit::internal, "io", fmt::format("{} cannot be written", path.string()));
+    }
+    return {};
+}
+
 void add_lab_commands(CLI::App& app, CommandContext& context) {
     CLI::App* group = add_command(app, "lab", "Scripted experiments with a verdict and a report",
-                                  "loyal lab list\n  loyal lab run equivocating-primary --out ./out");
+                                  "loyal lab live\n  loyal lab list\n  loyal lab run equivocating-primary --out ./out");
     group->require_subcommand(1);
+    add_live_command(*group, context);
     CLI::App* list = add_command(*group, "list", "The scenarios that come with this program", "loyal lab list");
     when_chosen(list, context, [&context] { return list_scenarios(context.globals); });
     add_run(*group, context);
+    add_sweep_command(*group, context);
 
     auto folder = std::make_shared<std::string>();
     CLI::App* report = add_command(*group, "report", "Judge a stored run again and write its report.html again",

@@ -71,7 +71,7 @@ std::string verdict_text(const lab::Run& run) {
     const lab::Verdict& verdict = run.verdict;
     std::string text = fmt::format("{}{}: {}  ({}, n = {}, {}, seed {})\n", verdict.scenario,
                                    verdict.variant.empty() ? "" : fmt::format(" [{}]", verdict.variant),
-                                   name_of(verdict.outcome), verdict.simulated ? "virtual time" : "real processes",
+                                   summary_of(verdict), verdict.simulated ? "virtual time" : "real processes",
                                    verdict.n, model_text(run.scenario), verdict.seed);
     const auto line = [&text](const char* name, const std::string& value) {
         text += fmt::format("  {:<14} {}\n", name, value);
@@ -81,7 +81,8 @@ std::string verdict_text(const lab::Run& run) {
     line("linearizable", held_text(verdict.linearizable));
     line("durable", held_text(verdict.durable));
     line("executed once", held_text(verdict.once));
-    line("live", live_text(verdict));
+    line("live", verdict.live && run.scenario.workload.clients > 0 ? live_text(verdict) : held_text(verdict.live));
+    line("view changes", std::to_string(verdict.view_changes));
     line("operations",
          fmt::format("{} answered; {:.0f}/s before, {:.0f}/s during, {:.0f}/s after; p99 {:.1f}, {:.1f}, "
                      "{:.1f} ms",
@@ -98,6 +99,9 @@ std::string verdict_text(const lab::Run& run) {
     }
     for (const std::string& reason : verdict.reasons) {
         line("but", reason);
+    }
+    if (!verdict.trace_hash.empty()) {
+        line("trace hash", verdict.trace_hash);
     }
     if (!verdict.waits_for.empty()) {
         line("waits for", verdict.waits_for);

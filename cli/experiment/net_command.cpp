@@ -25,6 +25,9 @@ using Change = std::function<Answer<void>(faults::LinkFault&)>;
 using Links = std::function<Answer<std::vector<NetLink>>(const Operator&)>;
 
 Json json_of_link(const NetLink& link) {
+    if (link.requests) {
+        return Json{{"from", "clients"}, {"to", link.from}};
+    }
     return Json{{"from", link.from}, {"to", link.to ? Json(*link.to) : Json("clients")}};
 }
 
@@ -115,11 +118,16 @@ Answer<Exit> show(const Globals& globals) {
         }
         const auto said = nlohmann::json::parse(told->front().answer, nullptr, false);
         const auto faults = faults_of_answer(question.replica, told->front().answer);
-        for (std::size_t i = 0; faults && i < said["links"].size(); ++i) {
-            const auto& each = said["links"][i];
+        // Requests have a row while they suffer.
+        const NetLink heard{question.replica, std::nullopt, true};
+        const bool with_requests = faults && faults->contains(heard) && !faults->at(heard).none();
+        for (std::size_t i = 0; faults && i < said["links"].size() + (with_requests ? 1 : 0); ++i) {
+            const bool is_heard = i == said["links"].size();
+            const auto& each = is_heard ? said["requests"] : said["links"][i];
             const std::string words = each["fault"].get<std::string>();
+            const bool to_peer = !is_heard && !each["to"].is_string();
             const NetLink link{question.replica,
-                               each["to"].is_string() ? std::nullopt : std::optional(each["to"].get<std::uint16_t>())};
+                               to_peer ? std::optional(each["to"].get<std::uint16_t>()) : std::nullopt, is_heard};
             Json entry = json_of_link(link);
             entry["fault"] = words.empty() ? Json("none") : Json(words);
             std::vector<std::string> row = {link_text(link), words.empty() ? "-" : words};
@@ -189,7 +197,8 @@ Links between(const std::shared_ptr<NetOptions>& options) {
 }
 
 void add_ends(CLI::App* command, NetOptions& options, bool required = true) {
-    command->add_option("a", options.a, "Replicas: 0, or 0,1, or all")->required(required);
+    command->add_option("a", options.a, "Replicas: 0, or 0,1, or all; or clients, which is about their requests")
+        ->required(required);
     command->add_option("b", options.b, "Replicas; or clients, which is about answers to clients")->required(required);
     command->add_flag("--one-way", options.one_way, "Only from A to B; default: both ways");
 }

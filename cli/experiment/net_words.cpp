@@ -36,11 +36,12 @@ void add_both(std::set<NetLink>& links, std::uint16_t a, std::uint16_t b, bool o
 
 Answer<std::vector<NetLink>> links_between(const std::string& a, const std::string& b, bool one_way,
                                            const ReplicaNumbers& replicas) {
-    const auto from = TRY(parse_replicas(a, replicas));
+    const bool requests = a == "clients";
+    const auto from = TRY(parse_replicas(requests ? b : a, replicas));
     std::set<NetLink> links;
-    if (b == "clients") {
+    if (requests || b == "clients") {
         for (const std::uint16_t id : from) {
-            links.insert({id, std::nullopt});
+            links.insert({id, std::nullopt, requests});
         }
         return std::vector<NetLink>(links.begin(), links.end());
     }
@@ -125,10 +126,11 @@ std::vector<Order> orders_for(const NetFaults& all) {
         if (done.contains(link)) {
             continue;
         }
-        faults::Links alike{{}, !link.to, fault};
+        faults::Links alike{{}, !link.to, fault, link.requests};
         for (const auto& [other, its_fault] : all) {
             // Links to clients are told apart from those to peers.
-            if (other.from == link.from && its_fault == fault && other.to.has_value() == link.to.has_value()) {
+            if (other.from == link.from && its_fault == fault && other.to.has_value() == link.to.has_value() &&
+                other.requests == link.requests) {
                 done.insert(other);
                 if (other.to) {
                     alike.to.push_back(*other.to);
@@ -157,10 +159,22 @@ std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string&
         const auto to = each["to"].is_string() ? std::nullopt : std::optional(each["to"].get<std::uint16_t>());
         faults[{from, to}] = *fault;
     }
+    // Release 0.1 has no such faults.
+    if (const auto heard = said.find("requests"); heard != said.end()) {
+        const bool sound = heard->is_object() && heard->contains("fault") && (*heard)["fault"].is_string();
+        const auto fault = faults::parse_link_fault(sound ? (*heard)["fault"].get<std::string>() : "?");
+        if (!fault) {
+            return std::nullopt;
+        }
+        faults[{from, std::nullopt, true}] = *fault;
+    }
     return faults;
 }
 
 std::string link_text(const NetLink& link) {
+    if (link.requests) {
+        return fmt::format("clients -> {}", link.from);
+    }
     return fmt::format("{} -> {}", link.from, link.to ? std::to_string(*link.to) : "clients");
 }
 

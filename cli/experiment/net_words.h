@@ -13,18 +13,16 @@
 
 namespace loyal::cli {
 
-// From one replica to another, or to all clients (none).
+// From one replica to another, or to all clients (none); with `requests`, from all clients to it.
 struct NetLink {
     std::uint16_t from = 0;
     std::optional<std::uint16_t> to;
-    friend bool operator==(const NetLink&, const NetLink&) = default;
-    friend bool operator<(const NetLink& a, const NetLink& b) {
-        return a.from != b.from ? a.from < b.from : a.to < b.to;
-    }
+    bool requests = false;
+    friend auto operator<=>(const NetLink&, const NetLink&) = default;
 };
 
-// The links between A and B ("0", "0,1", "all"; B also "clients"), both ways unless `one_way`. Exit 2 when there is
-// none.
+// The links between A and B ("0", "0,1", "all"), both ways unless `one_way`. One of them may be "clients": their
+// requests as A, answers to them as B. Exit 2 when there is none.
 [[nodiscard]] Answer<std::vector<NetLink>> links_between(const std::string& a, const std::string& b, bool one_way,
                                                          const ReplicaNumbers& replicas);
 // Groups between slashes: "0,1 / 2,3". Links between different groups; with `one_way` only from an earlier group to a
@@ -41,7 +39,7 @@ using NetFaults = std::map<NetLink, faults::LinkFault>;
 [[nodiscard]] std::vector<Order> orders_for(const NetFaults& all);
 // What a replica answered to `net show`; nothing when it makes no sense.
 [[nodiscard]] std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string& json);
-// "0 -> 1", "2 -> clients"
+// "0 -> 1", "2 -> clients", "clients -> 2"
 [[nodiscard]] std::string link_text(const NetLink& link);
 
 }  // namespace loyal::cli

@@ -30,7 +30,8 @@ class Amnesia final : public FaultModel {
 
 }  // namespace
 
-const BehaviourKind traitors::amnesia{
-    {"amnesia", "", "forgets its votes and promises at every restart", Special::acts_at_restart}, make<Amnesia>};
+const BehaviourKind traitors::amnesia{{"amnesia", "", "forgets its votes and promises at every restart",
+                                       "forgets its votes at a restart", "", Special::acts_at_restart},
+                                      make<Amnesia>};
 
 }  // namespace loyal::faults

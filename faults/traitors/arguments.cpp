@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <vector>
 
 #include "faults/fault.h"
@@ -71,6 +72,19 @@ Result<void> check_offset(const std::string& argument) {
 
 Result<void> check_probability(const std::string& argument) {
     return form_of(parse_probability(argument));
+}
+
+Result<void> check_share(const std::string& argument) {
+    return form_of(parse_share_percent(argument));
+}
+
+Result<std::uint64_t> parse_share_percent(std::string_view text) {
+    double share = 0.8;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), share);
+    if (!text.empty() && (error != std::errc() || end != text.data() + text.size() || !(share >= 0 && share <= 10))) {
+        return fail(Errc::invalid_argument, quoted(text) + " is no share of the time-out; write 0 to 10, as in 0.8");
+    }
+    return static_cast<std::uint64_t>(std::lround(share * 100));
 }
 
 Result<std::set<ReplicaId>> ids_of(const FaultContext& context, const std::string& argument) {

@@ -18,6 +18,7 @@ namespace loyal::faults {
 [[nodiscard]] Result<void> check_clients(const std::string& argument);  // "all", or names and ids between commas
 [[nodiscard]] Result<void> check_offset(const std::string& argument);
 [[nodiscard]] Result<void> check_probability(const std::string& argument);
+[[nodiscard]] Result<void> check_share(const std::string& argument);
 
 // ---- In a cluster
 // Each a replica of it, and another than the one that is told.
@@ -26,6 +27,8 @@ namespace loyal::faults {
 [[nodiscard]] Result<std::int64_t> parse_offset_ms(std::string_view text);
 // Above 0, at most 1.
 [[nodiscard]] Result<double> parse_probability(std::string_view text);
+// Of the others' patience, in percent: "0.5"; empty: what just leaves time for two rounds of votes.
+[[nodiscard]] Result<std::uint64_t> parse_share_percent(std::string_view text);
 // The clients that a word means: a name of cluster.toml, or the first hexadecimal digits of an id.
 [[nodiscard]] Result<std::set<consensus::ClientId>> clients_named(const FaultContext& context, std::string_view word);
 

@@ -21,7 +21,8 @@ class BadMemory final : public FaultModel {
 
 }  // namespace
 
-const BehaviourKind traitors::bad_memory{{"bad-memory", "", "is correct, but one bit of what it computed flips, once"},
-                                         make<BadMemory>};
+const BehaviourKind traitors::bad_memory{
+    {"bad-memory", "", "is correct, but one bit of what it computed flips, once", "has a faulty memory chip"},
+    make<BadMemory>};
 
 }  // namespace loyal::faults

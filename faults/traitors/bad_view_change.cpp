@@ -243,6 +243,8 @@ std::vector<PeerSend> BadViewChange::to_peer(PeerSend send) {
 }  // namespace
 
 const BehaviourKind traitors::bad_view_change{
-    {"bad-view-change", "", "lies in view changes: false locks, huge views, broken NEWVIEWs"}, make<BadViewChange>};
+    {"bad-view-change", "", "lies in view changes: false locks, huge views, broken NEWVIEWs",
+     "lies when the leader changes"},
+    make<BadViewChange>};
 
 }  // namespace loyal::faults

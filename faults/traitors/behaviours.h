@@ -1,7 +1,7 @@
 // How a behaviour makes itself known. A new one is a file of this folder and a line in list.inc:
 //
 //     namespace { class Lazy final : public FaultModel { ... }; }
-//     const BehaviourKind traitors::lazy{{"lazy", "", "does nothing in time"}, make<Lazy>};
+//     const BehaviourKind traitors::lazy{{"lazy", "", "does nothing in time", "dawdles"}, make<Lazy>};
 //
 // Private to faults.
 #pragma once

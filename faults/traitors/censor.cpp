@@ -108,6 +108,9 @@ Result<std::unique_ptr<FaultModel>> make_censor(const FaultContext& context, con
 }  // namespace
 
 const BehaviourKind traitors::censor{
-    {"censor", "client:CLIENT|key:PREFIX", "leaves out a client, or keys with a prefix"}, make_censor, check_victim};
+    {"censor", "client:CLIENT|key:PREFIX", "leaves out a client, or keys with a prefix", "leaves some wishes out",
+     "key:meeting"},
+    make_censor,
+    check_victim};
 
 }  // namespace loyal::faults

@@ -45,6 +45,8 @@ Result<std::unique_ptr<FaultModel>> make_clock_lie(const FaultContext&, const st
 }  // namespace
 
 const BehaviourKind traitors::clock_lie{
-    {"clock-lie", "OFFSET", "has a clock that is wrong by +10s, -1h, ..."}, make_clock_lie, check_offset};
+    {"clock-lie", "OFFSET", "has a clock that is wrong by +10s, -1h, ...", "lies about the time", "+10s"},
+    make_clock_lie,
+    check_offset};
 
 }  // namespace loyal::faults

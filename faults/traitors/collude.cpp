@@ -204,7 +204,8 @@ Result<std::unique_ptr<FaultModel>> make_collude(const FaultContext& context, co
 }  // namespace
 
 const BehaviourKind traitors::collude{
-    {"collude", "IDS", "splits the others together with these replicas, whose keys it has", Special::needs_keys},
+    {"collude", "IDS", "splits the others together with these replicas, whose keys it has", "plots with a friend", "",
+     Special::needs_keys},
     make_collude,
     check_ids};
 

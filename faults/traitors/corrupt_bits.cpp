@@ -50,6 +50,8 @@ Result<std::unique_ptr<FaultModel>> make_corrupt_bits(const FaultContext& contex
 }  // namespace
 
 const BehaviourKind traitors::corrupt_bits{
-    {"corrupt-bits", "P", "flips each bit that it sends with probability P"}, make_corrupt_bits, check_probability};
+    {"corrupt-bits", "P", "flips each bit that it sends with probability P", "garbles what it says", "0.001"},
+    make_corrupt_bits,
+    check_probability};
 
 }  // namespace loyal::faults

@@ -104,6 +104,7 @@ TraitorActions DoubleVote::tick(std::uint64_t) {
 
 }  // namespace
 
-const BehaviourKind traitors::double_vote{{"double-vote", "", "votes for two blocks at once"}, make<DoubleVote>};
+const BehaviourKind traitors::double_vote{{"double-vote", "", "votes for two blocks at once", "votes for both sides"},
+                                          make<DoubleVote>};
 
 }  // namespace loyal::faults

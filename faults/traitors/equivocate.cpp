@@ -75,6 +75,8 @@ std::vector<PeerSend> Equivocate::votes_for(ReplicaId to, const Vote& vote) {
 }  // namespace
 
 const BehaviourKind traitors::equivocate{
-    {"equivocate", "", "as primary, proposes different blocks to different replicas"}, make<Equivocate>};
+    {"equivocate", "", "as primary, proposes different blocks to different replicas",
+     "tells two stories when it leads"},
+    make<Equivocate>};
 
 }  // namespace loyal::faults

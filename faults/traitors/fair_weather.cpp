@@ -62,7 +62,8 @@ class FairWeather final : public FaultModel {
 }  // namespace
 
 const BehaviourKind traitors::fair_weather{
-    {"fair-weather", "", "does its part only while nobody else is behind, silent or changing the view"},
+    {"fair-weather", "", "does its part only while nobody else is behind, silent or changing the view",
+     "quits when it is needed"},
     make<FairWeather>};
 
 }  // namespace loyal::faults

@@ -125,8 +125,10 @@ Result<std::unique_ptr<FaultModel>> make_bad_checkpoint(const FaultContext& cont
 }  // namespace
 
 const BehaviourKind traitors::bad_checkpoint{
-    {"bad-checkpoint", "", "as primary, puts a false checkpoint into its blocks"}, make_bad_checkpoint};
-const BehaviourKind traitors::wrong_execution{{"wrong-execution", "", "computes something else than the others"},
-                                              make<WrongExecution>};
+    {"bad-checkpoint", "", "as primary, puts a false checkpoint into its blocks", "signs a false summary"},
+    make_bad_checkpoint};
+const BehaviourKind traitors::wrong_execution{
+    {"wrong-execution", "", "computes something else than the others", "miscalculates on purpose"},
+    make<WrongExecution>};
 
 }  // namespace loyal::faults

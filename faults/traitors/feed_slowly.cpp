@@ -207,7 +207,8 @@ TraitorActions FeedSlowly::tick(std::uint64_t now_ms) {
 }  // namespace
 
 const BehaviourKind traitors::feed_slowly{
-    {"feed-slowly", "", "gives whoever is behind one block at a time, to keep it from asking others"},
+    {"feed-slowly", "", "gives whoever is behind one block at a time, to keep it from asking others",
+     "keeps stragglers behind"},
     make<FeedSlowly>};
 
 }  // namespace loyal::faults

@@ -102,6 +102,7 @@ PeerMessage Flood::relay(std::uint64_t draw) const {
 
 }  // namespace
 
-const BehaviourKind traitors::flood{{"flood", "", "sends valid-looking junk, as much as it may"}, make<Flood>};
+const BehaviourKind traitors::flood{
+    {"flood", "", "sends valid-looking junk, as much as it may", "floods everybody with junk"}, make<Flood>};
 
 }  // namespace loyal::faults

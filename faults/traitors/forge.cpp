@@ -202,7 +202,7 @@ PeerMessage Forge::request() const {
 
 }  // namespace
 
-const BehaviourKind traitors::forge{{"forge", "", "sends messages in others' names and with bad signatures"},
-                                    make<Forge>};
+const BehaviourKind traitors::forge{
+    {"forge", "", "sends messages in others' names and with bad signatures", "fakes others' signatures"}, make<Forge>};
 
 }  // namespace loyal::faults

@@ -93,7 +93,8 @@ TraitorActions HoardLock::tick(std::uint64_t now_ms) {
 }  // namespace
 
 const BehaviourKind traitors::hoard_lock{
-    {"hoard-lock", "", "as primary, keeps the proof of a block to itself until the others have left it behind"},
+    {"hoard-lock", "", "as primary, keeps the proof of a block to itself until the others have left it behind",
+     "sits on a decision"},
     make<HoardLock>};
 
 }  // namespace loyal::faults

@@ -3,18 +3,18 @@
 // somebody else. Questions, heartbeats and readings of clocks come in time.
 #include <algorithm>
 
+#include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 
 namespace loyal::faults {
 namespace {
 
-constexpr std::uint64_t patience_percent = 80;
 constexpr std::size_t late_messages_max = 4096;  // then the next leave at once
 
 class LastMinute final : public FaultModel {
  public:
-    explicit LastMinute(const FaultContext& context)
+    LastMinute(const FaultContext& context, std::uint64_t patience_percent)
         : vote_ms_(context.progress_min_ms * patience_percent / 100),
           answer_ms_(context.heartbeat_ms * patience_percent / 100) {}
 
@@ -60,9 +60,16 @@ class LastMinute final : public FaultModel {
     std::multimap<std::uint64_t, PeerSend> held_;
 };
 
+Result<std::unique_ptr<FaultModel>> make_last_minute(const FaultContext& context, const std::string& argument) {
+    const std::uint64_t percent = TRY(parse_share_percent(argument));
+    return std::make_unique<LastMinute>(context, percent);
+}
+
 }  // namespace
 
 const BehaviourKind traitors::last_minute{
-    {"last-minute", "", "votes and answers just before the others' patience ends"}, make<LastMinute>};
+    {"last-minute", "[SHARE]", "votes and answers just before the others' patience ends", "answers at the last moment"},
+    make_last_minute,
+    check_share};
 
 }  // namespace loyal::faults

@@ -208,7 +208,7 @@ Result<std::unique_ptr<FaultModel>> make_lie_to_clients(const FaultContext& cont
 }  // namespace
 
 const BehaviourKind traitors::lie_to_clients{
-    {"lie-to-clients", "[CLIENTS]", "answers all or these clients with wrong values and outcomes"},
+    {"lie-to-clients", "[CLIENTS]", "answers all or these clients with wrong values and outcomes", "lies to people"},
     make_lie_to_clients,
     check_clients};
 

@@ -86,7 +86,8 @@ class PlantBlocks final : public FaultModel {
 }  // namespace
 
 const BehaviourKind traitors::plant_blocks{
-    {"plant-blocks", "", "votes for unknown blocks, and gives whoever asks for them some that nothing ever drops"},
+    {"plant-blocks", "", "votes for unknown blocks, and gives whoever asks for them some that nothing ever drops",
+     "votes for made-up entries"},
     make<PlantBlocks>};
 
 }  // namespace loyal::faults

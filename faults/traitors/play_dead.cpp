@@ -19,6 +19,7 @@ class PlayDead final : public FaultModel {
 }  // namespace
 
 const BehaviourKind traitors::play_dead{
-    {"play-dead", "", "does its part, and tells the others that it takes none and hears nobody"}, make<PlayDead>};
+    {"play-dead", "", "does its part, and tells the others that it takes none and hears nobody", "pretends to be ill"},
+    make<PlayDead>};
 
 }  // namespace loyal::faults

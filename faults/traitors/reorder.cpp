@@ -56,7 +56,8 @@ class Reorder final : public FaultModel {
 
 }  // namespace
 
-const BehaviourKind traitors::reorder{{"reorder", "", "as primary, orders late requests before early ones"},
-                                      make<Reorder>};
+const BehaviourKind traitors::reorder{
+    {"reorder", "", "as primary, orders late requests before early ones", "lets late wishes jump the queue"},
+    make<Reorder>};
 
 }  // namespace loyal::faults

@@ -80,6 +80,7 @@ class Replay final : public FaultModel {
 
 }  // namespace
 
-const BehaviourKind traitors::replay{{"replay", "", "sends old messages of all replicas again"}, make<Replay>};
+const BehaviourKind traitors::replay{{"replay", "", "sends old messages of all replicas again", "repeats old messages"},
+                                     make<Replay>};
 
 }  // namespace loyal::faults

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 
@@ -12,13 +13,11 @@ namespace {
 
 using consensus::Height;
 
-// Left of the time-out for two vote rounds: a commit re-arms it (T1).
-constexpr std::uint64_t delay_percent = 80;
 constexpr std::size_t messages_held_max = 4096;  // messages; then the oldest leave early
 
 class SlowPrimary final : public FaultModel {
  public:
-    explicit SlowPrimary(const FaultContext& context)
+    SlowPrimary(const FaultContext& context, std::uint64_t delay_percent)
         : context_(context), delay_ms_(context.progress_min_ms * delay_percent / 100) {}
 
     [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override;
@@ -104,9 +103,17 @@ TraitorActions SlowPrimary::tick(std::uint64_t now_ms) {
     return actions;
 }
 
+Result<std::unique_ptr<FaultModel>> make_slow_primary(const FaultContext& context, const std::string& argument) {
+    const std::uint64_t percent = TRY(parse_share_percent(argument));
+    return std::make_unique<SlowPrimary>(context, percent);
+}
+
 }  // namespace
 
 const BehaviourKind traitors::slow_primary{
-    {"slow-primary", "", "as primary, proposes just before the others' patience ends"}, make<SlowPrimary>};
+    {"slow-primary", "[SHARE]", "as primary, proposes just before the others' patience ends",
+     "leads as slowly as it dares"},
+    make_slow_primary,
+    check_share};
 
 }  // namespace loyal::faults

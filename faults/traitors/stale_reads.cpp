@@ -76,7 +76,7 @@ std::vector<wire::ReplicaMessage> StaleReads::to_client(const consensus::ClientI
 
 }  // namespace
 
-const BehaviourKind traitors::stale_reads{{"stale-reads", "", "answers reads with what they returned long ago"},
-                                          make<StaleReads>};
+const BehaviourKind traitors::stale_reads{
+    {"stale-reads", "", "answers reads with what they returned long ago", "answers with old values"}, make<StaleReads>};
 
 }  // namespace loyal::faults

@@ -14,6 +14,40 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t violations_per_check_max = 20;
+constexpr std::size_t companions_max = 8;  // of a decisive operation
+
+double moment_of(const Record& record, std::uint64_t ns) {
+    return (static_cast<double>(ns) - static_cast<double>(record.start_ns)) * 1e-9;
+}
+
+// When the replica had executed that height: exactly where that was seen, otherwise by the next look at it.
+std::optional<double> executed_at(const Record& record, std::uint16_t replica, std::uint64_t height) {
+    for (const Fact& fact : record.facts) {
+        if (fact.what == "wrote" && fact.who == replica && number_in(fact, "height") == static_cast<double>(height)) {
+            return fact.at_s;
+        }
+    }
+    for (const Sample& sample : record.samples) {
+        if (sample.up && sample.replica == replica && sample.executed >= height) {
+            return sample.at_s;
+        }
+    }
+    return std::nullopt;
+}
+
+// When a second state of that height came to be.
+double parted_at(const Record& record, const std::map<std::string, std::vector<std::uint16_t>>& camps,
+                 std::uint64_t height) {
+    std::vector<double> firsts;
+    for (const auto& [digest, members] : camps) {
+        firsts.push_back(record.end_s);
+        for (const std::uint16_t replica : members) {
+            firsts.back() = std::min(firsts.back(), executed_at(record, replica, height).value_or(record.end_s));
+        }
+    }
+    std::sort(firsts.begin(), firsts.end());
+    return firsts.at(1);
+}
 
 bool is_correct(const Record& record, std::uint16_t replica) {
     return std::find(record.traitors.begin(), record.traitors.end(), replica) == record.traitors.end();
@@ -79,24 +113,66 @@ void add_reading(const Record& record, const std::string& key, std::vector<sim::
 }
 
 std::string shown(const std::optional<std::string>& value) {
+    // Values are padded with dots (Load): nobody wants to read these.
     return value ? fmt::format("\"{}\"", value->substr(0, value->find_last_not_of('.') + 1)) : "nothing";
 }
 
-// Values are padded with dots (Load): nobody wants to read these.
-std::string without_padding(const std::string& text) {
-    std::string out;
-    for (std::size_t i = 0; i < text.size();) {
-        std::size_t dots = i;
-        while (dots < text.size() && text[dots] == '.') {
-            ++dots;
-        }
-        if (dots - i > 3) {
-            i = dots;
-        } else {
-            out += text[i++];
+std::string deed_of(const Operation& operation) {
+    if (operation.op == "get") {
+        return "read " + shown(operation.out);
+    }
+    if (operation.op == "cas") {
+        return operation.applied.value_or(true)
+                   ? fmt::format("changed {} to {}", shown(operation.expect), shown(operation.value))
+                   : fmt::format("was told that the value is not {}", shown(operation.expect));
+    }
+    return operation.op == "put"              ? "wrote " + shown(operation.value)
+           : operation.applied.value_or(true) ? "deleted it"
+                                              : "found nothing to delete";
+}
+
+// Of the operations of one key, those that were asked last before `until_ns`.
+void add_companions(const Record& record, std::vector<std::size_t> others, std::uint64_t until_ns, Violation& to) {
+    std::erase_if(others, [&](std::size_t i) {
+        return record.operations[i].call_ns > until_ns || std::count(to.operations.begin(), to.operations.end(), i) > 0;
+    });
+    std::stable_sort(others.begin(), others.end(), [&](std::size_t a, std::size_t b) {
+        return record.operations[a].call_ns < record.operations[b].call_ns;
+    });
+    const auto count = static_cast<std::ptrdiff_t>(std::min(others.size(), companions_max));
+    to.operations.insert(to.operations.end(), others.end() - count, others.end());
+}
+
+// What a store threw away as older, although it was asked after the answer to what it kept.
+void find_thrown_away(const Record& record, Finding& finding) {
+    std::map<std::pair<std::string, std::string>, std::size_t> writers;
+    for (std::size_t i = 0; i < record.operations.size(); ++i) {
+        if (const Operation& operation = record.operations[i]; effect_of(operation) == Effect::yes && operation.value) {
+            writers[{operation.key, *operation.value}] = i;
         }
     }
-    return out;
+    for (const Fact& fact : record.facts) {
+        const std::string key = text_in(fact, "key");
+        const auto lost = writers.find({key, text_in(fact, "value")}),
+                   kept = writers.find({key, text_in(fact, "kept")});
+        if (fact.what != "dropped" || lost == writers.end() || kept == writers.end() ||
+            record.operations[kept->second].ret_ns >= record.operations[lost->second].call_ns) {
+            continue;
+        }
+        finding.held = false;
+        if (finding.violations.size() < violations_per_check_max) {
+            const Operation& write = record.operations[lost->second];
+            finding.violations.push_back(
+                {Property::durable,
+                 fmt::format("{} of client {} was acknowledged and never stored: {} kept the older {}",
+                             shown(write.value), write.client, key, shown(record.operations[kept->second].value)),
+                 {},
+                 key,
+                 {},
+                 {lost->second, kept->second},
+                 moment_of(record, write.ret_ns)});
+        }
+    }
 }
 
 std::string short_digest(const std::string& digest) {
@@ -135,12 +211,7 @@ Finding check_agreement(const Record& record) {
         }
         violation.text = fmt::format("correct replicas have executed height {} to different states: {}", height,
                                      fmt::join(words, "; "));
-        for (const Sample& sample : record.samples) {
-            if (sample.up && sample.executed >= height && is_correct(record, sample.replica)) {
-                violation.at_s = sample.at_s;
-                break;
-            }
-        }
+        violation.at_s = parted_at(record, camps, height);
         finding.violations.push_back(std::move(violation));
     }
     return finding;
@@ -165,17 +236,27 @@ Finding check_linearizability(const Record& record) {
             continue;
         }
         finding.held = false;
-        if (finding.violations.size() >= violations_per_check_max) {
-            continue;
-        }
         Violation violation;
         violation.property = Property::linearizable;
         violation.key = key;
-        violation.text = fmt::format("no order of the operations on {} explains what clients saw: {}", key,
-                                     without_padding(result.why));
-        violation.operations = kept;
+        std::string deed;
+        std::uint64_t until_ns = UINT64_MAX;
+        if (result.decisive < kept.size()) {
+            const Operation& decisive = record.operations[kept[result.decisive]];
+            deed = fmt::format("client {} {}", decisive.client, deed_of(decisive));
+            until_ns = decisive.ret_ns;
+            violation.operations = {kept[result.decisive]};
+        } else {
+            deed = "the reading at the end found " + shown(history.back().out);
+        }
+        violation.at_s = until_ns == UINT64_MAX ? record.end_s : moment_of(record, until_ns);
+        violation.text = fmt::format("{}, and no order of the operations on {} explains that", deed, key);
+        add_companions(record, kept, until_ns, violation);
         finding.violations.push_back(std::move(violation));
     }
+    std::stable_sort(finding.violations.begin(), finding.violations.end(),
+                     [](const Violation& a, const Violation& b) { return a.at_s < b.at_s; });
+    finding.violations.resize(std::min(finding.violations.size(), violations_per_check_max));
     if (!finding.held && !undecided && !record.operations.empty()) {
         finding.held = true;
     }
@@ -184,6 +265,7 @@ Finding check_linearizability(const Record& record) {
 
 Finding check_durability(const Record& record) {
     Finding finding;
+    find_thrown_away(record, finding);
     std::size_t unread = 0;
     for (const auto& [key, indices] : by_key(record)) {
         // The acknowledged change that began last: whatever the key holds now was written by it or by one that was not
@@ -222,6 +304,7 @@ Finding check_durability(const Record& record) {
             violation.property = Property::durable;
             violation.key = key;
             violation.operations = {newest_index};
+            violation.at_s = record.end_s;
             violation.text = fmt::format(
                 "{} holds {} at the end, but {} of client {} was acknowledged and nothing that came with or after it "
                 "wrote that",
@@ -259,7 +342,8 @@ Finding check_once(const Record& record) {
             Violation violation;
             violation.property = Property::once;
             violation.key = key;
-            violation.operations = indices;
+            violation.at_s = record.end_s;
+            add_companions(record, indices, UINT64_MAX, violation);
             violation.text =
                 fmt::format("{} was changed {} times, but {} changes were acknowledged{}", key, version->second, surely,
                             perhaps > 0 ? fmt::format(" and {} may have taken effect", perhaps) : "");

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "lab/judge/checks.h"
+#include "lab/judge/measures.h"
 
 namespace loyal::lab {
 
@@ -26,7 +27,7 @@ double seconds_of(const Record& record, std::uint64_t ns) {
 double last_step_s(const Scenario& scenario) {
     double last = 0;
     for (const Step& step : scenario.steps) {
-        last = std::max(last, step.at_s + lasts_s(step));
+        last = errand_of(step) != nullptr ? last : std::max(last, step.at_s + lasts_s(step));
     }
     return last;
 }
@@ -144,7 +145,83 @@ void judge_liveness(const Scenario& scenario, const Record& record, Verdict& ver
     }
 }
 
+// Without callers there is no steady load to look for gaps in: whatever a person asked was answered, or not.
+void judge_errands(const Scenario& scenario, const Record& record, Verdict& verdict) {
+    std::map<std::uint16_t, double> asked_s;
+    std::optional<double> in_vain_s;
+    for (const Fact& fact : record.facts) {
+        if (fact.what == "asks") {
+            asked_s[fact.who] = fact.at_s;
+        } else if (fact.what == "told") {
+            const std::string outcome = text_in(fact, "outcome");
+            const bool answered = outcome != "unknown" && outcome != "failed" && fact.at_s <= scenario.times.total();
+            in_vain_s = answered || in_vain_s ? in_vain_s : asked_s[fact.who];
+            verdict.longest_gap_s = std::max(verdict.longest_gap_s, fact.at_s - asked_s[fact.who]);
+            asked_s.erase(fact.who);
+        }
+    }
+    in_vain_s = in_vain_s || asked_s.empty() ? in_vain_s : asked_s.begin()->second;
+    verdict.live = !in_vain_s;
+    if (in_vain_s && scenario.expect.live) {
+        verdict.violations.push_back({Property::live,
+                                      fmt::format("what was asked at {:.2f} s got no answer", *in_vain_s),
+                                      {},
+                                      {},
+                                      {},
+                                      {},
+                                      in_vain_s});
+    }
+}
+
+// Answers are no sign of life where too few replicas are left to decide anything: only liars can have given them.
+void judge_halts(const Record& record, Verdict& verdict) {
+    std::map<std::uint16_t, double> halted_s;
+    for (const Sample& sample : record.samples) {
+        if (sample.role == "halted") {
+            halted_s.try_emplace(sample.replica, sample.at_s);
+        } else if (sample.up) {
+            halted_s.erase(sample.replica);
+        }
+    }
+    if (halted_s.size() + record.q <= record.n || verdict.live == false) {
+        return;
+    }
+    Violation violation;
+    violation.property = Property::live;
+    for (const auto& [replica, at_s] : halted_s) {
+        violation.replicas.push_back(replica);
+        violation.at_s = std::max(violation.at_s.value_or(0), at_s);
+    }
+    violation.text = fmt::format("{} of {} replicas have halted: no quorum is left", halted_s.size(), record.n);
+    verdict.live = false;
+    verdict.violations.push_back(std::move(violation));
+}
+
+void count_costs(const Record& record, Verdict& verdict) {
+    for (const Sample& sample : record.samples) {
+        if (sample.up && std::count(record.traitors.begin(), record.traitors.end(), sample.replica) == 0) {
+            verdict.view_changes = std::max(verdict.view_changes, sample.view);
+        }
+    }
+    if (verdict.ops > 0) {
+        verdict.messages_per_op = static_cast<double>(record.costs.messages) / static_cast<double>(verdict.ops);
+    }
+}
+
 // ---- What was expected
+
+void expect_bounds(const Scenario& scenario, Verdict& verdict) {
+    for (const Bound& bound : scenario.expect.bounds) {
+        const std::optional<double> value = measure(verdict, bound.measure);
+        if (!value) {
+            verdict.reasons.push_back(
+                fmt::format("{} could not be measured: nothing was answered then", bound.measure));
+        } else if (const bool low = bound.min && *value < *bound.min; low || (bound.max && *value > *bound.max)) {
+            verdict.reasons.push_back(fmt::format("{} was {:.4g}, and expected to be at {} {}", bound.measure, *value,
+                                                  low ? "least" : "most", low ? *bound.min : *bound.max));
+        }
+    }
+}
 
 void expect_safety(const Scenario& scenario, Verdict& verdict) {
     struct Named {
@@ -178,10 +255,12 @@ void expect_safety(const Scenario& scenario, Verdict& verdict) {
 
 void expect_liveness(const Scenario& scenario, const Record& record, Verdict& verdict) {
     const Expectation& expect = scenario.expect;
-    if (!expect.violated.empty()) {
+    if (!expect.violated.empty() || expect.live_is_open) {
         return;  // without agreement, whether it still answers says nothing
     }
-    if (expect.live && !verdict.live.value_or(false)) {
+    if (expect.live && !verdict.live.value_or(false) && scenario.workload.clients == 0) {
+        verdict.reasons.emplace_back("somebody got no answer");
+    } else if (expect.live && !verdict.live.value_or(false)) {
         verdict.reasons.push_back(
             verdict.recovery_s
                 ? fmt::format("operations did not go on as expected: recovery took {:.2f} s, the longest gap was "
@@ -223,7 +302,8 @@ void expect_evidence(const Scenario& scenario, const Record& record, Verdict& ve
 bool is_undecided(const Scenario& scenario, const Verdict& verdict) {
     // A property that is expected to hold, and that nobody could look at. Without progress there may be nothing to
     // read.
-    const bool asks_all = scenario.expect.violated.empty() && scenario.expect.live;
+    const bool asks_all = scenario.expect.violated.empty() && scenario.expect.live && !scenario.expect.live_is_open &&
+                          scenario.workload.clients > 0;
     return asks_all && (!verdict.agreement || !verdict.linearizable || !verdict.durable);
 }
 
@@ -261,27 +341,39 @@ Verdict judge(const Scenario& scenario, const Record& record) {
     };
     take(check_agreement(record), verdict.agreement);
     take(check_linearizability(record), verdict.linearizable);
-    take(check_durability(record), verdict.durable);
-    take(check_once(record), verdict.once);
-    judge_liveness(scenario, record, verdict);
+    if (!record.unfinished) {
+        take(check_durability(record), verdict.durable);
+        take(check_once(record), verdict.once);
+        (scenario.workload.clients == 0 ? judge_errands : judge_liveness)(scenario, record, verdict);
+        judge_halts(record, verdict);
+    }
     verdict.before = numbers_of(record, 0, record.during_from_s);
     verdict.during = numbers_of(record, record.during_from_s, record.during_to_s);
     verdict.after = numbers_of(record, record.during_to_s, scenario.times.total());
     verdict.ops = static_cast<std::uint64_t>(
         std::count_if(record.operations.begin(), record.operations.end(),
                       [](const Operation& each) { return each.status == Operation::Status::ok; }));
+    verdict.trace_hash = record.trace_hash;
+    count_costs(record, verdict);
+    if (record.unfinished) {
+        verdict.reasons = record.failures;
+        return verdict;
+    }
 
     expect_safety(scenario, verdict);
+    expect_bounds(scenario, verdict);
     expect_liveness(scenario, record, verdict);
     expect_evidence(scenario, record, verdict);
     verdict.outcome = verdict.reasons.empty() ? Outcome::as_expected : Outcome::violated;
-    if (!record.failures.empty() || verdict.before.ok < operations_min ||
-        (verdict.reasons.empty() && is_undecided(scenario, verdict))) {
+    // Where the end is open, a step may come before anything was measured.
+    const bool measured =
+        verdict.before.ok >= operations_min || scenario.workload.clients == 0 || scenario.expect.live_is_open;
+    if (!record.failures.empty() || !measured || (verdict.reasons.empty() && is_undecided(scenario, verdict))) {
         verdict.outcome = Outcome::inconclusive;
         for (const std::string& failure : record.failures) {
             verdict.reasons.push_back("the run went wrong: " + failure);
         }
-        if (verdict.before.ok < operations_min) {
+        if (!measured) {
             verdict.reasons.push_back(
                 fmt::format("only {} operations were answered before the faults", verdict.before.ok));
         } else if (is_undecided(scenario, verdict)) {
@@ -291,11 +383,11 @@ Verdict judge(const Scenario& scenario, const Record& record) {
     return verdict;
 }
 
-std::vector<Event> violation_events(const Verdict& verdict) {
+std::vector<Event> violation_events(const Verdict& verdict, double end_s) {
     std::vector<Event> events;
     for (const Violation& violation : verdict.violations) {
         const auto kind = violation.property == Property::live ? Event::Kind::stall : Event::Kind::violation;
-        events.push_back({violation.at_s.value_or(0), kind, std::nullopt, violation.text});
+        events.push_back({violation.at_s.value_or(end_s), kind, std::nullopt, violation.text});
     }
     return events;
 }

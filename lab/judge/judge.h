@@ -12,6 +12,6 @@ namespace loyal::lab {
 
 // Findings are also added to the record's events by whoever shows them (violation_events).
 [[nodiscard]] Verdict judge(const Scenario& scenario, const Record& record);
-[[nodiscard]] std::vector<Event> violation_events(const Verdict& verdict);
+[[nodiscard]] std::vector<Event> violation_events(const Verdict& verdict, double end_s);
 
 }  // namespace loyal::lab

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "sim/cue.h"
+
 namespace loyal::lab {
 
 // What one replica said of itself at a moment (several times a second), or that it could not be reached.
@@ -46,14 +48,40 @@ struct Event {
     std::string text;
 };
 
-// One protocol message between replicas, or between a replica and a client (ids from 1000).
+// A change in what somebody knows, or in what is true of them. Besides those of the simulator (sim/fact.h):
+//
+//  what      texts                                  numbers
+//  lies      fault, plain: in both kinds of words; empty: no more
+//  pause                                            ms
+//  skew      fault; empty: no more                  ms, of an offset or a jump
+//  disk      fault: slow, full, ..., lost; empty: no more
+//  link      fault; empty: no more                  to; cut, drop, delay. `who` or `to` may be all_clients
+//  split     fault, as its step has it
+//  healed    part: links, all
+//  dropped   key, value, kept                       stamp, kept_stamp: ms by their writers' clocks (the naive store)
+//  skip                                             messages, that are left out from here on
+struct Fact : sim::Fact {
+    double at_s = 0;
+};
+// Empty, and 0, where it has none of that name.
+[[nodiscard]] inline std::string text_in(const Fact& fact, const std::string& name) {
+    return fact.texts.contains(name) ? fact.texts.at(name) : "";
+}
+[[nodiscard]] inline double number_in(const Fact& fact, const std::string& name) {
+    return fact.numbers.contains(name) ? fact.numbers.at(name) : 0;
+}
+inline constexpr std::uint16_t all_clients = sim::first_client - 1;
+
+// One message. Parties are numbered as in sim/cue.h.
 struct Message {
     double sent_s = 0;
     std::optional<double> received_s;  // absent: lost, or not seen arriving
     std::uint16_t from = 0, to = 0;
     std::string kind;  // PROPOSE, VOTE, ...
     std::uint64_t view = 0, height = 0;
-    std::string detail;  // first bytes of block ids, "commit 12", ...
+    std::string detail;     // first bytes of block ids, "commit 12", ...
+    std::string says = {};  // the value that it is about, or an outcome
+    bool refused = false;   // it arrived, and did not decode or verify
 };
 
 // A line of history.jsonl.
@@ -95,7 +123,9 @@ struct Record {
     double load_until_s = 0;      // operations were begun until then, later than planned when recovery was waited for
     std::vector<Sample> samples;  // in order of time
     std::vector<Event> events;
-    std::vector<Message> messages;  // of the interesting moment only, bounded
+    std::vector<Message> messages;  // in order of sending; of a busy run those around what happened (moments.h)
+    std::uint64_t messages_left_out = 0;
+    std::vector<Fact> facts;  // in order of time
     std::vector<Operation> operations;
     // Digest of the state at each height that a replica was seen at, to compare at equal heights.
     std::map<std::uint64_t, std::map<std::uint16_t, std::string>> digests;
@@ -106,6 +136,8 @@ struct Record {
     std::vector<EvidenceFound> evidence;
     Costs costs;
     std::vector<std::string> failures;  // of the runner: a process that did not start, ...
+    bool unfinished = false;            // stopped, or still under way: what did not happen yet proves nothing
+    std::string trace_hash;             // simulator: equal for runs that are equal to the last event
 };
 
 }  // namespace loyal::lab

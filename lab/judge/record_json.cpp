@@ -150,14 +150,39 @@ Json json_of(const Message& message) {
             {"kind", bytes_json(message.kind)},
             {"view", message.view},
             {"height", message.height},
-            {"detail", bytes_json(message.detail)}};
+            {"detail", bytes_json(message.detail)},
+            {"says", bytes_json(message.says)},
+            {"refused", message.refused}};
 }
 
 Message message_of(const Json& json) {
-    return {json.at("sent").get<double>(),          optional_of<double>(json.at("received")),
-            json.at("from").get<std::uint16_t>(),   json.at("to").get<std::uint16_t>(),
-            bytes_of_json(json.at("kind")),         json.at("view").get<std::uint64_t>(),
-            json.at("height").get<std::uint64_t>(), bytes_of_json(json.at("detail"))};
+    return {json.at("sent").get<double>(),
+            optional_of<double>(json.at("received")),
+            json.at("from").get<std::uint16_t>(),
+            json.at("to").get<std::uint16_t>(),
+            bytes_of_json(json.at("kind")),
+            json.at("view").get<std::uint64_t>(),
+            json.at("height").get<std::uint64_t>(),
+            bytes_of_json(json.at("detail")),
+            bytes_of_json(json.value("says", Json(""))),
+            json.value("refused", false)};
+}
+
+Json json_of(const Fact& fact) {
+    Json texts = Json::object();
+    for (const auto& [name, text] : fact.texts) {
+        texts[name] = bytes_json(text);
+    }
+    return {{"at", fact.at_s}, {"what", fact.what}, {"who", fact.who}, {"texts", texts}, {"numbers", fact.numbers}};
+}
+
+Fact fact_of(const Json& json) {
+    Fact fact{{json.at("what").get<std::string>(), json.at("who").get<std::uint16_t>()}, json.at("at").get<double>()};
+    for (const auto& [name, text] : json.at("texts").items()) {
+        fact.texts[name] = bytes_of_json(text);
+    }
+    json.at("numbers").get_to(fact.numbers);
+    return fact;
 }
 
 Json json_of(const Operation& operation) {
@@ -281,6 +306,12 @@ Record read(const Json& json) {
     record.evidence = list_of(json.at("evidence"), evidence_of);
     record.costs = costs_of(json.at("costs"));
     record.failures = list_of(json.at("failures"), bytes_of_json);
+    // Release 0.1 wrote none of these.
+    record.load_until_s = json.value("load_until", 0.0);
+    record.messages_left_out = json.value("messages_left_out", std::uint64_t{0});
+    record.facts = list_of(json.value("facts", Json::array()), fact_of);
+    record.unfinished = json.value("unfinished", false);
+    record.trace_hash = json.value("trace_hash", "");
     return record;
 }
 
@@ -307,7 +338,12 @@ std::string record_to_json(const Record& record) {
                        {"read_back", read_back_json(record)},
                        {"evidence", list_json(record.evidence, json_of)},
                        {"costs", json_of(record.costs)},
-                       {"failures", list_json(record.failures, bytes_json)}};
+                       {"failures", list_json(record.failures, bytes_json)},
+                       {"load_until", record.load_until_s},
+                       {"messages_left_out", record.messages_left_out},
+                       {"facts", list_json(record.facts, json_of)},
+                       {"unfinished", record.unfinished},
+                       {"trace_hash", record.trace_hash}};
     return json.dump();
 }
 

@@ -13,6 +13,36 @@ const char* name_of(Outcome outcome) {
     return "inconclusive";
 }
 
+std::string summary_of(const Verdict& verdict) {
+    const std::pair<Held, const char*> all[] = {{verdict.agreement, "agreement"},
+                                                {verdict.linearizable, "linearizability"},
+                                                {verdict.durable, "durability"},
+                                                {verdict.once, "execution once"},
+                                                {verdict.live, "liveness"}};
+    std::string broken;
+    for (const auto& [held, name] : all) {
+        broken += held == false ? (broken.empty() ? "" : ", ") + std::string(name) : "";
+    }
+    switch (verdict.outcome) {
+        case Outcome::as_expected: return broken.empty() ? "as expected" : "as expected; broken: " + broken;
+        case Outcome::violated:
+            return broken.empty() ? "NOT as expected, though no property is broken"
+                                  : "NOT as expected; broken: " + broken;
+        case Outcome::inconclusive: break;
+    }
+    return "inconclusive";
+}
+
+const Violation* first_breach(const Verdict& verdict) {
+    const Violation* first = nullptr;
+    for (const Violation& violation : verdict.violations) {
+        if (violation.property != Property::live && (first == nullptr || violation.at_s < first->at_s)) {
+            first = &violation;
+        }
+    }
+    return first;
+}
+
 Outcome outcome_of(const std::vector<Run>& runs) {
     const auto any = [&](Outcome outcome) {
         return std::any_of(runs.begin(), runs.end(), [&](const Run& run) { return run.verdict.outcome == outcome; });

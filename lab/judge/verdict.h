@@ -11,6 +11,7 @@
 
 namespace loyal::lab {
 
+// `violated`: the scenario's expectation is; whether a property is, too, the verdict's fields tell.
 enum class Outcome : std::uint8_t { as_expected, violated, inconclusive };
 [[nodiscard]] const char* name_of(Outcome outcome);  // "as-expected", ...
 
@@ -24,7 +25,7 @@ struct Violation {
     std::optional<std::uint64_t> height;
     std::optional<std::string> key;
     std::vector<std::uint16_t> replicas;
-    std::vector<std::size_t> operations;  // indices in Record::operations
+    std::vector<std::size_t> operations;  // indices in Record::operations; the decisive one first
     std::optional<double> at_s;
 };
 
@@ -51,7 +52,14 @@ struct Verdict {
     std::vector<EvidenceFound> evidence;
     std::vector<Violation> violations;  // bounded: the first of each kind and key
     std::string waits_for;              // of the scenario
+    std::uint64_t view_changes = 0;     // the highest view that a correct replica was seen in
+    std::optional<double> messages_per_op;
+    std::string trace_hash;
 };
+// For people: "as expected; agreement is broken", "NOT as expected, though every property held".
+[[nodiscard]] std::string summary_of(const Verdict& verdict);
+// The earliest finding against safety; null: there is none.
+[[nodiscard]] const Violation* first_breach(const Verdict& verdict);
 
 // One run of one variant: all that a report needs.
 struct Run {

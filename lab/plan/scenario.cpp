@@ -1,8 +1,17 @@
 #include "lab/plan/scenario.h"
 
+#include <algorithm>
+#include <cctype>
 #include <set>
 
 namespace loyal::lab {
+
+std::string client_name_of(std::string_view person) {
+    std::string name(person);
+    std::transform(name.begin(), name.end(), name.begin(),
+                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    return name;
+}
 
 bool is_injection(const Step& step) {
     if (step.kind != Step::Kind::orders) {
@@ -24,13 +33,31 @@ const char* name_of(Property property) {
 }
 
 std::vector<std::uint16_t> Scenario::traitors() const {
-    std::set<std::uint16_t> ids;
+    std::set<std::uint16_t> ids(cluster.twins.begin(), cluster.twins.end());
     for (const Step& step : steps) {
-        if (fault_of<faults::Lies>(step) != nullptr) {
-            ids.insert(step.orders.front().who.ids.begin(), step.orders.front().who.ids.end());
+        const auto* lies = fault_of<faults::Lies>(step);
+        if (lies == nullptr) {
+            continue;
+        }
+        ids.insert(step.orders.front().who.ids.begin(), step.orders.front().who.ids.end());
+        for (const faults::Behaviour& behaviour : lies->behaviours) {
+            const auto friends = faults::parse_ids(behaviour.argument, cluster.replicas, "", "");
+            if (friends && has(faults::Lies{{behaviour}}, faults::Special::needs_keys)) {
+                ids.insert(friends->begin(), friends->end());
+            }
         }
     }
     return {ids.begin(), ids.end()};
+}
+
+std::vector<std::string> Scenario::peoples_keys() const {
+    std::set<std::string> keys;
+    for (const Step& step : steps) {
+        if (const sim::Errand* errand = errand_of(step); errand != nullptr && !errand->key.empty()) {
+            keys.insert(errand->key);
+        }
+    }
+    return {keys.begin(), keys.end()};
 }
 
 std::vector<Scenario> Scenario::runs() const {

@@ -5,6 +5,7 @@
 // Plain values; the functions are pure but for load_scenario, which reads a file.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -15,6 +16,8 @@
 #include "config/cluster.h"
 #include "consensus/quorum.h"
 #include "faults/order.h"
+#include "lab/plan/lesson.h"
+#include "sim/cue.h"
 
 namespace loyal::lab {
 
@@ -32,6 +35,8 @@ struct ClusterShape {
     config::CrashMode crash_mode = config::CrashMode::recovery;
     Store store = Store::loyal;
     Timing timing = Timing::partial;
+    std::uint64_t delay_ms = 0;             // simulator: every message takes so long; 0: as within one rack
+    std::vector<std::uint16_t> twins;       // simulator: these run twice, with one key
     std::uint64_t checkpoint_interval = 0;  // blocks; 0: as a new cluster has it
     config::Timers timers;  // tenure 0 unless the file says otherwise: the primary stays who it is until it is deposed
 
@@ -46,9 +51,12 @@ enum class CasBy : std::uint8_t {
 };
 
 // Concurrent callers that ask again as soon as they are answered (closed loop), or at a rate, in turn. All of them sign
-// in with one key. Every value that is written is a new one, so that a read tells which write it saw.
+// in with one of two keys. Every value that is written is a new one, so that a read tells which write it saw.
 struct Workload {
     std::uint16_t clients = 4;
+    // Clients besides, with keys of their own, who do only what steps ask of them. They are numbered behind the
+    // callers.
+    std::vector<std::string> people;
     std::uint32_t keys = 8;
     std::uint32_t value_bytes = 32;
     // Percent of the operations; the rest are puts.
@@ -59,6 +67,8 @@ struct Workload {
     CasBy cas_by = CasBy::operation;
     std::uint64_t lock_ttl_ms = 1000;  // of the leases that locks are held on
 };
+// What a person is called in steps, and signs in as.
+[[nodiscard]] std::string client_name_of(std::string_view person);
 
 struct Times {  // s; faults are in force during `during`
     double before = 1.5, during = 4, after = 2.5;
@@ -71,13 +81,18 @@ struct Step {
         orders,
         expect_restart_refused,  // whom `orders` start must refuse to
         pause_holder,            // whoever holds a lock and is about to write sleeps for `pause_ms` first
+        cue,                     // a person's errand, or a partition of some views
     };
     double at_s = 0;  // from the start of the run
     Kind kind = Kind::orders;
     std::vector<faults::Order> orders;  // one; of a partition, one for each group
     std::uint64_t pause_ms = 0;         // pause_holder
     std::string text;                   // for people: "replica 0: byzantine equivocate"
+    std::optional<sim::Cue> cue = {};
 };
+[[nodiscard]] inline const sim::Errand* errand_of(const Step& step) {
+    return step.cue ? std::get_if<sim::Errand>(&*step.cue) : nullptr;
+}
 // True: puts something in force that was not; false: takes it away (none, mend, heal, restart).
 [[nodiscard]] bool is_injection(const Step& step);
 // What happens to replicas from outside; null: nothing.
@@ -107,11 +122,20 @@ template <class Sort>
 enum class Property : std::uint8_t { agreement, linearizable, durable, once, live };
 [[nodiscard]] const char* name_of(Property property);
 
+// What can be bounded by an expectation, and what a sweep measures (judge/measures.h).
+inline constexpr std::array<std::string_view, 7> measure_names{
+    "ops_per_s", "p50_ms", "p99_ms", "longest_gap_s", "recovery_s", "view_changes", "messages_per_op"};
+struct Bound {
+    std::string measure;
+    std::optional<double> min, max;
+};
+
 struct Expectation {
     // Empty: every property holds. Otherwise at least one of these is found broken, and no other.
     std::vector<Property> violated;
     // True: operations go on within `recovery_max_s` after the last step. False: they do not, and that is expected.
     bool live = true;
+    bool live_is_open = false;  // either is as expected
     // True: no operation completes while the faults are in force (for at least half of that time).
     bool stalls = false;
     double recovery_max_s = 8;
@@ -119,6 +143,7 @@ struct Expectation {
     // empty.
     std::vector<std::string> evidence;
     std::vector<std::uint16_t> against;
+    std::vector<Bound> bounds;
     bool beyond_model = false;  // more traitors than the cluster tolerates, on purpose
     std::string text;           // in words, for people; made from the rest when the file has none
 };
@@ -131,6 +156,8 @@ struct Scenario {
     bool runs_real = true, runs_simulated = true;
     // What must be built first for it to go as expected; empty: nothing. It runs and is judged all the same.
     std::string waits_for;
+    std::optional<std::uint64_t> seed;  // unless the command line gives one
+    std::optional<Lesson> lesson;
     ClusterShape cluster;
     Workload workload;
     Times times;
@@ -139,8 +166,10 @@ struct Scenario {
     // Runs of the same experiment that differ in something; each complete, none has variants itself. Empty: one run.
     std::vector<Scenario> variants;
 
-    // Replicas that are ever told to lie, ascending. The primary of a step's role is not known here: traitors have ids.
+    // Replicas that are ever told to lie, have a twin, or whose key a traitor has; ascending.
     [[nodiscard]] std::vector<std::uint16_t> traitors() const;
+    // That people write or read, ascending.
+    [[nodiscard]] std::vector<std::string> peoples_keys() const;
     // The variants, or itself.
     [[nodiscard]] std::vector<Scenario> runs() const;
 };

@@ -11,6 +11,8 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "config/timers.h"
+#include "lab/plan/lesson_table.h"
 #include "lab/plan/steps.h"
 #include "lab/plan/toml_fields.h"
 
@@ -19,7 +21,7 @@ namespace loyal::lab {
 namespace {
 
 constexpr std::size_t file_bytes_max = 256 * 1024;
-constexpr std::size_t steps_max = 200, variants_max = 8;
+constexpr std::size_t steps_max = 200, variants_max = 8, people_max = 4, name_bytes_max = 10;
 constexpr std::uint16_t replicas_max = 31;  // of one machine
 constexpr double phase_s_max = 600;
 constexpr std::uint64_t timer_ms_max = 600'000;
@@ -45,8 +47,9 @@ class ScenarioParser {
     }
 
  private:
-    const TomlFields::Names root_names_ = {"title",    "paragraph", "runners", "waits_for", "cluster", "timers",
-                                           "workload", "times",     "step",    "expect",    "variant"};
+    const TomlFields::Names root_names_ = {"title",   "paragraph", "runners", "waits_for", "cluster",
+                                           "timers",  "workload",  "times",   "step",      "expect",
+                                           "variant", "seed",      "lesson"};
 
     Scenario read(const toml::table& root, const std::string& name) {
         Scenario scenario;
@@ -55,6 +58,9 @@ class ScenarioParser {
         scenario.title = fields.needed_text("title");
         scenario.paragraph = fields.needed_text("paragraph");
         scenario.waits_for = fields.text("waits_for", "");
+        if (fields.has("seed")) {
+            scenario.seed = fields.number("seed", 0, INT64_MAX, 0);
+        }
         read_runners(fields, scenario);
         read_cluster(fields.table("cluster"), scenario.cluster);
         read_timers(fields.table("timers"), scenario.cluster.timers);
@@ -73,36 +79,25 @@ class ScenarioParser {
         check_traitors(fields, scenario);
         check_naive(fields, scenario);
         check_locks(fields, scenario);
+        check_simulator_only(fields, scenario);
+        if (fields.has("lesson")) {
+            scenario.lesson = read_lesson(fields.table("lesson"), error_);
+        }
         return scenario;
     }
 
     Scenario read_variant(const toml::table& root, const toml::table& changes, const std::string& name) {
-        TomlFields fields(changes, "[[variant]]", error_,
-                          {"name", "paragraph", "runners", "cluster", "timers", "workload", "times", "step", "expect"});
+        TomlFields fields(
+            changes, "[[variant]]", error_,
+            {"name", "paragraph", "runners", "cluster", "timers", "workload", "times", "step", "expect", "lesson"});
         const std::string variant = fields.needed_text("name");
         if (!variants_.insert(variant).second) {
             fields.refuse("name", fmt::format("two variants are called \"{}\"", variant));
         }
-        toml::table merged = root;
-        merged.erase("variant");
-        for (const auto& [key, node] : changes) {
-            const toml::table* table = node.as_table();
-            toml::node* below = merged.get(key.str());
-            if (key.str() == "name") {
-                continue;
-            }
-            if (table != nullptr && below != nullptr && below->is_table()) {
-                for (const auto& [inner, value] : *table) {
-                    below->as_table()->insert_or_assign(inner.str(), value);
-                }
-            } else {
-                merged.insert_or_assign(key.str(), node);
-            }
-        }
         if (error_) {
             return {};
         }
-        Scenario scenario = read(merged, name);
+        Scenario scenario = read(with_variant(root, changes), name);
         scenario.variant = variant;
         if (error_) {
             error_->message = fmt::format("variant \"{}\": {}", variant, error_->message);
@@ -128,9 +123,10 @@ class ScenarioParser {
     }
 
     void read_cluster(const toml::table& table, ClusterShape& cluster) {
-        TomlFields fields(table, "[cluster]", error_,
-                          {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval"});
-        cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 3, replicas_max, cluster.replicas));
+        TomlFields fields(
+            table, "[cluster]", error_,
+            {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay", "twins"});
+        cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 1, replicas_max, cluster.replicas));
         cluster.fault_model = fields.choice("fault_model", {"byzantine", "crash"}, 0) == 0
                                   ? consensus::FaultModel::byzantine
                                   : consensus::FaultModel::crash;
@@ -144,6 +140,19 @@ class ScenarioParser {
         cluster.checkpoint_interval = fields.number("checkpoint_interval", 4 * limits::window_default,
                                                     limits::checkpoint_interval_max, cluster.checkpoint_interval);
         cluster.timing = static_cast<Timing>(fields.choice("timing", {"synchronous", "partial", "asynchronous"}, 1));
+        cluster.delay_ms = fields.duration_ms("delay", 0, 10'000, 0);
+        if (fields.has("twins")) {
+            const auto twins = faults::parse_who(fields.ids("twins"), cluster.replicas);
+            if (!twins || twins->role != faults::Who::Role::ids) {
+                fields.refuse("twins", twins ? "expected replica numbers" : twins.error().message);
+            } else {
+                cluster.twins = twins->ids;
+            }
+        }
+        if (cluster.replicas < limits::replicas_min && cluster.store == Store::loyal) {
+            fields.refuse("replicas", fmt::format("{} is out of range; give {} to {}", cluster.replicas,
+                                                  limits::replicas_min, replicas_max));
+        }
     }
 
     void read_timers(const toml::table& table, config::Timers& timers) {
@@ -163,16 +172,38 @@ class ScenarioParser {
         read("message_delay_ms", timers.message_delay_ms);
         timers.tenure_ms = fields.number("tenure_ms", 0, timer_ms_max, timers.tenure_ms);
         timers.phi_threshold = fields.real("phi_threshold", 1, 100, timers.phi_threshold);
-        if (timers.progress_min_ms > timers.progress_max_ms) {
-            fields.refuse("progress_min_ms", "is more than progress_max_ms");
+        if (const auto sound = config::check_timers(timers); !sound) {
+            fields.refuse_as_said(sound.error().message);
+        }
+    }
+
+    static void read_people(TomlFields& fields, Workload& workload) {
+        std::set<std::string> taken = {"all", "primary", "backup", "dead", "clients", "default", "lab", "admin"};
+        workload.people = fields.texts("people");
+        for (const std::string& person : workload.people) {
+            const std::string name = client_name_of(person);
+            if (name.empty() || name.size() > name_bytes_max ||
+                name.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != std::string::npos) {
+                fields.refuse("people",
+                              fmt::format("\"{}\": a name has 1 to {} letters, A to Z", person, name_bytes_max));
+            } else if (!taken.insert(name).second) {
+                fields.refuse("people", fmt::format("\"{}\" means somebody else already; choose another name", person));
+            }
+        }
+        if (workload.people.size() > people_max) {
+            fields.refuse("people", fmt::format("at most {}", people_max));
+        }
+        if (workload.clients == 0 && workload.people.empty()) {
+            fields.refuse("clients", "nobody would ask anything; give 1 to 256, or people = [\"Ada\"]");
         }
     }
 
     void read_workload(const toml::table& table, Workload& workload) {
         TomlFields fields(table, "[workload]", error_,
                           {"clients", "keys", "value_bytes", "reads", "cas", "deletes", "rate", "pause", "timeout",
-                           "cas_by", "lock_ttl"});
-        workload.clients = static_cast<std::uint16_t>(fields.number("clients", 1, 256, workload.clients));
+                           "cas_by", "lock_ttl", "people"});
+        workload.clients = static_cast<std::uint16_t>(fields.number("clients", 0, 256, workload.clients));
+        read_people(fields, workload);
         workload.keys = static_cast<std::uint32_t>(fields.number("keys", 1, 100'000, workload.keys));
         workload.value_bytes =
             static_cast<std::uint32_t>(fields.number("value_bytes", 16, 65'536, workload.value_bytes));
@@ -203,10 +234,9 @@ class ScenarioParser {
     }
 
     void read_step(const toml::table& table, std::size_t number, Scenario& scenario) {
-        TomlFields fields(
-            table, fmt::format("[[step]] {}", number), error_,
-            {"at", "fault", "net", "clock", "disk", "pause", "kill", "restart", "expect-restart-refused", "power-cut",
-             "lose-disk", "save-disk", "roll-back-disk", "pause-holder", "heal", "repeat", "every"});
+        TomlFields::Names known = {"at", "repeat", "every"};
+        known.insert(known.begin() + 1, step_keys.begin(), step_keys.end());
+        TomlFields fields(table, fmt::format("[[step]] {}", number), error_, known);
         std::string_view key;
         for (const std::string_view each : step_keys) {
             if (fields.has(each)) {
@@ -219,9 +249,7 @@ class ScenarioParser {
             }
         }
         if (key.empty()) {
-            fields.refuse("",
-                          "it does nothing; give one of fault, net, clock, disk, pause, kill, restart, power-cut, "
-                          "lose-disk, save-disk, roll-back-disk, pause-holder, heal, expect-restart-refused");
+            fields.refuse("", fmt::format("it does nothing; give one of {}", fmt::join(step_keys, ", ")));
             return;
         }
         if (!fields.has("at")) {
@@ -239,9 +267,12 @@ class ScenarioParser {
         if (error_) {
             return;
         }
-        Result<Step> step = parse_step(key, value, scenario.cluster.replicas);
-        if (!step) {
-            fields.refuse(key, step.error().message);
+        Result<Step> step = parse_step(key, value, scenario);
+        std::vector<std::string> clients = client_names_of(scenario.workload);
+        clients.emplace_back("admin");
+        if (const auto sound = step.and_then([&](const Step& one) { return check_lies(one, scenario, clients); });
+            !sound) {
+            fields.refuse(key, sound.error().message);
             return;
         }
         repeat(fields, at, *step, scenario);
@@ -270,9 +301,11 @@ class ScenarioParser {
 
     void read_expectation(const toml::table& table, Scenario& scenario) {
         Expectation& expect = scenario.expect;
-        TomlFields fields(
-            table, "[expect]", error_,
-            {"violated", "live", "stalls", "recovery_max_s", "evidence", "against", "beyond_model", "text"});
+        TomlFields::Names names = {"violated", "live",    "stalls",       "recovery_max_s",
+                                   "evidence", "against", "beyond_model", "text"};
+        names.insert(names.end(), measure_names.begin(), measure_names.end());
+        TomlFields fields(table, "[expect]", error_, names);
+        read_bounds(fields, expect);
         for (const std::string& word : fields.texts("violated")) {
             bool known = false;
             for (const Property property :
@@ -287,7 +320,12 @@ class ScenarioParser {
                               fmt::format("\"{}\" is none of agreement, linearizable, durable, once, live", word));
             }
         }
-        expect.live = fields.flag("live", expect.live);
+        expect.live_is_open = fields.has("live") && !fields.is_flag("live");
+        if (!expect.live_is_open) {
+            expect.live = fields.flag("live", expect.live);
+        } else if (fields.ids("live") != "either") {
+            fields.refuse("live", "expected true, false or \"either\"");
+        }
         expect.stalls = fields.flag("stalls", expect.stalls);
         expect.recovery_max_s = fields.real("recovery_max_s", 0.1, phase_s_max, expect.recovery_max_s);
         expect.evidence = fields.texts("evidence");
@@ -318,6 +356,31 @@ class ScenarioParser {
         }
     }
 
+    void read_bounds(TomlFields& fields, Expectation& expect) {
+        for (const std::string_view name : measure_names) {
+            if (!fields.has(name)) {
+                continue;
+            }
+            TomlFields ends(fields.table(name), fmt::format("[expect] {}", name), error_, {"min", "max"});
+            const auto end = [&ends](std::string_view key) {
+                return ends.has(key) ? std::optional(ends.real(key, 0, 1e9, 0)) : std::nullopt;
+            };
+            const Bound bound{std::string(name), end("min"), end("max")};
+            if ((!bound.min && !bound.max) || (bound.min && bound.max && *bound.min > *bound.max)) {
+                fields.refuse(name, "give a bound that can be met, such as {min = 1, max = 20}");
+            }
+            expect.bounds.push_back(bound);
+        }
+    }
+
+    static void check_simulator_only(TomlFields& fields, const Scenario& scenario) {
+        const bool splits = std::any_of(scenario.steps.begin(), scenario.steps.end(),
+                                        [](const Step& step) { return step.cue && errand_of(step) == nullptr; });
+        if (scenario.runs_real && (splits || !scenario.cluster.twins.empty())) {
+            fields.refuse("runners", "twins and split are for the simulator; give runners = [\"sim\"]");
+        }
+    }
+
     void check_traitors(TomlFields& fields, const Scenario& scenario) {
         const std::size_t traitors = scenario.traitors().size();
         const std::size_t tolerated = scenario.cluster.quorum().fb;
@@ -335,7 +398,7 @@ class ScenarioParser {
         }
     }
 
-    // The naive store has clocks and links, and no processes.
+    // The naive store has clocks, and no processes; where only people ask, its machines can die.
     void check_naive(TomlFields& fields, const Scenario& scenario) {
         if (scenario.cluster.store != Store::last_write_wins) {
             return;
@@ -344,7 +407,11 @@ class ScenarioParser {
             const faults::Fault* fault = fault_of(step);
             const bool is_clock = fault != nullptr && device_of(*fault) == "clock";
             const bool heals = machine_of(step) != nullptr && machine_of(step)->kind == faults::Machine::Kind::heal;
-            if (!is_clock && !heals) {
+            const sim::Errand* errand = errand_of(step);
+            const bool asks = errand != nullptr && errand->kind <= sim::Errand::Kind::get;
+            const bool kills = machine_of(step) != nullptr && machine_of(step)->kind == faults::Machine::Kind::kill &&
+                               scenario.workload.clients == 0;
+            if (!is_clock && !heals && !asks && !kills) {
                 fields.refuse("step",
                               fmt::format("at {} s: a last-write-wins store only has clocks to disturb", step.at_s));
             }
@@ -383,7 +450,14 @@ std::string expectation_in_words(const Scenario& scenario) {
     if (expect.stalls) {
         parts.emplace_back("operations stall while the fault lasts");
     }
-    if (expect.violated.empty()) {
+    for (const Bound& bound : expect.bounds) {
+        parts.push_back(bound.min && bound.max ? fmt::format("{} from {} to {}", bound.measure, *bound.min, *bound.max)
+                        : bound.min            ? fmt::format("{} at least {}", bound.measure, *bound.min)
+                                               : fmt::format("{} at most {}", bound.measure, *bound.max));
+    }
+    if (expect.violated.empty() && !expect.live_is_open && scenario.workload.clients == 0) {
+        parts.emplace_back(expect.live ? "everybody is answered" : "somebody waits in vain");
+    } else if (expect.violated.empty() && !expect.live_is_open) {
         parts.push_back(expect.live ? fmt::format("operations go on within {} s", expect.recovery_max_s)
                                     : std::string("operations do not go on"));
     }

@@ -5,6 +5,11 @@
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "crypto/identity.h"
+#include "faults/fault_model.h"
+#include "lab/plan/cues.h"
 
 namespace loyal::lab {
 
@@ -99,7 +104,14 @@ class Lives {
 
 }  // namespace
 
-Result<Step> parse_step(std::string_view key, const std::string& value, std::uint16_t replicas) {
+Result<Step> parse_step(std::string_view key, const std::string& value, const Scenario& scenario) {
+    const std::uint16_t replicas = scenario.cluster.replicas;
+    if (key == "ask" || (key == "pause" && begins_with_person(value, scenario.workload))) {
+        return parse_errand(key, value, scenario.workload);
+    }
+    if (key == "split") {
+        return parse_split(value, scenario.cluster);
+    }
     if (key == "pause-holder") {
         return parse_pause_holder(value);
     }
@@ -112,6 +124,39 @@ Result<Step> parse_step(std::string_view key, const std::string& value, std::uin
         step.text += ", which must be refused";
     }
     return step;
+}
+
+std::vector<std::string> client_names_of(const Workload& workload) {
+    std::vector<std::string> names = {"default", "lab"};
+    std::transform(workload.people.begin(), workload.people.end(), std::back_inserter(names), client_name_of);
+    return names;
+}
+
+Result<void> check_lies(const Step& step, const Scenario& scenario, const std::vector<std::string>& clients) {
+    if (fault_of<faults::Lies>(step) == nullptr) {
+        return {};
+    }
+    crypto::initialize();
+    const auto key = std::make_shared<const crypto::Identity>(crypto::Identity::from_seed({}));
+    consensus::Membership membership;
+    membership.fault_model = scenario.cluster.fault_model;
+    membership.replicas.assign(scenario.cluster.replicas, key->public_key());
+    for (const std::uint16_t id : step.orders.front().who.ids) {
+        faults::FaultContext context{membership, consensus::ReplicaId(id), *key, 0, {}};
+        for (std::uint16_t other = 0; other < scenario.cluster.replicas; ++other) {
+            context.accomplices.emplace(consensus::ReplicaId(other), key);
+        }
+        for (const std::string& name : clients) {
+            context.client_names[name] = {};
+        }
+        if (const auto made = faults::make_fault(*fault_of(step), context); !made) {
+            const bool about_clients = made.error().message.find("no client has") != std::string::npos;
+            return fail(Errc::invalid_argument,
+                        made.error().message +
+                            (about_clients ? fmt::format("; here they are called {}", fmt::join(clients, ", ")) : ""));
+        }
+    }
+    return {};
 }
 
 Result<void> check_life(const std::vector<Step>& steps, const ClusterShape& cluster) {

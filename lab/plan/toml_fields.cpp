@@ -203,4 +203,31 @@ void TomlFields::refuse(std::string_view key, const std::string& why) {
     error_ = Error{Errc::invalid_argument, fmt::format("{}{} {}: {}", place, where_, key, why)};
 }
 
+void TomlFields::refuse_as_said(const std::string& message) {
+    if (!error_) {
+        const auto line = table_.source().begin.line;
+        error_ = Error{Errc::invalid_argument, (line == 0 ? "" : fmt::format("line {}: ", line)) + message};
+    }
+}
+
+toml::table with_variant(const toml::table& root, const toml::table& changes) {
+    toml::table merged = root;
+    merged.erase("variant");
+    for (const auto& [key, node] : changes) {
+        const toml::table* table = node.as_table();
+        toml::node* below = merged.get(key.str());
+        if (key.str() == "name") {
+            continue;
+        }
+        if (table != nullptr && below != nullptr && below->is_table()) {
+            for (const auto& [inner, value] : *table) {
+                below->as_table()->insert_or_assign(inner.str(), value);
+            }
+        } else {
+            merged.insert_or_assign(key.str(), node);
+        }
+    }
+    return merged;
+}
+
 }  // namespace loyal::lab

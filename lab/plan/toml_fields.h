@@ -46,11 +46,16 @@ class TomlFields {
     [[nodiscard]] std::vector<const toml::table*> tables(std::string_view key, std::size_t count_max);
 
     void refuse(std::string_view key, const std::string& why);
+    // In words that name table and field themselves.
+    void refuse_as_said(const std::string& message);
 
  private:
     const toml::table& table_;
     std::string where_;
     std::optional<Error>& error_;
 };
+
+// A scenario's file with one [[variant]] laid over it, and without the others.
+[[nodiscard]] toml::table with_variant(const toml::table& root, const toml::table& changes);
 
 }  // namespace loyal::lab

@@ -1,8 +1,18 @@
 # loyal_lab_report: report.html, record.json and the arithmetic of `lab price`. Knows the lab's plain values and nothing of how they came to be.
-set(report_assets page.html report.css common.js timeline.js sequence.js history.js main.js)
+find_program(ESBUILD esbuild REQUIRED)
+file(GLOB player_sources CONFIGURE_DEPENDS ../player/*.ts ../player/*/*.ts ../player/*.css)
+set(player ${CMAKE_CURRENT_BINARY_DIR}/player)
+add_custom_command(
+    OUTPUT ${player}/main.js ${player}/player.css
+    COMMAND ${ESBUILD} main.ts player.css --bundle --minify --target=es2020 --log-level=warning --outdir=${player}
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/lab/player
+    DEPENDS ${player_sources}
+    COMMENT "Bundling the player")
+set(report_assets page.html report.css common.js timeline.js history.js main.js ../player/page.html ${player}/main.js
+    ${player}/player.css)
 add_custom_command(
     OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
-    COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
+    COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR} -DPLAYER=${player} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
         -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
     DEPENDS embed.cmake ${report_assets}
     COMMENT "Embedding the report's page")
@@ -10,8 +20,12 @@ loyal_generated(lab_report_assets ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp)
 
 loyal_library(loyal_lab_report
     SOURCES
-        deposition.cpp fault_strips.cpp report.cpp sections.cpp sequence_model.cpp story.cpp text.cpp timeline_model.cpp
-        ../judge/evidence_words.cpp ../judge/price.cpp ../judge/record_json.cpp
+        deposition.cpp fault_strips.cpp history_model.cpp page.cpp play.cpp report.cpp sections.cpp story.cpp text.cpp
+        timeline_model.cpp ../judge/evidence_words.cpp ../judge/moments.cpp ../judge/price.cpp ../judge/record_json.cpp
+        ../judge/verdict.cpp
         ${CMAKE_CURRENT_BINARY_DIR}/assets.cpp
-    PUBLIC loyal_config loyal_faults loyal_consensus loyal_crypto nlohmann_json::nlohmann_json
+    PUBLIC loyal_lab_plan loyal_config loyal_faults loyal_consensus loyal_crypto nlohmann_json::nlohmann_json
     PRIVATE fmt::fmt PkgConfig::sodium)
+# Alone, so that a changed page is built in a moment.
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/assets.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
+    COMPILE_OPTIONS -Wno-overlength-strings)

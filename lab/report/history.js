@@ -26,7 +26,9 @@ function wordsOfOperation(operation) {
 class OperationsPicture {
   constructor(host, model) {
     this.host = host;
-    this.operations = [...model.operations].sort((a, b) => a.call - b.call);
+    this.decisive = model.decisive ? model.operations[0] : null;  // stands first, whenever it was asked
+    this.operations = [...model.operations].sort(
+        (a, b) => (b === this.decisive) - (a === this.decisive) || a.call - b.call);
     this.leftOut = model.left_out;
     this.width = Math.max(300, Math.floor(host.clientWidth) - 4);
     this.narrow = this.width < 620;
@@ -58,7 +60,7 @@ class OperationsPicture {
     root.setAttribute('viewBox', `0 0 ${this.width} ${y + 4}`);
     const more = this.leftOut > 0 ? ` ${number(this.leftOut)} more operations are left out.` : '';
     this.host.replaceChildren(root, element('p', {class: 'note'},
-        `A bar reaches from a question to its answer (what was answered stands at its right); bars that overlap were under way at the same time. Lengths show the order, not the time.${more}`));
+        `${this.decisive ? 'The first one is what nothing explains; below it, what came just before. ' : ''}A bar reaches from a question to its answer (what was answered stands at its right); bars that overlap were under way at the same time. Lengths show the order, not the time.${more}`));
   }
 
   row(operation, top) {
@@ -78,7 +80,7 @@ class OperationsPicture {
         svg('text', {x: this.narrow ? 4 : 0, y: top + 14}, fitted(this.name(operation), this.narrow ? this.width - 8 : this.left - 12, 12)),
         svg('line', {x1: this.left, x2: this.width - this.right, y1: y + 18, y2: y + 18, class: 'grid'}),
         svg('rect', {x: from, y: y + 1, width: to - from, height: 17, rx: 3,
-                     class: `op op-${kind}${open ? ' op-open' : ''}`}),
+                     class: `op op-${kind}${open ? ' op-open' : ''}${operation === this.decisive ? ' op-decisive' : ''}`}),
         svg('text', {x: place[0], y: y + 13.5, class: `small strong halo${place[1]}`}, text)),
         `${this.name(operation)} → ${answer}\n${span}`);
   }

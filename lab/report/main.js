@@ -6,8 +6,6 @@ function draw(host) {
   const run = runs[Number(host.dataset.run)];
   if (host.classList.contains('timeline')) {
     drawTimeline(host, run.timeline);
-  } else if (host.classList.contains('sequence')) {
-    drawSequence(host, run.sequence);
   } else {
     drawHistory(host, run.histories[Number(host.dataset.violation)]);
   }
@@ -27,10 +25,18 @@ const watcher = new ResizeObserver(entries => {
   }
 });
 for (const host of document.querySelectorAll('.chart')) {
-  drawnAt.set(host, Math.round(host.getBoundingClientRect().width));
-  draw(host);
+  const width = Math.round(host.getBoundingClientRect().width);
+  drawnAt.set(host, width);
+  if (width > 0) {
+    draw(host);
+  }
   watcher.observe(host);
 }
+// Paper cannot be unfolded.
+window.addEventListener('beforeprint', () => {
+  document.querySelectorAll('details').forEach(details => { details.open = true; });
+  document.querySelectorAll('.chart').forEach(draw);
+});
 document.addEventListener('keydown', event => {
   if (event.key === 'Escape') {
     hideTip();

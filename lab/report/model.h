@@ -13,8 +13,7 @@ namespace loyal::lab {
 inline constexpr std::size_t buckets_max = 160;    // of a series
 inline constexpr std::size_t segments_max = 240;   // of a lane
 inline constexpr std::size_t marks_max = 200;      // of the list of events
-inline constexpr std::size_t messages_max = 140;   // of the message exchange
-inline constexpr std::size_t operations_max = 60;  // of a violation's picture
+inline constexpr std::size_t operations_max = 12;  // of a violation's picture
 inline constexpr std::size_t violations_max = 4;   // of each property
 
 // One thing that happened, as the chart marks it and the list explains it; numbered from 1 in order of time.
@@ -35,8 +34,6 @@ struct Marks {
 // Lanes, fault strips, series, marks, the longest gap and the recovery, over one time axis.
 [[nodiscard]] nlohmann::ordered_json timeline_model(const Record& record, const Scenario& scenario,
                                                     const Verdict& verdict);
-// Columns and arrows; null when no messages were recorded.
-[[nodiscard]] nlohmann::ordered_json sequence_model(const Record& record);
 // The first violations of each property, in order.
 [[nodiscard]] std::vector<const Violation*> violations_shown(const Verdict& verdict);
 // One picture for each of these that names operations: who asked for what, when, and was answered what.
@@ -46,12 +43,5 @@ struct Marks {
 // The time that the picture has: the end of the run; of whatever came last when that is not known.
 [[nodiscard]] double end_of(const Record& record);
 [[nodiscard]] double seconds_of(const Record& record, std::uint64_t ns);
-[[nodiscard]] bool is_client(std::uint16_t id);
-// Two statements of one sender about the same view and height that name different blocks, as seen in `messages`:
-// indices, the first pair of each sender.
-struct Contradiction {
-    std::size_t first = 0, second = 0;
-};
-[[nodiscard]] std::vector<Contradiction> contradictions_of(const std::vector<Message>& messages);
 
 }  // namespace loyal::lab

@@ -1,6 +1,6 @@
 // The report of a lab run: one self-contained page (report.html) that a person opens in a browser, without a network.
-// It shows who did what when (a lane a replica), throughput and latency over the same time, the message exchange of the
-// interesting moment, the evidence, the findings with the exact place of a violation, and says in plain words what was
+// It begins with the player, and shows who did what when (a lane a replica), throughput and latency over the same time,
+// the evidence, the findings with the exact place of a violation, and says in plain words what was
 // seen and why. Everything in it comes from the runs; the same runs give the same bytes. Pure; thread-safe.
 #pragma once
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "lab/judge/moments.h"
 #include "lab/report/text.h"
 
 namespace loyal::lab {
@@ -65,8 +66,7 @@ const char* sign_of(Event::Kind kind) {
 // ---- Evidence
 
 std::string message_text(const Message& message) {
-    return fmt::format("to {} {}: {} of view {}, height {}, {}", is_client(message.to) ? "client" : "replica",
-                       is_client(message.to) ? message.to - 1000 : message.to, message.kind, message.view,
+    return fmt::format("to replica {}: {} of view {}, height {}, {}", message.to, message.kind, message.view,
                        message.height, message.detail);
 }
 
@@ -201,6 +201,9 @@ struct Finding {
 
 std::string workload_text(const Scenario& scenario) {
     const Workload& load = scenario.workload;
+    if (load.clients == 0) {
+        return listed(load.people) + ", as the steps say";
+    }
     return fmt::format(
         "{} on {}, {} % reads, {} % compare-and-set, {} % deletes, values of {} bytes, {}, time-out {} ms",
         counted(load.clients, "caller"), counted(load.keys, "key"), load.read_percent, load.cas_percent,
@@ -318,8 +321,13 @@ std::string findings_html(const Run& run, std::size_t number) {
     }
     text += "</ul>\n";
     const std::vector<const Violation*> shown = violations_shown(verdict);
+    const Violation* first = first_breach(verdict);
+    std::string others;
     for (std::size_t i = 0; i < shown.size(); ++i) {
-        text += violation_html(*shown[i], run.record, number, i);
+        (shown[i] == first || first == nullptr ? text : others) += violation_html(*shown[i], run.record, number, i);
+    }
+    if (!others.empty()) {
+        text += fmt::format("<details><summary>What broke after it</summary>\n{}</details>\n", others);
     }
     if (verdict.violations.size() > shown.size()) {
         text += fmt::format("<p class=\"note\">{} of the same kinds left out.</p>\n",
@@ -337,6 +345,7 @@ std::string environment_html(const Run& run) {
     text += row("Traitors", record.traitors.empty() ? "none" : replicas_text(record.traitors));
     text += row("Run", record.simulated ? "in the simulator, in virtual time" : "real processes on this machine");
     text += row("Seed", std::to_string(record.seed));
+    text += record.trace_hash.empty() ? "" : row("Trace hash", record.trace_hash);
     text += row("Workload", workload_text(run.scenario));
     text += row("Correct replicas together", costs_text(record.costs, run.verdict.ops));
     return text + "</tbody></table>\n";
@@ -370,6 +379,7 @@ std::string comparison_html(const std::vector<Run>& runs) {
     add_held("Durability", &Verdict::durable);
     add_held("Once", &Verdict::once);
     add_held("Liveness", &Verdict::live);
+    add("View changes", [](const Run& run) { return count_text(run.verdict.view_changes); });
     add("Longest gap", [](const Run& run) { return html(seconds_text(run.verdict.longest_gap_s)); });
     add("Operations a second before", [](const Run& run) { return html(number_text(run.verdict.before.ops_per_s)); });
     add("while faults were in force", [](const Run& run) { return html(number_text(run.verdict.during.ops_per_s)); });

@@ -62,7 +62,8 @@ double length_of(const Record& record) {
 std::string who(const Record& record, const Scenario& scenario, const Verdict& verdict) {
     if (scenario.cluster.store == Store::last_write_wins) {
         return fmt::format("{} that order writes by their own wall clocks served {}; {} were answered in {}.",
-                           counted_first(record.n, "replica"), counted(scenario.workload.clients, "client"),
+                           counted_first(record.n, "replica"),
+                           counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
                            counted(verdict.ops, "operation"), seconds_text(length_of(record)));
     }
     return fmt::format(
@@ -70,8 +71,9 @@ std::string who(const Record& record, const Scenario& scenario, const Verdict& v
         "in {}{}.",
         counted_first(record.n, "replica"), readable(record.fault_model),
         record.fault_model == "crash" ? counted(record.f, "crashed one", "crashed ones") : counted(record.f, "traitor"),
-        record.q, counted(scenario.workload.clients, "client"), counted(verdict.ops, "operation"),
-        seconds_text(length_of(record)), record.simulated ? " of the simulator's virtual time" : "");
+        record.q, counted(scenario.workload.clients + scenario.workload.people.size(), "client"),
+        counted(verdict.ops, "operation"), seconds_text(length_of(record)),
+        record.simulated ? " of the simulator's virtual time" : "");
 }
 
 std::string traitors(const Record& record) {

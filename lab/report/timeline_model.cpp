@@ -17,8 +17,6 @@ using Json = nlohmann::ordered_json;
 
 namespace {
 
-constexpr std::uint16_t first_client = 1000;
-
 Json seconds_json(double seconds) {
     return std::round(seconds * 1e4) / 1e4;
 }
@@ -308,10 +306,6 @@ const char* name_of(Event::Kind kind) {
         case Event::Kind::note: break;
     }
     return "note";
-}
-
-bool is_client(std::uint16_t id) {
-    return id >= first_client;
 }
 
 double seconds_of(const Record& record, std::uint64_t ns) {

@@ -11,6 +11,7 @@
 
 #include "crypto/identity.h"
 #include "lab/judge/evidence_words.h"
+#include "lab/judge/moments.h"
 
 namespace loyal::lab {
 
@@ -150,29 +151,58 @@ EvidenceFound examine(const HeldProof& proof, std::uint16_t by, double at_s, con
     return found;
 }
 
-std::vector<TraceEntry> trace_of_answer(std::uint16_t replica, const std::string& json) {
-    std::vector<TraceEntry> all;
+Trace trace_of_answer(std::uint16_t replica, const std::string& json,
+                      const std::map<std::string, std::uint16_t>& parties) {
+    Trace trace;
     const Json said = Json::parse(json, nullptr, false);
+    if (!said.is_object()) {
+        return trace;
+    }
+    const auto entry_of = [&trace](const Json& each, bool sent, std::uint16_t self, std::uint16_t peer) {
+        trace.last_us = std::max(trace.last_us, number_in(each, "us"));
+        return TraceEntry{sent,
+                          number_in(each, "us"),
+                          self,
+                          peer,
+                          text_in(each, "kind"),
+                          number_in(each, "view"),
+                          number_in(each, "height"),
+                          text_in(each, "detail"),
+                          text_in(each, "says")};
+    };
     for (const Json& each : list_in(said, "messages")) {
-        if (!each.is_object()) {
+        TraceEntry entry = entry_of(each, text_in(each, "dir") == "sent", replica, id_in(each, "peer"));
+        if (each.is_object() && !is_background(entry.kind)) {
+            trace.entries.push_back(std::move(entry));
+        }
+    }
+    for (const Json& each : list_in(said, "clients")) {
+        TraceEntry entry = entry_of(each, true, replica, 0);
+        const auto party = parties.find(text_in(each, "client"));
+        if (party == parties.end() || is_background(entry.kind)) {
             continue;
         }
-        TraceEntry entry;
-        entry.sent = text_in(each, "dir") == "sent" || text_in(each, "dir") == "out";
-        entry.at_us = number_in(each, "us");
-        entry.self = replica;
-        entry.peer = id_in(each, "peer");
-        entry.kind = text_in(each, "kind");
-        entry.view = number_in(each, "view");
-        entry.height = number_in(each, "height");
-        entry.detail = text_in(each, "detail");
-        all.push_back(std::move(entry));
+        entry.peer = party->second;
+        if (text_in(each, "dir") == "asked") {
+            std::swap(entry.self, entry.peer);
+        }
+        trace.entries.push_back(entry);
+        if (each.contains("delay_us") && !each["delay_us"].is_null()) {
+            entry.sent = false;
+            entry.at_us += number_in(each, "delay_us");
+            std::swap(entry.self, entry.peer);
+            trace.entries.push_back(std::move(entry));
+        }
     }
-    return all;
+    for (const Json& each : list_in(said, "executed")) {
+        trace.executed.emplace_back(number_in(each, "us"), number_in(each, "height"));
+        trace.last_us = std::max(trace.last_us, trace.executed.back().first);
+    }
+    trace.more = said.contains("more") && said["more"] == true;
+    return trace;
 }
 
-std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t start_ns, double from_s, double to_s,
-                                 std::size_t count_max) {
+std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t start_ns) {
     std::stable_sort(entries.begin(), entries.end(),
                      [](const TraceEntry& a, const TraceEntry& b) { return a.at_us < b.at_us; });
     const auto seconds_of = [&](std::uint64_t us) {
@@ -187,17 +217,15 @@ std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t 
         const Identity identity{from, to, entry.kind, entry.view, entry.height, entry.detail};
         if (!entry.sent) {
             auto& waiting = under_way[identity];
-            if (!waiting.empty()) {
-                messages[waiting.front()].received_s = at_s;
-                waiting.pop_front();
+            if (!waiting.empty()) {  // of several, the others were lost more likely than that they took so long
+                messages[waiting.back()].received_s = at_s;
+                waiting.pop_back();
             }
             continue;  // arrived from before the window, or its sender was not asked
         }
-        if (at_s < from_s || at_s > to_s || messages.size() >= count_max) {
-            continue;
-        }
         under_way[identity].push_back(messages.size());
-        messages.push_back({at_s, std::nullopt, from, to, entry.kind, entry.view, entry.height, entry.detail});
+        messages.push_back(
+            {at_s, std::nullopt, from, to, entry.kind, entry.view, entry.height, entry.detail, entry.says});
     }
     return messages;
 }

@@ -32,11 +32,20 @@ struct TraceEntry {
     std::uint16_t self = 0, peer = 0;
     std::string kind;
     std::uint64_t view = 0, height = 0;
-    std::string detail;
+    std::string detail, says;
 };
-[[nodiscard]] std::vector<TraceEntry> trace_of_answer(std::uint16_t replica, const std::string& json);
+struct Trace {
+    // What a client asked or was answered is seen at the replica's end only: it stands here as sent when it came or
+    // left, and as received when an experiment let it pass.
+    std::vector<TraceEntry> entries;
+    std::vector<std::pair<std::uint64_t, std::uint64_t>> executed;  // us, height
+    std::uint64_t last_us = 0;
+    bool more = false;
+};
+// `parties`: clients' numbers by their ids, in hex; others are left out, and so are heartbeats and the like.
+[[nodiscard]] Trace trace_of_answer(std::uint16_t replica, const std::string& json,
+                                    const std::map<std::string, std::uint16_t>& parties);
 // Sends and receipts of all replicas, joined into messages: equal link, kind, view, height and detail, in order.
-[[nodiscard]] std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t start_ns, double from_s,
-                                               double to_s, std::size_t count_max);
+[[nodiscard]] std::vector<Message> messages_of(std::vector<TraceEntry> entries, std::uint64_t start_ns);
 
 }  // namespace loyal::lab

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "lab/run/step_facts.h"
+
 namespace loyal::lab {
 
 namespace {
@@ -77,13 +79,13 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
 }
 
 void Injector::perform(const Step& step) {
+    const std::vector<std::uint16_t> chosen =
+        step.orders.empty() ? std::vector<std::uint16_t>() : ids_of(step.orders.front().who);
+    observer_.add_facts(facts_of(step, chosen.empty() ? 0 : chosen.front(), replicas_, clock_.now_s()));
     const faults::Fault* fault = fault_of(step);
     if (fault != nullptr || step.kind == Step::Kind::pause_holder) {
-        std::optional<std::uint16_t> one;
-        if (fault != nullptr && device_of(*fault) != "net") {
-            const std::vector<std::uint16_t> ids = ids_of(step.orders.front().who);
-            one = ids.size() == 1 ? std::optional(ids.front()) : std::nullopt;
-        }
+        const bool is_about_one = fault != nullptr && device_of(*fault) != "net" && chosen.size() == 1;
+        const auto one = is_about_one ? std::optional(chosen.front()) : std::nullopt;
         note(is_injection(step) ? Event::Kind::inject : Event::Kind::mend, one, step.text);
     }
     for (const faults::Order& order : step.orders) {

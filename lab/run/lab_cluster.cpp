@@ -57,6 +57,7 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
             return tl::unexpected(folder.error());
         }
     }
+    auto janitor = TRY(Janitor::hire(*folder, options.keep));
     config::InitOptions init;
     init.replicas = scenario.cluster.replicas;
     init.fault_model = scenario.cluster.fault_model;
@@ -64,19 +65,17 @@ Result<std::unique_ptr<LabCluster>> LabCluster::create(const Scenario& scenario,
     init.base_port = 0;
     init.experiments = true;
     init.clients = {{"lab", config::right_read | config::right_write}};
+    for (const std::string& person : scenario.workload.people) {
+        init.clients.push_back({client_name_of(person), config::right_read | config::right_write});
+    }
     config::InitReport made = TRY(config::init_cluster(*folder / "cluster", init));
     TRY(write_settings(made.cluster, scenario.cluster));
     return std::unique_ptr<LabCluster>(
-        new LabCluster(std::move(*folder), options.keep, std::move(made.cluster), std::move(loyald)));
+        new LabCluster(std::move(*folder), std::move(janitor), std::move(made.cluster), std::move(loyald)));
 }
 
 LabCluster::~LabCluster() {
     stop();
-    if (!keep_) {
-        std::error_code ignored;
-        fs::remove_all(folder_ / "cluster", ignored);
-        fs::remove(folder_, ignored);  // if nothing else is in it
-    }
 }
 
 Result<std::unique_ptr<client::Client>> LabCluster::open_client(const std::string& name,

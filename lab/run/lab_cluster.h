@@ -1,6 +1,6 @@
 // LabCluster: a fresh cluster of real loyald processes in a folder of its own, on free ports of this machine, with
-// experiments allowed. Whatever happens, its processes end with this object, by pid; the folder goes, too, unless it is
-// to be kept. Single-threaded.
+// experiments allowed. Whatever happens, its processes end with this object or this process, by pid; the folder goes,
+// too, unless it is to be kept. Single-threaded.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +16,7 @@
 #include "config/cluster.h"
 #include "config/processes.h"
 #include "lab/plan/scenario.h"
+#include "lab/run/janitor.h"
 #include "lab/run/run.h"
 
 namespace loyal::lab {
@@ -38,7 +39,7 @@ class LabCluster {
 
     [[nodiscard]] const config::Cluster& cluster() const { return cluster_; }
     [[nodiscard]] const std::filesystem::path& folder() const { return folder_; }
-    // A client that signs in with the key of this name: "default", "lab" (read, write) or "admin".
+    // A client that signs in with the key of this name: "default", "lab", a person's (read, write) or "admin".
     [[nodiscard]] Result<std::unique_ptr<client::Client>> open_client(const std::string& name,
                                                                       std::uint64_t timeout_ms) const;
 
@@ -62,13 +63,17 @@ class LabCluster {
     void stop();
 
  private:
-    LabCluster(std::filesystem::path folder, bool keep, config::Cluster cluster, std::filesystem::path loyald)
-        : folder_(std::move(folder)), keep_(keep), cluster_(std::move(cluster)), loyald_(std::move(loyald)) {}
+    LabCluster(std::filesystem::path folder, std::unique_ptr<Janitor> janitor, config::Cluster cluster,
+               std::filesystem::path loyald)
+        : folder_(std::move(folder)),
+          janitor_(std::move(janitor)),
+          cluster_(std::move(cluster)),
+          loyald_(std::move(loyald)) {}
 
     [[nodiscard]] std::filesystem::path saved_path(std::uint16_t id) const;
 
     std::filesystem::path folder_;
-    bool keep_;
+    std::unique_ptr<Janitor> janitor_;
     config::Cluster cluster_;
     std::filesystem::path loyald_;
     std::map<std::uint16_t, config::ProcessHandle> processes_;

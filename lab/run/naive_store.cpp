@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <functional>
 #include <random>
+#include <set>
 
 #include <fmt/format.h>
 
 #include "crypto/digest.h"
 #include "lab/run/load.h"
+#include "lab/run/step_facts.h"
 
 namespace loyal::lab {
 
@@ -54,19 +56,20 @@ std::optional<std::string> NaiveStore::get(const std::string& key) const {
     return found == cells_.end() ? std::nullopt : found->second.value;
 }
 
-void NaiveStore::put(std::uint16_t replica, const std::string& key, std::optional<std::string> value,
+bool NaiveStore::put(std::uint16_t replica, const std::string& key, std::optional<std::string> value,
                      std::uint64_t now_us) {
     const std::int64_t stamp = wall_us(replica, now_us);
     const auto [where, fresh] = cells_.try_emplace(key, Cell{stamp, replica, value});
     Cell& cell = where->second;
     if (fresh) {
-        return;
+        return true;
     }
     if (std::pair(stamp, replica) <= std::pair(cell.stamp_us, cell.writer)) {
         ++lost_;  // "older": thrown away, and the client was told that it is stored
-        return;
+        return false;
     }
     cell = {stamp, replica, std::move(value)};
+    return true;
 }
 
 std::string NaiveStore::digest() const {
@@ -80,10 +83,30 @@ std::string NaiveStore::digest() const {
 namespace {
 
 // Answers take a millisecond or two. A caller always talks to the same replica, as behind a load balancer.
+// Of people, the messages are noted, too.
 class NaiveService final : public Service {
  public:
-    NaiveService(NaiveStore& store, std::uint16_t replicas, std::uint64_t seed, const std::uint64_t& now_us)
-        : store_(store), replicas_(replicas), random_(seed), now_us_(now_us) {}
+    NaiveService(NaiveStore& store, const Scenario& scenario, const std::uint64_t& now_us, Record& record)
+        : store_(store),
+          replicas_(scenario.cluster.replicas),
+          delay_us_(std::max<std::uint64_t>(scenario.cluster.delay_ms, 1) * 1'000),
+          timeout_s_(static_cast<double>(scenario.workload.timeout_ms) * 1e-3),
+          random_(record.seed),
+          now_us_(now_us),
+          record_(record) {}
+
+    void run_errand(const sim::Errand& errand) {
+        const std::uint64_t begin_us = std::max(now_us_, free_us_[errand.client]);
+        free_us_[errand.client] = begin_us + 2 * delay_us_ + 1'000;
+        due_.emplace(begin_us + delay_us_, [this, errand] { serve(errand); });
+    }
+    void kill(const Step& step) {
+        for (const std::uint16_t id : step.orders.front().who.ids) {
+            dead_.insert(id);
+            record_.events.push_back({step.at_s, Event::Kind::crash, id, step.text});
+        }
+    }
+    [[nodiscard]] bool idle() const { return due_.empty(); }
 
     void get(std::size_t, const std::string& key, Done done) override {
         later([this, key, done = std::move(done)] { done({Operation::Status::ok, true, store_.get(key)}); });
@@ -117,16 +140,75 @@ class NaiveService final : public Service {
     void write(std::size_t caller, const std::string& key, const std::optional<std::string>& value, bool applied,
                const Done& done) {
         if (applied) {
-            store_.put(static_cast<std::uint16_t>(caller % replicas_), key, value, at_us_);
+            keep_or_drop(static_cast<std::uint16_t>(caller % replicas_), key, value);
         }
         done({Operation::Status::ok, applied, std::nullopt});
+    }
+    // The fact "wrote" or "dropped"; only the latter is noted here.
+    Fact keep_or_drop(std::uint16_t replica, const std::string& key, const std::optional<std::string>& value) {
+        Fact fact{{"wrote", replica, {{"key", key}, {"value", value.value_or("")}}},
+                  static_cast<double>(at_us_) * 1e-6};
+        fact.numbers["stamp"] = static_cast<double>(store_.wall_us(replica, at_us_)) * 1e-3;
+        if (!store_.put(replica, key, value, at_us_)) {
+            fact.what = "dropped";
+            fact.texts["kept"] = store_.get(key).value_or("");
+            fact.numbers["kept_stamp"] = static_cast<double>(store_.stamp_us(key)) * 1e-3;
+            record_.facts.push_back(fact);
+        }
+        return fact;
+    }
+    void serve(const sim::Errand& errand) {
+        const auto replica = static_cast<std::uint16_t>(errand.client % replicas_);
+        const double now_s = static_cast<double>(at_us_) * 1e-6, way_s = static_cast<double>(delay_us_) * 1e-6;
+        const bool writes = errand.kind == sim::Errand::Kind::put;
+        Operation operation{errand.client,
+                            writes ? "put" : "get",
+                            errand.key,
+                            {},
+                            {},
+                            {},
+                            {},
+                            Operation::Status::ok,
+                            (at_us_ - delay_us_) * 1'000,
+                            (at_us_ + delay_us_) * 1'000};
+        (writes ? operation.value : operation.out) = writes ? errand.value : store_.get(errand.key);
+        const std::string number = fmt::format("{:08x}", record_.operations.size());
+        record_.facts.push_back({errand.begun(0), now_s - way_s});
+        record_.messages.push_back(
+            {now_s - way_s, now_s, errand.party(), replica, writes ? "SUBMIT" : "READ", 0, 0, "", errand.value});
+        if (dead_.contains(replica)) {
+            record_.messages.back().received_s.reset();
+            record_.facts.push_back({errand.ended(writes ? "unknown" : "failed", "", 0), now_s - way_s + timeout_s_});
+            return;
+        }
+        if (Fact fact = writes ? keep_or_drop(replica, errand.key, errand.value) : Fact(); fact.what == "wrote") {
+            record_.facts.push_back(fact);
+            for (fact.who = 0, fact.at_s += 2e-6; fact.who < replicas_; ++fact.who) {
+                if (fact.who != replica && !dead_.contains(fact.who)) {
+                    record_.messages.push_back(
+                        {now_s + 1e-6, fact.at_s, replica, fact.who, "COPY", 0, 0, number, errand.value});
+                    record_.facts.push_back(fact);
+                }
+            }
+        }
+        record_.messages.push_back({now_s + 3e-6, now_s + way_s, replica, errand.party(),
+                                    writes ? "REPLY" : "READ_REPLY", 0, 0, "digest " + number,
+                                    writes ? "ok" : operation.out.value_or("nothing")});
+        record_.facts.push_back(
+            {errand.ended(writes ? "saved" : "read", operation.out.value_or(""), 0), now_s + way_s});
+        record_.operations.push_back(std::move(operation));
     }
 
     NaiveStore& store_;
     std::uint16_t replicas_;
+    std::uint64_t delay_us_;
+    double timeout_s_;
+    std::set<std::uint16_t> dead_;
     std::mt19937_64 random_;
     const std::uint64_t& now_us_;
-    std::uint64_t at_us_ = 0;  // of what runs now: between two steps of the clock
+    Record& record_;
+    std::map<std::size_t, std::uint64_t> free_us_;  // of each person: when the last errand is over
+    std::uint64_t at_us_ = 0;                       // of what runs now: between two steps of the clock
     std::multimap<std::uint64_t, std::function<void()>> due_;
 };
 
@@ -134,6 +216,7 @@ void perform(NaiveStore& store, const Step& step, std::uint64_t now_us, Record& 
     const double at_s = static_cast<double>(now_us) * 1e-6;
     record.events.push_back(
         {at_s, is_injection(step) ? Event::Kind::inject : Event::Kind::mend, std::nullopt, step.text});
+    std::ranges::move(facts_of(step, 0, record.n, at_s), std::back_inserter(record.facts));
     for (const faults::Order& order : step.orders) {
         const auto* fault = std::get_if<faults::Fault>(&order.what);
         if (fault == nullptr) {
@@ -166,22 +249,25 @@ Result<Record> run_naive(const Scenario& scenario, const RunOptions& options) {
     const std::uint16_t replicas = scenario.cluster.replicas;
     std::uint64_t now_us = 0;
     NaiveStore store(replicas);
-    NaiveService service(store, replicas, options.seed, now_us);
-    Load load(scenario.workload, options.seed, service, [&now_us] { return now_us * 1'000; });
-    Record record;
-    record.scenario = scenario.name;
-    record.seed = options.seed;
+    Record record = record_for(scenario, options.seed);
     record.simulated = true;
     record.fault_model = "none";
-    record.n = replicas;
+    record.f = 0;
     record.q = replicas;
-    record.during_from_s = scenario.times.before;
-    record.during_to_s = scenario.times.before + scenario.times.during;
+    NaiveService service(store, scenario, now_us, record);
+    Load load(scenario.workload, options.seed, service, [&now_us] { return now_us * 1'000; });
     const auto total_us = static_cast<std::uint64_t>(scenario.times.total() * 1e6);
     std::size_t next = 0;
     for (; now_us < total_us; now_us += 500) {
         while (next < scenario.steps.size() && scenario.steps[next].at_s * 1e6 <= static_cast<double>(now_us)) {
-            perform(store, scenario.steps[next++], now_us, record);
+            const Step& step = scenario.steps[next++];
+            if (const sim::Errand* errand = errand_of(step)) {
+                service.run_errand(*errand);
+            } else if (machine_of(step) != nullptr && machine_of(step)->kind == faults::Machine::Kind::kill) {
+                service.kill(step);
+            } else {
+                perform(store, step, now_us, record);
+            }
         }
         load.pump();
         service.advance();
@@ -190,18 +276,21 @@ Result<Record> run_naive(const Scenario& scenario, const RunOptions& options) {
         }
     }
     load.close();
-    for (; !load.idle(); now_us += 500) {
+    for (; !service.idle(); now_us += 500) {
         service.advance();
     }
     record.end_s = static_cast<double>(now_us) * 1e-6;
-    for (const std::string& key : load.keys()) {
-        record.read_back[key] = store.get(key);
+    for (const auto& keys : {load.keys(), scenario.peoples_keys()}) {
+        for (const std::string& key : keys) {
+            record.read_back[key] = store.get(key);
+        }
     }
     // Its replicas always agree: what is wrong is what they agree on.
     for (std::uint16_t id = 0; id < replicas; ++id) {
         record.digests[1][id] = store.digest();
     }
-    record.operations = load.take_operations();
+    std::ranges::move(load.take_operations(), std::back_inserter(record.operations));
+    std::ranges::stable_sort(record.messages, {}, &Message::sent_s);
     record.events.push_back({record.end_s, Event::Kind::note, std::nullopt,
                              fmt::format("{} acknowledged writes were thrown away as older", store.lost())});
     return record;

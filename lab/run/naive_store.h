@@ -27,8 +27,9 @@ class NaiveStore {
     [[nodiscard]] std::int64_t wall_us(std::uint16_t replica, std::uint64_t now_us) const;
 
     [[nodiscard]] std::optional<std::string> get(const std::string& key) const;
-    // Stamped by `replica`'s clock; `value` absent deletes. Acknowledged whatever becomes of it.
-    void put(std::uint16_t replica, const std::string& key, std::optional<std::string> value, std::uint64_t now_us);
+    [[nodiscard]] std::int64_t stamp_us(const std::string& key) const { return cells_.at(key).stamp_us; }
+    // Stamped by `replica`'s clock; `value` absent deletes. Acknowledged whatever becomes of it. False: thrown away.
+    bool put(std::uint16_t replica, const std::string& key, std::optional<std::string> value, std::uint64_t now_us);
     [[nodiscard]] std::uint64_t lost() const { return lost_; }  // acknowledged writes that nobody will ever read
     [[nodiscard]] std::string digest() const;
 

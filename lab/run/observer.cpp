@@ -20,8 +20,8 @@ constexpr double sample_every_s = 0.1;
 constexpr std::uint64_t status_timeout_ms = 250;
 constexpr double evidence_every_s = 0.5;
 constexpr double lately_s = 1.0;
-constexpr std::size_t differences_max = 10'000, recent_max = 4'096, samples_max = 200'000, events_max = 5'000,
-                      watched_messages_max = 2'000;
+constexpr std::size_t differences_max = 10'000, recent_max = 4'096, samples_max = 200'000, events_max = 5'000;
+constexpr double arrives_within_s = 0.3;  // so long after a time that is followed, receipts are looked for
 constexpr std::size_t trace_entries_max = 100'000, watched_evidence_max = 200;
 
 }  // namespace
@@ -56,7 +56,35 @@ struct Observer::Shared {
     std::vector<Event> events;
     std::map<std::pair<std::uint16_t, std::string>, EvidenceFound> evidence;  // by holder and id
     std::vector<TraceEntry> trace;
-    double trace_from_s = 0, trace_to_s = 0;
+    std::vector<Fact> facts;
+    std::vector<std::pair<double, double>> followed;
+    std::map<std::string, std::uint16_t> parties;
+    struct Cursor {
+        double seen_until_s = 0;
+        bool asking = false;
+    };
+    std::map<std::uint16_t, Cursor> cursors;
+
+    void take_trace(std::uint16_t replica, Trace said, const RunClock& clock, double asked_s) {
+        const auto is_followed = [this](double at_s, double spare_s) {
+            return std::any_of(followed.begin(), followed.end(),
+                               [&](const auto& time) { return time.first <= at_s && at_s <= time.second + spare_s; });
+        };
+        for (TraceEntry& entry : said.entries) {
+            if (trace.size() < trace_entries_max &&
+                is_followed(clock.seconds_of(entry.at_us * 1'000), entry.sent ? 0 : arrives_within_s)) {
+                trace.push_back(std::move(entry));
+            }
+        }
+        for (const auto& [us, height] : said.executed) {
+            if (const double at_s = clock.seconds_of(us * 1'000);
+                facts.size() < trace_entries_max && is_followed(at_s, 0)) {
+                facts.push_back({{"wrote", replica, {}, {{"height", static_cast<double>(height)}}}, at_s});
+            }
+        }
+        const double last_s = clock.seconds_of((said.last_us + 1) * 1'000);
+        cursors[replica].seen_until_s = said.more ? last_s : std::max(last_s, asked_s);
+    }
 
     void add_event(Event event) {
         if (events.size() < events_max) {
@@ -144,6 +172,7 @@ void Observer::look() {
             shared->asking = false;
         },
         status_timeout_ms);
+    ask_traces();
     bool due = false;
     {
         const std::lock_guard lock(shared_->mutex);
@@ -167,28 +196,47 @@ void Observer::ask_evidence() {
     }
 }
 
-void Observer::ask_trace(double from_s, double to_s) {
-    {
-        const std::lock_guard lock(shared_->mutex);
-        shared_->trace_from_s = from_s;
-        shared_->trace_to_s = to_s;
+void Observer::follow(double from_s, double to_s, const std::map<std::string, std::uint16_t>& parties) {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->parties = parties;
+    if (!shared_->followed.empty() && from_s <= shared_->followed.back().second) {
+        shared_->followed.back().second = std::max(to_s, shared_->followed.back().second);
+    } else {
+        shared_->followed.emplace_back(from_s, to_s);
     }
-    const double since_us = std::max(0.0, static_cast<double>(clock_.start_ns) * 1e-3 + from_s * 1e6);
-    const std::string line = fmt::format("trace since={}", static_cast<std::uint64_t>(since_us));
+}
+
+// Each replica from where it was heard last: one that stands still is waited for.
+void Observer::ask_traces() {
     for (std::uint16_t id = 0; id < replicas_; ++id) {
-        admin_.control(consensus::ReplicaId(id), line, [shared = shared_, id](const Result<std::string>& answer) {
-            if (!answer) {
-                return;
-            }
-            std::vector<TraceEntry> entries = trace_of_answer(id, *answer);
-            const std::lock_guard lock(shared->mutex);
-            for (TraceEntry& entry : entries) {
-                if (shared->trace.size() < trace_entries_max) {
-                    shared->trace.push_back(std::move(entry));
-                }
-            }
+        const double now = clock_.now_s();
+        std::unique_lock lock(shared_->mutex);
+        Shared::Cursor& cursor = shared_->cursors[id];
+        const auto next = std::find_if(shared_->followed.begin(), shared_->followed.end(), [&](const auto& time) {
+            return time.second + arrives_within_s > cursor.seen_until_s;
         });
+        if (cursor.asking || next == shared_->followed.end() || next->first > now) {
+            continue;
+        }
+        cursor.asking = true;
+        const double since_s = std::max({0.0, cursor.seen_until_s, next->first});
+        const auto since_us = (clock_.start_ns + static_cast<std::uint64_t>(since_s * 1e9) + 500) / 1'000;
+        auto take = [shared = shared_, parties = shared_->parties, clock = clock_, id, now](const auto& answer) {
+            Trace said = answer ? trace_of_answer(id, *answer, parties) : Trace();
+            const std::lock_guard guard(shared->mutex);
+            shared->cursors[id].asking = false;
+            if (answer) {
+                shared->take_trace(id, std::move(said), clock, now);
+            }
+        };
+        lock.unlock();
+        admin_.control(consensus::ReplicaId(id), fmt::format("trace since={}", since_us), std::move(take));
     }
+}
+
+void Observer::add_facts(const std::vector<Fact>& facts) {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->facts.insert(shared_->facts.end(), facts.begin(), facts.end());
 }
 
 void Observer::add_event(Event event) {
@@ -233,10 +281,16 @@ bool Observer::level(const std::vector<std::uint16_t>& ids) const {
     });
 }
 
-void Observer::finish(Record& record) {
+void Observer::add_to(Record& record) const {
     const std::lock_guard lock(shared_->mutex);
-    record.samples = std::move(shared_->samples);
-    record.digests = std::move(shared_->digests);
+    record.samples = shared_->samples;
+    record.digests = shared_->digests;
+    record.facts.insert(record.facts.end(), shared_->facts.begin(), shared_->facts.end());
+    for (const auto& [from_s, to_s] : shared_->followed) {
+        if (to_s < record.end_s) {
+            record.facts.push_back({{"skip"}, to_s});
+        }
+    }
     for (const auto& [id, costs] : shared_->costs) {
         if (std::find(record.traitors.begin(), record.traitors.end(), id) == record.traitors.end()) {
             record.costs.messages += costs.messages;
@@ -246,15 +300,13 @@ void Observer::finish(Record& record) {
             record.costs.syncs += costs.syncs;
         }
     }
-    for (auto& [key, found] : shared_->evidence) {
-        record.evidence.push_back(std::move(found));
+    for (const auto& [key, found] : shared_->evidence) {
+        record.evidence.push_back(found);
     }
     std::stable_sort(record.evidence.begin(), record.evidence.end(),
                      [](const EvidenceFound& a, const EvidenceFound& b) { return a.at_s < b.at_s; });
-    record.messages = messages_of(std::move(shared_->trace), clock_.start_ns, shared_->trace_from_s,
-                                  shared_->trace_to_s, watched_messages_max);
-    record.events.insert(record.events.end(), std::make_move_iterator(shared_->events.begin()),
-                         std::make_move_iterator(shared_->events.end()));
+    record.messages = messages_of(shared_->trace, clock_.start_ns);
+    record.events.insert(record.events.end(), shared_->events.begin(), shared_->events.end());
     std::stable_sort(record.events.begin(), record.events.end(),
                      [](const Event& a, const Event& b) { return a.at_s < b.at_s; });
 }

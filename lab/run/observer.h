@@ -1,5 +1,5 @@
 // Observer: what the lab sees of a running cluster: status of every replica about ten times a second, changes of view,
-// deaths, evidence, and the messages around the moment of the first fault. It asks as any operator would and never
+// deaths, evidence, and the messages of the times that it is told to follow. It asks as any operator would and never
 // waits; answers come on the client's thread. The owner calls `look` often.
 #pragma once
 
@@ -34,9 +34,10 @@ class Observer {
     void look();
     // Asks who holds proof against whom, at all replicas.
     void ask_evidence();
-    // Fetches the messages between two moments.
-    void ask_trace(double from_s, double to_s);
+    // Fetches the messages between two moments, as they come. Times that follow one another; `parties` as in answers.h.
+    void follow(double from_s, double to_s, const std::map<std::string, std::uint16_t>& parties);
     void add_event(Event event);
+    void add_facts(const std::vector<Fact>& facts);
 
     // The newest word of each replica that answered lately.
     [[nodiscard]] std::map<std::uint16_t, Sample> latest() const;
@@ -44,11 +45,13 @@ class Observer {
     [[nodiscard]] std::uint16_t primary() const;
     // Every replica of `ids` answers and has executed the same height.
     [[nodiscard]] bool level(const std::vector<std::uint16_t>& ids) const;
-    // Moves everything seen into the record.
-    void finish(Record& record);
+    // Everything that was seen so far.
+    void add_to(Record& record) const;
 
  private:
     struct Shared;
+    void ask_traces();
+
     client::Client& admin_;
     std::uint16_t replicas_;
     RunClock clock_;

@@ -13,6 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "lab/judge/record.h"
+#include "lab/plan/scenario.h"
+
 namespace loyal::lab {
 
 struct Progress {
@@ -31,6 +34,10 @@ struct RunOptions {
     bool keep = false;
     std::function<void(const Progress&)> progress;  // often; may be empty
     const std::atomic<bool>* stop = nullptr;        // set from a signal handler: end early, tidy up
+    bool messages = true;                           // false: nobody will look at them
+    // Real processes that somebody watches: steps to be done at once, and what was seen so far, a few times a second.
+    std::function<std::vector<Step>()> further_steps;
+    std::function<void(const Scenario&, Record)> so_far;
 };
 
 }  // namespace loyal::lab

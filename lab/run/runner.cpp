@@ -13,6 +13,8 @@
 #include "lab/run/load.h"
 #include "lab/run/lock_service.h"
 #include "lab/run/observer.h"
+#include "lab/run/people.h"
+#include "lab/run/step_facts.h"
 
 namespace loyal::lab {
 
@@ -21,12 +23,10 @@ namespace {
 constexpr auto pause = std::chrono::milliseconds(3);
 constexpr double start_max_s = 20, settle_max_s = 10, settle_broken_max_s = 3, drain_spare_s = 2;
 constexpr std::uint64_t read_timeout_ms = 4'000;
-// The messages that a report shows are those around the first fault.
+// Under a load, fetching all messages would be a load of its own: those around the first steps are.
 constexpr double trace_before_s = 0.03, trace_after_s = 0.8;
-
-const char* name_of(consensus::FaultModel model) {
-    return model == consensus::FaultModel::crash ? "crash" : "byzantine";
-}
+constexpr std::size_t steps_traced_max = 4;
+constexpr double so_far_every_s = 0.25, late_by_s = 0.3;
 
 // The parts of one run, in the order in which they must end: clients first, whose threads hold the rest.
 class ProcessRun {
@@ -51,28 +51,32 @@ class ProcessRun {
     void settle();
     void read_back();
     void close_clients();
+    void follow_messages(double at_s);
+    void add_seen(Record& record) const;
+    void tell_so_far();
     void fill(Record& record);
     [[nodiscard]] std::vector<std::uint16_t> correct() const;
     [[nodiscard]] bool stopped() const { return options_.stop != nullptr && options_.stop->load(); }
     void show(const std::string& phase);
 
-    const Scenario& scenario_;
+    Scenario scenario_;  // grows by RunOptions::further_steps
     const RunOptions& options_;
     std::unique_ptr<LabCluster> cluster_;
     std::unique_ptr<client::Client> admin_;
     std::unique_ptr<ClusterService> service_;
     std::unique_ptr<LockService> locks_;  // when compare-and-sets are done by locks
+    std::unique_ptr<People> people_;
+    std::map<std::string, std::uint16_t> parties_;  // clients by their ids
     RunClock clock_{RunClock::now_ns()};
     std::unique_ptr<Observer> observer_;
     std::unique_ptr<Injector> injector_;
     std::unique_ptr<Load> load_;
     std::size_t next_step_ = 0;
-    bool traced_ = false;
-    double shown_s_ = 0, end_s_ = 0;
+    double shown_s_ = 0, told_s_ = 0, end_s_ = 0;
     std::uint64_t shown_ops_ = 0;
     double rate_ = 0;
     std::string phase_;
-    Record record_;
+    Record record_ = record_for(scenario_, options_.seed);
 };
 
 Result<void> ProcessRun::open_clients() {
@@ -84,6 +88,24 @@ Result<void> ProcessRun::open_clients() {
     }
     service_ = std::make_unique<ClusterService>(std::move(clients));
     admin_ = TRY(cluster_->open_client("admin", 2'000));
+    const Workload& workload = scenario_.workload;
+    std::map<std::string, std::size_t> numbers;
+    for (std::size_t i = 0; i < std::min<std::size_t>(workload.clients, 2); ++i) {
+        numbers[i == 0 ? "default" : "lab"] = i;
+    }
+    std::vector<std::unique_ptr<client::Client>> peoples;
+    for (const std::string& person : workload.people) {
+        numbers[client_name_of(person)] = workload.clients + peoples.size();
+        auto opened = TRY(cluster_->open_client(client_name_of(person), workload.timeout_ms));
+        peoples.push_back(std::move(opened));
+    }
+    people_ = std::make_unique<People>(std::move(peoples), workload.clients);
+    for (const config::ClientEntry& entry : cluster_->cluster().clients) {
+        if (numbers.contains(entry.name)) {
+            parties_[to_hex(consensus::client_id_of(entry.public_key).bytes)] =
+                static_cast<std::uint16_t>(sim::first_client + numbers[entry.name]);
+        }
+    }
     return {};
 }
 
@@ -146,22 +168,41 @@ void ProcessRun::go(const char* phase) {
     load_ = std::make_unique<Load>(scenario_.workload, options_.seed, served, &RunClock::now_ns);
     phase_ = phase;
     observer_->add_event({0, Event::Kind::phase, std::nullopt, phase});
+    if (scenario_.workload.clients == 0) {
+        observer_->follow(0, scenario_.times.total(), parties_);
+    }
+    for (std::size_t i = 0; i < std::min(scenario_.steps.size(), steps_traced_max); ++i) {
+        follow_messages(scenario_.steps[i].at_s);
+    }
+    if (scenario_.steps.empty()) {
+        follow_messages(scenario_.times.before);
+    }
+}
+
+void ProcessRun::follow_messages(double at_s) {
+    observer_->follow(at_s - trace_before_s, at_s + trace_after_s, parties_);
 }
 
 void ProcessRun::perform_due() {
+    for (Step& step : options_.further_steps ? options_.further_steps() : std::vector<Step>()) {
+        step.at_s = clock_.now_s();
+        follow_messages(step.at_s);
+        const auto place = std::partition_point(scenario_.steps.begin(), scenario_.steps.end(),
+                                                [&step](const Step& other) { return other.at_s <= step.at_s; });
+        scenario_.steps.insert(place, std::move(step));
+    }
     while (next_step_ < scenario_.steps.size() && scenario_.steps[next_step_].at_s <= clock_.now_s()) {
         const Step& step = scenario_.steps[next_step_++];
+        if (const sim::Errand* errand = errand_of(step)) {
+            people_->give(*errand, clock_);
+            continue;
+        }
         injector_->perform(step);
         if (step.kind == Step::Kind::pause_holder && locks_) {
             locks_->pause_next_holder(step.pause_ms);
         }
     }
     const Times& times = scenario_.times;
-    const double first = scenario_.steps.empty() ? times.before : scenario_.steps.front().at_s;
-    if (!traced_ && clock_.now_s() >= first + trace_after_s) {
-        traced_ = true;
-        observer_->ask_trace(first - trace_before_s, first + trace_after_s);
-    }
     const double now = clock_.now_s();
     const std::string phase = now < times.before ? "before" : now < times.before + times.during ? "during" : "after";
     if (phase != phase_) {
@@ -173,7 +214,7 @@ void ProcessRun::perform_due() {
 // What the scenario promises is that operations go on within a time; the run does not end before that was seen or the
 // time is over (a machine that stands still for a moment is no broken promise).
 bool ProcessRun::waits_for_recovery() const {
-    if (!scenario_.expect.live || scenario_.steps.empty()) {
+    if (!scenario_.expect.live || scenario_.steps.empty() || scenario_.workload.clients == 0) {
         return false;
     }
     const double last_step_s = scenario_.steps.back().at_s;
@@ -190,6 +231,7 @@ void ProcessRun::drive() {
         observer_->look();
         injector_->look_for_deaths();
         show(phase_);
+        tell_so_far();
         std::this_thread::sleep_for(pause);
     }
     end_s_ = clock_.now_s();
@@ -198,7 +240,7 @@ void ProcessRun::drive() {
 
 void ProcessRun::drain() {
     const double limit = static_cast<double>(scenario_.workload.timeout_ms) / 1000.0 + drain_spare_s;
-    (void)await([&] { return load_->idle(); }, limit, "waiting for answers");
+    (void)await([&] { return load_->idle() && people_->idle(); }, limit, "waiting for answers");
 }
 
 // What was broken is mended, who died comes back if the model lets it, so that it can be read what is there.
@@ -213,7 +255,9 @@ void ProcessRun::settle() {
 void ProcessRun::read_back() {
     using Answer = std::promise<client::ReadResult>;
     std::vector<std::pair<std::string, std::future<client::ReadResult>>> reads;
-    for (const std::string& key : load_->keys()) {
+    std::vector<std::string> keys = scenario_.peoples_keys();
+    std::ranges::copy(load_->keys(), std::back_inserter(keys));
+    for (const std::string& key : keys) {
         const auto answer = std::make_shared<Answer>();
         kvstore::Range range;
         range.begin = bytes_of(key);
@@ -292,6 +336,9 @@ void ProcessRun::close_clients() {
     if (service_ != nullptr) {
         service_->close();
     }
+    if (people_ != nullptr) {
+        people_->close();
+    }
     if (locks_ != nullptr) {
         locks_->close();  // what it waits for has ended with the clients
     }
@@ -300,29 +347,43 @@ void ProcessRun::close_clients() {
     }
 }
 
-void ProcessRun::fill(Record& record) {
-    const consensus::Quorum quorum = scenario_.cluster.quorum();
-    record.scenario = scenario_.name;
-    record.seed = options_.seed;
-    record.fault_model = name_of(scenario_.cluster.fault_model);
-    record.n = static_cast<std::uint16_t>(quorum.n);
-    record.f = static_cast<std::uint16_t>(quorum.f);
-    record.q = static_cast<std::uint16_t>(quorum.q);
+void ProcessRun::add_seen(Record& record) const {
     record.traitors = scenario_.traitors();
     record.start_ns = clock_.start_ns;
-    record.during_from_s = scenario_.times.before;
-    record.during_to_s = scenario_.times.before + scenario_.times.during;
+    people_->add_to(record);
+    observer_->add_to(record);
+}
+
+// Up to a moment of which every replica has told, so that nothing is shown as lost that is only under way. Without the
+// callers' operations: those that are under way are missing, and the rest would not be explained by any order.
+void ProcessRun::tell_so_far() {
+    if (!options_.so_far || clock_.now_s() < told_s_ + so_far_every_s) {
+        return;
+    }
+    told_s_ = clock_.now_s();
+    Record record = record_;
+    record.unfinished = true;
+    record.end_s = std::max(0.0, told_s_ - late_by_s);
+    add_seen(record);
+    if (scenario_.workload.clients > 0) {
+        const std::vector<std::string> keys = load_->keys();
+        std::erase_if(record.operations, [&](const Operation& each) { return std::ranges::count(keys, each.key) > 0; });
+    }
+    options_.so_far(scenario_, std::move(record));
+}
+
+void ProcessRun::fill(Record& record) {
     record.end_s = end_s_;
     record.load_until_s = end_s_;
     record.operations = load_->take_operations();
-    observer_->finish(record);
+    add_seen(record);
     for (std::string& failure : injector_->take_failures()) {
         record.failures.push_back(std::move(failure));
     }
     if (stopped()) {
+        record.unfinished = true;
         record.failures.emplace_back("it was stopped before its end");
-    }
-    if (next_step_ < scenario_.steps.size()) {
+    } else if (next_step_ < scenario_.steps.size()) {
         record.failures.push_back(fmt::format("{} steps were not done", scenario_.steps.size() - next_step_));
     }
 }
@@ -334,8 +395,8 @@ Result<Record> ProcessRun::run() {
     }
     drive();
     drain();
-    settle();
     if (!stopped()) {
+        settle();
         read_back();
     }
     close_clients();  // the last completions run here

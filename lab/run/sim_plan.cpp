@@ -7,6 +7,8 @@
 #include <limits>
 #include <utility>
 
+#include "lab/plan/steps.h"
+
 namespace loyal::lab {
 namespace {
 
@@ -16,10 +18,6 @@ using sim::TimeUs;
 
 TimeUs us_of(double seconds) {
     return static_cast<TimeUs>(std::llround(seconds * 1'000'000));
-}
-
-std::string key_of_caller() {
-    return "lab";  // the name that callers of real runs sign in with (lab_cluster.cpp)
 }
 
 class Translation {
@@ -44,9 +42,8 @@ class Translation {
     using Sub = std::pair<std::size_t, PlannedFault>;  // and the step that it is of
 
     [[nodiscard]] tl::unexpected<Error> needs_processes(const std::string& what) const {
-        return fail(
-            Errc::invalid_argument,
-            fmt::format("{}: this scenario needs real processes, for {}; run it without --sim", from_.name, what));
+        return fail(Errc::invalid_argument,
+                    fmt::format("{}: this scenario needs real processes, for {}", from_.name, what));
     }
 
     void shape_cluster() {
@@ -79,17 +76,24 @@ class Translation {
         s.core.tenure_ms = timers.tenure_ms;
         s.core.tenure_blocks = timers.tenure_blocks;
         s.traitors = from_.traitors();
+        s.twins = cluster.twins;
+        if (cluster.delay_ms != 0) {
+            s.quality.delay_min_us = cluster.delay_ms * sim::ms;
+            s.quality.delay_spread_us = 0;
+        }
     }
 
     void shape_workload() {
         sim::WorkloadShape& w = plan_.scenario.workload;
         const Workload& load = from_.workload;
-        w.clients = load.clients;
-        w.one_key = true;
+        w.clients = load.clients + load.people.size();
+        w.people = load.people.size();
+        w.peoples_keys = from_.peoples_keys();
+        w.two_keys = true;
         w.operations = std::numeric_limits<std::size_t>::max();
         w.last_operations = 0;
         w.outstanding = 1;
-        w.keys = load.keys;
+        w.keys = load.clients == 0 ? 1 : load.keys;
         w.key_prefix = "key-";
         w.key_digits = 3;
         w.mix = {};
@@ -108,7 +112,14 @@ class Translation {
             w.think_us = sim::ms;
             w.pause_us = load.pause_ms * sim::ms;
         }
-        plan_.scenario.client_names = {{key_of_caller(), 0}};
+        // As they sign in to real processes (runner.cpp).
+        const std::vector<std::string> names = client_names_of(load);
+        for (std::size_t i = 0; i < names.size(); ++i) {
+            if (i >= 2 || i < load.clients) {
+                plan_.scenario.client_names[names[i]] = i < 2 ? i : load.clients + i - 2;
+                names_.push_back(names[i]);
+            }
+        }
     }
 
     // ---- Steps
@@ -135,7 +146,17 @@ class Translation {
         if (step.kind == Step::Kind::pause_holder) {
             return needs_processes("a lock's holder");
         }
+        if (const auto sound = check_lies(step, from_, names_); !sound) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("{}: {}: {}", from_.name, step.text, sound.error().message));
+        }
         const TimeUs at = us_of(step.at_s);
+        if (step.cue) {
+            sim::SimFault cue{sim::SimFault::Kind::cue};
+            cue.arg = static_cast<std::int64_t>(plan_.scenario.cues.size());
+            plan_.scenario.cues.push_back(*step.cue);
+            add(at, cue);
+        }
         for (const faults::Order& order : step.orders) {
             const auto* machine = std::get_if<Machine>(&order.what);
             const auto* disk = fault_of<faults::Disk>(step);
@@ -200,6 +221,7 @@ class Translation {
     SimPlan plan_;
     std::size_t step_ = 0;
     std::vector<Sub> events_;
+    std::vector<std::string> names_;  // of the clients that there are
 };
 
 }  // namespace

@@ -12,7 +12,9 @@
 #include "consensus/evidence.h"
 #include "crypto/identity.h"
 #include "lab/judge/evidence_words.h"
+#include "lab/judge/moments.h"
 #include "lab/run/sim_plan.h"
+#include "lab/run/step_facts.h"
 #include "sim/world.h"
 
 namespace loyal::lab {
@@ -23,9 +25,9 @@ using sim::TimeUs;
 
 constexpr TimeUs sample_us = 100 * sim::ms;
 constexpr TimeUs progress_us = 200 * sim::ms;
-// The messages around the first fault: enough for a diagram.
-constexpr double messages_before_s = 0.05, messages_after_s = 0.75;
-constexpr std::size_t messages_max = 4'000;
+// Which of them tell something is known only at the end. Beyond so many, as many again are taken after steps only.
+constexpr std::size_t recorded_max = 150'000;
+constexpr double after_step_s = 0.75;
 constexpr std::size_t violations_max = 20;
 
 double seconds(TimeUs time) {
@@ -47,18 +49,7 @@ class Recorder final : public sim::Observer {
  public:
     Recorder(const Scenario& scenario, const SimPlan& plan, const RunOptions& options)
         : scenario_(scenario), plan_(plan), options_(options) {
-        record_.scenario = scenario.name;
-        record_.seed = plan.scenario.seed;
         record_.simulated = true;
-        record_.fault_model = scenario.cluster.fault_model == consensus::FaultModel::byzantine ? "byzantine" : "crash";
-        const consensus::Quorum quorum = scenario.cluster.quorum();
-        record_.n = static_cast<std::uint16_t>(quorum.n);
-        record_.f = static_cast<std::uint16_t>(quorum.f);
-        record_.q = static_cast<std::uint16_t>(quorum.q);
-        record_.traitors = scenario.traitors();
-        record_.during_from_s = scenario.times.before;
-        record_.during_to_s = scenario.times.before + scenario.times.during;
-        first_fault_s_ = scenario.steps.empty() ? record_.during_from_s : scenario.steps.front().at_s;
         note(0, Event::Kind::phase, {}, "before");
         note(record_.during_from_s, Event::Kind::phase, {}, "during");
         note(record_.during_to_s, Event::Kind::phase, {}, "after");
@@ -75,7 +66,11 @@ class Recorder final : public sim::Observer {
             next_progress_us_ = now + progress_us;
             show_progress(seconds(now));
         }
-        return options_.stop == nullptr || !options_.stop->load();
+        if (options_.stop != nullptr && options_.stop->load()) {
+            record_.unfinished = true;
+            record_.failures = {"it was stopped before its end"};
+        }
+        return !record_.unfinished;
     }
 
     void sampled(TimeUs now, const sim::ReplicaSample& seen) override {
@@ -116,7 +111,8 @@ class Recorder final : public sim::Observer {
             case Happening::view: return note(at_s, Event::Kind::view, who, text);
             case Happening::note: return note(at_s, Event::Kind::note, who, text);
             case Happening::violation:
-                if (++violations_ <= violations_max) {
+                // The judge finds these again, and knows when it happened.
+                if (!text.starts_with("LINEARIZABILITY") && ++violations_ <= violations_max) {
                     note(at_s, Event::Kind::violation, who, text);
                 }
         }
@@ -130,12 +126,19 @@ class Recorder final : public sim::Observer {
         if (!told_.insert(step_index).second) {
             return;
         }
+        last_step_s_ = seconds(now);
+        std::ranges::move(facts_of(step, replica.value_or(ReplicaId()).value, record_.n, seconds(now)),
+                          std::back_inserter(record_.facts));
+        if (errand_of(step) != nullptr) {
+            return;
+        }
         std::optional<std::uint16_t> who;
         const faults::Fault* fault = fault_of(step);
         const faults::Machine* machine = machine_of(step);
         const bool heals = machine != nullptr && machine->kind == faults::Machine::Kind::heal;
         const bool is_about_one =
-            fault != nullptr ? device_of(*fault) != "net" : !heals && machine->kind != faults::Machine::Kind::power_cut;
+            fault != nullptr ? device_of(*fault) != "net"
+                             : machine != nullptr && !heals && machine->kind != faults::Machine::Kind::power_cut;
         if (replica && is_about_one) {
             who = replica->value;
         }
@@ -148,27 +151,37 @@ class Recorder final : public sim::Observer {
     }
 
     [[nodiscard]] bool wants_messages(TimeUs now) override {
-        const double at_s = seconds(now);
-        return at_s >= first_fault_s_ - messages_before_s && at_s <= first_fault_s_ + messages_after_s &&
-               record_.messages.size() < messages_max;
+        const bool wanted =
+            options_.messages &&
+            record_.messages.size() < (seconds(now) <= last_step_s_ + after_step_s ? 2 : 1) * recorded_max;
+        record_.messages_left_out += wanted ? 0 : 1;
+        return wanted;
     }
     void sent(TimeUs now, const sim::MessageSeen& seen) override {
-        Message message;
-        message.sent_s = seconds(now);
-        message.from = seen.from;
-        message.to = seen.to;
-        message.kind = seen.kind;
-        message.view = seen.view;
-        message.height = seen.height;
-        message.detail = seen.detail;
+        const replica::Gist& gist = seen.gist;
+        if (is_background(gist.kind)) {
+            ++record_.messages_left_out;
+            return;
+        }
         under_way_[seen.id] = record_.messages.size();
-        record_.messages.push_back(std::move(message));
+        record_.messages.push_back({seconds(now), std::nullopt, seen.from, seen.to, gist.kind, gist.view, gist.height,
+                                    gist.detail, gist.says});
     }
     void received(TimeUs now, std::uint64_t id) override {
         const auto found = under_way_.find(id);
-        if (found != under_way_.end()) {  // the first of two copies
+        if (found != under_way_.end() && !record_.messages[found->second].received_s) {  // the first of two copies
             record_.messages[found->second].received_s = seconds(now);
-            under_way_.erase(found);
+        }
+    }
+    void refused(std::uint64_t id) override {
+        if (const auto found = under_way_.find(id); found != under_way_.end()) {
+            record_.messages[found->second].refused = true;
+        }
+    }
+    void noted(TimeUs now, const sim::Fact& fact) override {
+        const bool of_a_person = fact.who >= sim::first_client;
+        if (of_a_person || (options_.messages && record_.facts.size() < recorded_max)) {
+            record_.facts.push_back({fact, seconds(now)});
         }
     }
 
@@ -190,7 +203,7 @@ class Recorder final : public sim::Observer {
                                                                              : Operation::Status::unknown;
         // An operation with an unknown end is open for ever; the caller goes on as somebody else.
         std::uint64_t& renamed = renamed_[seen.client];
-        operation.client = seen.client + renamed * scenario_.workload.clients;
+        operation.client = seen.client + renamed * plan_.scenario.workload.clients;
         if (operation.status == Operation::Status::unknown) {
             ++renamed;
         } else {
@@ -243,7 +256,11 @@ class Recorder final : public sim::Observer {
  private:
     void note(double at_s, Event::Kind kind, std::optional<std::uint16_t> replica, const std::string& text) {
         record_.events.push_back({at_s, kind, replica, text});
-        news_ = text;
+        if (kind != Event::Kind::phase) {
+            news_ = replica && !text.starts_with("replica") && kind != Event::Kind::view
+                        ? fmt::format("replica {}: {}", *replica, text)
+                        : text;
+        }
     }
     void show_progress(double at_s) {
         Progress progress;
@@ -264,8 +281,8 @@ class Recorder final : public sim::Observer {
     const Scenario& scenario_;
     const SimPlan& plan_;
     const RunOptions& options_;
-    Record record_;
-    double first_fault_s_ = 0;
+    Record record_ = record_for(scenario_, plan_.scenario.seed);
+    double last_step_s_ = 0;
     TimeUs next_progress_us_ = 0;
     std::string news_;
     std::vector<std::string> broken_;
@@ -288,8 +305,10 @@ Result<Record> run_in_simulator(const Scenario& scenario, const RunOptions& opti
     how.observer = &recorder;
     how.sample_us = sample_us;
     how.go_on = true;  // the judge decides, of all that happened
-    (void)sim::run_scenario(plan.scenario, how);
-    return recorder.take();
+    const sim::RunResult result = sim::run_scenario(plan.scenario, how);
+    Record record = recorder.take();
+    record.trace_hash = fmt::format("{:016x}", result.numbers.trace_hash);
+    return record;
 }
 
 }  // namespace loyal::lab

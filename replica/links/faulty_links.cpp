@@ -42,38 +42,65 @@ void FaultyLinks::send(consensus::ReplicaId to, SharedBytes frame) {
         leave_(to, std::move(frame));
         return;
     }
-    pass(peers_[to.value], to, std::move(frame));
-}
-
-void FaultyLinks::send(ClientLinkId to, SharedBytes frame) {
-    if (client_fault_.none() && held_.empty()) {
-        leave_(to, std::move(frame));
-        return;
-    }
-    const auto [found, fresh] = clients_.try_emplace(to, seed_ ^ (to << 16U));
-    if (fresh) {
-        found->second.set(client_fault_);
-    }
-    const LinkFaultCounters before = found->second.counters();
-    pass(found->second, to, std::move(frame));
-    const LinkFaultCounters& after = found->second.counters();
-    client_counters_.frames += after.frames - before.frames;
-    client_counters_.lost += after.lost - before.lost;
-    client_counters_.delayed += after.delayed - before.delayed;
-    client_counters_.duplicated += after.duplicated - before.duplicated;
-}
-
-void FaultyLinks::pass(LinkFaults& link, const LinkEnd& to, SharedBytes frame) {
     const std::uint64_t now = now_us();
-    for (const std::uint64_t at : link.depart(now, frame->size())) {
-        if (at <= now) {
+    let_pass(peers_[to.value].depart(now, frame->size()), now, frame->size(), [this, to, frame] {
+        if (!peers_[to.value].in_force().cut) {
             leave_(to, frame);
-        } else if (held_bytes_ + frame->size() <= held_bytes_max) {
-            held_bytes_ += frame->size();
-            held_.push({at, next_number_++, to, frame});
         }
+    });
+}
+
+FaultyLinks::Delay FaultyLinks::send(ClientLinkId to, SharedBytes frame) {
+    if (answers_.fault.none() && held_.empty()) {
+        leave_(to, std::move(frame));
+        return 0;
+    }
+    return pass(answers_, to, frame->size(), [this, to, frame] { leave_(to, frame); });
+}
+
+FaultyLinks::Delay FaultyLinks::hear(ClientLinkId from, std::size_t bytes, const std::function<void()>& take) {
+    return pass(requests_, from, bytes, take);
+}
+
+FaultyLinks::Delay FaultyLinks::pass(Direction& direction, ClientLinkId id, std::size_t bytes,
+                                     const std::function<void()>& go_on) {
+    const auto [found, fresh] =
+        direction.links.try_emplace(id, seed_ ^ (id << 16U) ^ (&direction == &requests_ ? 1U << 15U : 0U));
+    if (fresh) {
+        found->second.set(direction.fault);
+    }
+    // `go_on` may close the link, so that is left to the end.
+    const LinkFaultCounters before = found->second.counters();
+    const std::uint64_t now = now_us();
+    const std::vector<std::uint64_t> moments = found->second.depart(now, bytes);
+    const LinkFaultCounters& after = found->second.counters();
+    direction.counters.frames += after.frames - before.frames;
+    direction.counters.lost += after.lost - before.lost;
+    direction.counters.delayed += after.delayed - before.delayed;
+    direction.counters.duplicated += after.duplicated - before.duplicated;
+    return let_pass(moments, now, bytes, [&direction, go_on] {
+        if (!direction.fault.cut) {
+            go_on();
+        }
+    });
+}
+
+FaultyLinks::Delay FaultyLinks::let_pass(const std::vector<std::uint64_t>& moments, std::uint64_t now,
+                                         std::size_t bytes, const std::function<void()>& go_on) {
+    Delay first;
+    for (const std::uint64_t at : moments) {
+        if (at <= now) {
+            go_on();
+        } else if (held_bytes_ + bytes <= held_bytes_max) {
+            held_bytes_ += bytes;
+            held_.push({at, next_number_++, bytes, go_on});
+        } else {
+            continue;
+        }
+        first = first.value_or(std::max(at, now) - now);
     }
     arm();
+    return first;
 }
 
 void FaultyLinks::arm() {
@@ -98,23 +125,17 @@ void FaultyLinks::let_go(bool all) {
     while (!held_.empty() && (all || held_.top().at_us <= now)) {
         const Held next = held_.top();
         held_.pop();
-        held_bytes_ -= next.frame->size();
-        if (!is_cut(next.to)) {
-            leave_(next.to, next.frame);
-        }
+        held_bytes_ -= next.bytes;
+        next.go_on();
     }
-}
-
-bool FaultyLinks::is_cut(const LinkEnd& to) const {
-    const auto* peer = std::get_if<consensus::ReplicaId>(&to);
-    return peer != nullptr ? peers_[peer->value].in_force().cut : client_fault_.cut;
 }
 
 void FaultyLinks::set(const faults::Links& links) {
     if (links.clients) {
-        client_fault_ = links.fault;
-        for (auto& [id, link] : clients_) {
-            link.set(client_fault_);
+        Direction& direction = links.requests ? requests_ : answers_;
+        direction.fault = links.fault;
+        for (auto& [id, link] : direction.links) {
+            link.set(links.fault);
         }
         return;
     }
@@ -130,6 +151,7 @@ void FaultyLinks::set(const faults::Links& links) {
 void FaultyLinks::heal() {
     set(faults::Links{});
     set(faults::Links{{}, true, {}});
+    set(faults::Links{{}, true, {}, true});
     let_go(true);
     flush_();
 }
@@ -153,7 +175,8 @@ std::string FaultyLinks::in_force() const {
             add(alike);
         }
     }
-    add(faults::Links{{}, true, client_fault_});
+    add(faults::Links{{}, true, answers_.fault});
+    add(faults::Links{{}, true, requests_.fault, true});
     return text;
 }
 
@@ -164,9 +187,10 @@ std::string FaultyLinks::json() const {
             links.push_back(json_of(numbers_[id], peers_[id].in_force(), peers_[id].counters()));
         }
     }
-    links.push_back(json_of("clients", client_fault_, client_counters_));
+    links.push_back(json_of("clients", answers_.fault, answers_.counters));
     return Json{{"from", self_.value < numbers_.size() ? numbers_[self_.value] : self_.value},
                 {"links", std::move(links)},
+                {"requests", json_of("requests", requests_.fault, requests_.counters)},
                 {"held_bytes", held_bytes_}}
         .dump();
 }

@@ -155,7 +155,7 @@ void Search::mark(std::size_t op, bool done) {
 
 LinearizabilityResult Search::run() {
     LinearizabilityResult result;
-    std::size_t at = entries_[head].next;
+    std::size_t at = entries_[head].next, furthest = head;
     while (at != head) {
         const Entry& entry = entries_[at];
         if (entry.is_call) {
@@ -181,6 +181,10 @@ LinearizabilityResult Search::run() {
         }
         if (!ops_[entry.op].known) {
             return result;  // only operations without an answer are left: they need not take effect
+        }
+        if (at > furthest) {
+            furthest = at;
+            result.decisive = entry.op;
         }
         if (stack_.size() >= deepest_.depth) {
             deepest_ = {stack_.size(), now_.state, entry.op};

@@ -31,6 +31,7 @@ struct LinearizabilityResult {
     std::uint64_t states = 0;
     // With `no`: the longest prefix that could be explained, and what could not follow it.
     std::string why;
+    std::size_t decisive = 0;  // with `no`: the operation up to whose answer no order is found
 };
 
 // `states_max` bounds memory and time: beyond it the verdict is `unknown`.

@@ -121,6 +121,7 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
     old.loyal(f"fault set 3 {LIES}")
     replace(0, new)
     replace(1, new)
+    rig.soon(lambda: new.status()[0]["upgrade"]["waits_for"] == [2, 3], "replica 0 to hear of 1's release")
     status = new.json("status", None)
     assert [row["version"] for row in status["replicas"]] == [version, version, OLD_VERSION, OLD_VERSION]
     assert status["upgrade"]["waits_for"] == status["replicas"][0]["upgrade"]["waits_for"] == [2, 3]

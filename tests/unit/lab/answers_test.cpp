@@ -24,7 +24,7 @@ TEST(Answers, that_make_no_sense_are_left_out) {
     for (const char* text : {"", "{", "[]", "null", "17", "{\"evidence\":7}", "{\"evidence\":[1,{\"kind\":\"E9\"},{}]}",
                              "{\"messages\":{}}", "{\"messages\":[3]}"}) {
         EXPECT_TRUE(proofs_of_answer(text).empty()) << text;
-        EXPECT_TRUE(trace_of_answer(0, text).empty()) << text;
+        EXPECT_TRUE(trace_of_answer(0, text, {}).entries.empty()) << text;
     }
     EXPECT_FALSE(sample_of_status(0, 0, "nonsense").up);
     const Sample odd = sample_of_status(0, 0, R"({"view":"x","suspicion":{"a":1,"99999999999":2,"1":"y"}})");
@@ -47,16 +47,37 @@ TEST(EvidenceAnswer, that_is_made_up_does_not_verify) {
 TEST(Trace, joins_sends_and_receipts_into_messages) {
     auto entries = trace_of_answer(0, R"({"messages":[
         {"us":1000,"dir":"sent","peer":1,"kind":"VOTE","view":0,"height":5,"detail":"a"},
-        {"us":1100,"dir":"sent","peer":2,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})");
-    const auto received = trace_of_answer(
-        1, R"({"messages":[{"us":1700,"dir":"received","peer":0,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})");
+        {"us":1100,"dir":"sent","peer":2,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})",
+                                   {})
+                       .entries;
+    const auto received =
+        trace_of_answer(
+            1, R"({"messages":[{"us":1700,"dir":"received","peer":0,"kind":"VOTE","view":0,"height":5,"detail":"a"}]})",
+            {})
+            .entries;
     entries.insert(entries.end(), received.begin(), received.end());
-    const std::vector<Message> messages = messages_of(entries, 0, 0, 1, 100);
+    const std::vector<Message> messages = messages_of(entries, 0);
     ASSERT_EQ(messages.size(), 2U);
     EXPECT_EQ(messages[0].to, 1);
     EXPECT_DOUBLE_EQ(messages[0].received_s.value_or(0), 0.0017);
     EXPECT_FALSE(messages[1].received_s);  // lost, as far as anybody saw
-    EXPECT_EQ(messages_of(entries, 0, 0, 1, 1).size(), 1U);
+}
+
+TEST(Trace, has_what_clients_asked_and_were_answered_as_an_experiment_let_it_pass) {
+    const Trace trace = trace_of_answer(2, R"({"more":true,"executed":[{"us":2500,"height":7}],"clients":[
+        {"us":1000,"dir":"asked","client":"aa","delay_us":500,"kind":"SUBMIT","says":"10:00"},
+        {"us":1200,"dir":"asked","client":"stranger","delay_us":0,"kind":"SUBMIT"},
+        {"us":3000,"dir":"answered","client":"aa","delay_us":null,"kind":"REPLY"}]})",
+                                        {{"aa", 1003}});
+    const std::vector<Message> messages = messages_of(trace.entries, 0);
+    ASSERT_EQ(messages.size(), 2U);
+    EXPECT_EQ(std::tuple(messages[0].from, messages[0].to, messages[0].says), std::tuple(1003, 2, "10:00"));
+    EXPECT_DOUBLE_EQ(messages[0].received_s.value_or(0), 0.0015);
+    EXPECT_EQ(std::tuple(messages[1].from, messages[1].to, messages[1].received_s.has_value()),
+              std::tuple(2, 1003, false));
+    EXPECT_EQ(trace.executed.at(0).second, 7U);
+    EXPECT_EQ(trace.last_us, 3000U);
+    EXPECT_TRUE(trace.more);
 }
 
 }  // namespace

@@ -1,0 +1,86 @@
+// lab live: the player in a browser, with the simulator or real processes behind it.
+#include <fcntl.h>
+#include <spawn.h>
+#include <unistd.h>
+
+#include <cstdlib>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+#include "cli/experiment/lab_commands.h"
+#include "cli/terminal/interrupt.h"
+#include "lab/live/live.h"
+
+namespace loyal::cli {
+
+namespace {
+
+struct LiveArguments {
+    lab::LiveOptions live;
+    std::uint16_t port = 0;
+    bool no_open = false;
+};
+
+// Where there is a desktop; if that fails, the address was printed.
+void open_in_browser(std::string url) {
+    if (std::getenv("DISPLAY") == nullptr && std::getenv("WAYLAND_DISPLAY") == nullptr) {
+        return;
+    }
+    std::string program = "xdg-open";
+    char* words[] = {program.data(), url.data(), nullptr};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    ::posix_spawn_file_actions_init(&actions);
+    ::posix_spawnattr_init(&attributes);
+    for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+        ::posix_spawn_file_actions_addopen(&actions, stream, "/dev/null", O_RDWR, 0);
+    }
+    ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);  // Ctrl-C is not for the browser
+    (void)::posix_spawnp(nullptr, words[0], &actions, &attributes, words, environ);
+    ::posix_spawn_file_actions_destroy(&actions);
+    ::posix_spawnattr_destroy(&attributes);
+}
+
+Answer<Exit> serve_live(const Globals& globals, LiveArguments arguments) {
+    const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    if (!arguments.live.name.empty()) {
+        arguments.live.text = TRY(lab::scenario_text(arguments.live.name).map_error(as_input));
+    }
+    const auto live = TRY(lab::Live::open(arguments.live).map_error(as_input));
+    const auto post = [&live](const std::string& path, const std::string& body) { return live->post(path, body); };
+    const auto server = TRY(lab::WebServer::listen(arguments.port, lab::Live::page(), post).map_error(as_input));
+    const std::atomic<bool>& stop = catch_interrupt(SecondInterrupt::is_ignored);
+    if (globals.format == OutputFormat::json) {
+        print_json({{"url", server->url()}});
+    } else {
+        print(server->url() + "\n");
+        print_error("The lab is at this address, until Ctrl-C.\n");
+    }
+    TRY(finish_output());
+    if (!arguments.no_open) {
+        open_in_browser(server->url());
+    }
+    server->run_until(stop);
+    return Exit::done;
+}
+
+}  // namespace
+
+void add_live_command(CLI::App& group, CommandContext& context) {
+    auto arguments = std::make_shared<LiveArguments>();
+    CLI::App* live = add_command(group, "live", "Watch a cluster message by message, and make trouble; nine lessons",
+                                 "loyal lab live\n  loyal lab live equivocating-primary\n  loyal lab live --real");
+    live->add_option("scenario", arguments->live.name,
+                     "A name of `loyal lab list`, or a scenario file (default: playground)");
+    live->add_flag("--real", arguments->live.real, "Real processes in real time, instead of the simulator");
+    live->add_option("--seed", arguments->live.seed, "Of the simulator (default: the scenario's, or 1)")
+        ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}));
+    live->add_option("--port", arguments->port, "On 127.0.0.1 (default: any that is free)");
+    live->add_flag("--no-open", arguments->no_open, "Only print the address; open no browser");
+    when_chosen(live, context, [&context, arguments] { return serve_live(context.globals, *arguments); });
+}
+
+}  // namespace loyal::cli

@@ -1,0 +1,105 @@
+// lab sweep: one scenario for many settings and seeds, in the simulator.
+#include <fstream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <CLI/CLI.hpp>
+
+#include "cli/experiment/lab_commands.h"
+#include "cli/terminal/interrupt.h"
+#include "cli/terminal/progress.h"
+#include "lab/sweep/sweep.h"
+
+namespace loyal::cli {
+
+namespace {
+
+struct SweepArguments {
+    std::string scenario, csv, plot;
+    std::vector<std::string> settings;
+    lab::SweepOptions options;
+};
+
+std::string command_of(const SweepArguments& arguments) {
+    const lab::SweepOptions& options = arguments.options;
+    std::string text = "loyal lab sweep " + std::filesystem::path(arguments.scenario).filename().string();
+    for (const std::string& setting : arguments.settings) {
+        text += " --set " + setting;
+    }
+    text += options.models.empty() ? "" : fmt::format(" --models {}", fmt::join(options.models, ","));
+    return text + fmt::format(" --seeds {} --seed {}", options.seeds, options.first_seed);
+}
+
+// Before the runs, which may take long; what is there stays until they are done.
+Answer<void> check_writable(const char* option, const std::string& path) {
+    std::error_code ignored;
+    const bool is_new = !std::filesystem::exists(path, ignored);
+    if (!path.empty() && !std::ofstream(path, std::ios::app)) {
+        return refuse_input(fmt::format("{} {}: cannot be written; give a file in a folder that exists", option, path));
+    }
+    if (is_new) {
+        std::filesystem::remove(path, ignored);
+    }
+    return {};
+}
+
+Answer<Exit> sweep_scenario(const Globals& globals, SweepArguments arguments) {
+    const auto as_input = [](const Error& error) { return input_failure_of(error); };
+    const std::string text = TRY(lab::scenario_text(arguments.scenario).map_error(as_input));
+    for (const std::string& setting : arguments.settings) {
+        lab::Axis axis = TRY(lab::parse_axis(setting).map_error(as_input));
+        arguments.options.axes.push_back(std::move(axis));
+    }
+    TRY(check_writable("--csv", arguments.csv));
+    TRY(check_writable("--plot", arguments.plot));
+    ProgressLine line;
+    arguments.options.stop = &catch_interrupt(SecondInterrupt::ends_program);
+    arguments.options.progress = [&line](double share) {
+        if (line.due()) {
+            line.show(ProgressLine::bar(share));
+        }
+    };
+    const lab::Sweep sweep = TRY(lab::run_sweep(text, arguments.scenario, arguments.options).map_error(as_input));
+    line.clear();
+    print(globals.format == OutputFormat::json ? lab::sweep_json(sweep) : table(lab::sweep_rows(sweep)));
+    if (!arguments.csv.empty()) {
+        TRY(write_text(arguments.csv, lab::sweep_csv(sweep)));
+    }
+    if (!arguments.plot.empty()) {
+        TRY(write_text(arguments.plot, lab::sweep_plot(sweep, command_of(arguments))));
+    }
+    if (sweep.unfinished) {
+        print_error("It was stopped: these are the figures of the runs that were finished.\n");
+    }
+    return sweep.unfinished ? Exit::negative : Exit::done;
+}
+
+}  // namespace
+
+void add_sweep_command(CLI::App& group, CommandContext& context) {
+    auto arguments = std::make_shared<SweepArguments>();
+    lab::SweepOptions& options = arguments->options;
+    CLI::App* sweep =
+        add_command(group, "sweep", "One scenario for many settings and seeds, simulated: medians and their spread",
+                    "loyal lab sweep slow-network --set step.delay=0..200ms/25ms --seeds 20 "
+                    "--models byzantine,crash --csv sweep.csv --plot sweep.html");
+    sweep->add_option("scenario", arguments->scenario, "A name of `loyal lab list`, or a scenario file")->required();
+    sweep
+        ->add_option("--set", arguments->settings,
+                     "WHAT=FIRST..LAST/STEP or WHAT=A,B,C; the first is the plot's axis, further ones make series")
+        ->allow_extra_args(false);
+    sweep->add_option("--models", options.models, "byzantine, crash, or both (default: the scenario's)")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->check(CLI::IsMember({"byzantine", "crash"}));
+    sweep->add_option("--seeds", options.seeds, "Runs of each point")
+        ->check(CLI::Range(1, 100'000))
+        ->capture_default_str();
+    sweep->add_option("--seed", options.first_seed, "Of the first run")->capture_default_str();
+    sweep->add_option("--jobs", options.jobs, "Threads; 0: one a core")->check(CLI::Range(0, 1024));
+    sweep->add_option("--csv", arguments->csv, "File for the figures");
+    sweep->add_option("--plot", arguments->plot, "File for a page with charts");
+    when_chosen(sweep, context, [&context, arguments] { return sweep_scenario(context.globals, *arguments); });
+}
+
+}  // namespace loyal::cli

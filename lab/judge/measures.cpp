@@ -1,0 +1,28 @@
+#include "lab/judge/measures.h"
+
+#include "base/assert.h"
+
+namespace loyal::lab {
+
+std::optional<double> measure(const Verdict& verdict, std::string_view name) {
+    if (name == "p50_ms" || name == "p99_ms") {
+        const double ms = name == "p50_ms" ? verdict.during.p50_ms : verdict.during.p99_ms;
+        return verdict.during.ok > 0 ? std::optional(ms) : std::nullopt;
+    }
+    if (name == "ops_per_s") {
+        return verdict.during.ops_per_s;
+    }
+    if (name == "longest_gap_s") {
+        return verdict.longest_gap_s;
+    }
+    if (name == "recovery_s") {
+        return verdict.recovery_s;
+    }
+    if (name == "view_changes") {
+        return static_cast<double>(verdict.view_changes);
+    }
+    LOYAL_ASSERT(name == "messages_per_op", "one of measure_names");
+    return verdict.messages_per_op;
+}
+
+}  // namespace loyal::lab

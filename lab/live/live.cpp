@@ -1,0 +1,231 @@
+#include "lab/live/live.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "lab/plan/steps.h"
+#include "lab/report/page.h"
+#include "lab/report/play.h"
+#include "lab/run/experiment.h"
+
+namespace loyal::lab {
+
+using Json = nlohmann::ordered_json;
+
+namespace {
+
+constexpr std::size_t live_text_bytes_max = 64 * 1024, live_replicas_max = 7, live_changes_max = 200;
+constexpr double simulated_s_max = 30, real_lasts_s = 300;
+constexpr auto work_max = std::chrono::seconds(5);
+constexpr const char* playground = "playground";
+
+tl::unexpected<Error> refuse_wish(std::string why) {
+    return fail(Errc::invalid_argument, std::move(why));
+}
+
+struct Prepared {
+    std::string text;
+    Scenario scenario;
+};
+
+Result<Prepared> prepared(const std::string& name, const std::string& original, const Edit& edit, Runner runner) {
+    if (original.size() > live_text_bytes_max) {
+        return refuse_wish(fmt::format("{}: the page takes scenarios of up to 64 kB", name));
+    }
+    TRY(parse_scenario(original, name));  // so that lines are those of the file
+    std::string text = TRY(edited(original, edit));
+    Scenario scenario = TRY(parse_scenario(text, name));
+    if (const auto able = check_runner(scenario, runner); !able) {
+        return refuse_wish(able.error().message +
+                           (runner == Runner::simulator ? "; give --real" : "; leave out --real"));
+    }
+    if (scenario.cluster.replicas > live_replicas_max ||
+        (runner == Runner::simulator && scenario.times.total() > simulated_s_max)) {
+        return refuse_wish(
+            fmt::format("the page runs at most {} replicas for {} s; `loyal lab run` does more, and its "
+                        "report has the same player",
+                        live_replicas_max, simulated_s_max));
+    }
+    if (runner == Runner::processes && scenario.cluster.store != Store::loyal) {
+        return refuse_wish("the last-write-wins store has no processes; leave out --real");
+    }
+    return Prepared{std::move(text), std::move(scenario)};
+}
+
+Result<Json> simulated(const Prepared& what) {
+    const auto deadline = std::chrono::steady_clock::now() + work_max;
+    std::atomic<bool> stop{false};
+    RunOptions options;
+    options.seed = what.scenario.seed.value_or(1);
+    options.stop = &stop;
+    options.progress = [&](const Progress&) { stop = std::chrono::steady_clock::now() > deadline; };
+    Run run = TRY(run_experiment(what.scenario, Runner::simulator, options));
+    if (stop) {
+        run.verdict.reasons = {"it is cut here, after 5 s of work; `loyal lab run` goes on"};
+    }
+    Json play = play_of(run);
+    play["text"] = what.text;
+    return play;
+}
+
+Json behaviours_json() {
+    Json list = Json::array();
+    for (const faults::BehaviourInfo& info : faults::behaviours()) {
+        list.push_back({{"name", info.name},
+                        {"plain", info.plain.empty() ? info.what : info.plain},
+                        {"what", info.what},
+                        {"needsReplica", info.argument == "IDS"},
+                        {"hasFriend", info.special == faults::Special::needs_keys},
+                        {"example", info.example}});
+    }
+    return list;
+}
+
+Result<AddedStep> added_step_of(const Json& click) {
+    AddedStep step{click.value("at", 0.0) / 1'000, click.at("key").get<std::string>(),
+                   click.at("value").get<std::string>()};
+    if (std::ranges::count(step_keys, step.key) == 0 || !(step.at_s >= 0 && step.at_s <= real_lasts_s)) {
+        return refuse_wish(fmt::format("\"{}\" at {} s is no step", step.key.substr(0, 40), step.at_s));
+    }
+    return step;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Live>> Live::open(LiveOptions options) {
+    if (options.name.empty()) {
+        options.name = playground;
+        options.text = TRY(scenario_text(playground));
+    }
+    const Scenario scenario = TRY(parse_scenario(options.text, options.name));
+    Edit edit;
+    for (; edit.variant < scenario.runs().size(); ++edit.variant) {
+        TRY(prepared(options.name, options.text, edit, options.real ? Runner::processes : Runner::simulator));
+    }
+    options.name = scenario.name;
+    return std::unique_ptr<Live>(new Live(std::move(options)));
+}
+
+std::string Live::page() {
+    return render_player("LoyalKV live", {{"mode", "live"}, {"chapters", Json::array()}});
+}
+
+WebAnswer Live::post(const std::string& path, const std::string& body) {
+    const auto text_of = [](const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); };
+    constexpr int depth_max = 8;
+    const auto shallow = [](int depth, Json::parse_event_t, Json& so_far) {
+        return depth <= depth_max ? true : throw Json::other_error::create(501, "nested too deeply", &so_far);
+    };
+    try {
+        const Result<Json> said = answer(path, Json::parse(body, shallow));
+        return said ? WebAnswer{200, text_of(*said)}
+                    : WebAnswer{said.error().code == Errc::not_found ? 404U : 422U,
+                                text_of({{"error", said.error().message}})};
+    } catch (const Json::exception& error) {
+        return {400, text_of({{"error", std::string("this is no request of the lab's page: ") + error.what()}})};
+    }
+}
+
+Result<Json> Live::answer(const std::string& path, const Json& request) {
+    if (path == "/lessons") {
+        return catalogue();
+    }
+    if (path == "/run") {
+        Wish wish = TRY(wish_of(request));
+        if (wish.edit.open_ended) {
+            wish.edit.runners = {"sim"};
+        }
+        return prepared(wish.name, wish.text, wish.edit, Runner::simulator).and_then(simulated);
+    }
+    if (options_.real && path == "/real") {
+        return wish_of(request).and_then([this](Wish wish) { return start_real(std::move(wish)); });
+    }
+    if (real_ && path == "/real/now") {
+        return look_at_real();
+    }
+    if (real_ && path == "/real/step") {
+        return added_step_of(request).and_then([this](AddedStep step) { return step_real(std::move(step)); });
+    }
+    if (options_.real && path == "/real/stop") {
+        real_.reset();
+        return Json::object();
+    }
+    return fail(Errc::not_found, path.starts_with("/real") ? "no real processes run here" : "there is no such request");
+}
+
+// What was opened first, then the lessons.
+Result<Json> Live::catalogue() const {
+    std::vector<std::pair<std::string, std::string_view>> texts = {{options_.name, options_.text}};
+    for (const ShippedScenario& shipped : shipped_scenarios()) {
+        if (shipped.name != options_.name && (shipped.name.starts_with("lesson-") || shipped.name == playground)) {
+            texts.emplace_back(shipped.name, shipped.text);
+        }
+    }
+    Json chapters = Json::array();
+    for (const auto& [name, text] : texts) {
+        const Scenario scenario = TRY(parse_scenario(text, name + ".toml"));
+        chapters.push_back(chapter_of(scenario));
+        chapters.back()["text"] = text;
+    }
+    return Json{{"chapters", chapters}, {"behaviours", behaviours_json()}, {"real", options_.real}};
+}
+
+Result<Live::Wish> Live::wish_of(const Json& request) const {
+    Wish wish{request.at("name").get<std::string>().substr(0, 100), request.at("scenario").get<std::string>(), {}};
+    const Json settings = request.value("set", Json::object()), clicks = request.value("clicks", Json::array());
+    if (settings.size() + clicks.size() > live_changes_max) {
+        return refuse_wish(fmt::format("a run has at most {} steps; begin a new one", live_changes_max));
+    }
+    Edit& edit = wish.edit;
+    edit.variant = request.value("variant", std::size_t{0});
+    for (const auto& [path, value] : settings.items()) {
+        edit.settings.push_back({path, value.get<std::string>()});
+    }
+    for (const Json& click : clicks) {
+        AddedStep step = TRY(added_step_of(click));
+        edit.steps.push_back(std::move(step));
+    }
+    const Scenario original = TRY(parse_scenario(wish.text, wish.name));
+    edit.seed = (wish.name == options_.name && options_.seed ? options_.seed : original.seed).value_or(1);
+    edit.people = {"Ada", "Ben"};
+    edit.open_ended = !edit.steps.empty() || !edit.settings.empty();
+    return wish;
+}
+
+Result<Json> Live::start_real(Wish wish) {
+    wish.edit.total_s = real_lasts_s;
+    wish.edit.open_ended = true;
+    Prepared what = TRY(prepared(wish.name, wish.text, wish.edit, Runner::processes));
+    real_.reset();
+    real_ = std::make_unique<RealCluster>(std::move(what.scenario), *wish.edit.seed);
+    real_wish_ = std::move(wish);
+    return Json::object();
+}
+
+// Checked as a part of the whole: only the living die, and somebody stays honest.
+Result<Json> Live::step_real(AddedStep step) {
+    Edit edit = real_wish_.edit;
+    step.at_s = real_->now_s();
+    edit.steps.push_back(step);
+    const Prepared whole = TRY(prepared(real_wish_.name, real_wish_.text, edit, Runner::processes));
+    Step parsed = TRY(parse_step(step.key, step.value, whole.scenario));
+    real_->perform(std::move(parsed));
+    real_wish_.edit = std::move(edit);
+    return Json{{"at", step.at_s * 1'000}};
+}
+
+Result<Json> Live::look_at_real() {
+    const RealCluster::Sight sight = TRY(real_->look());
+    Json play = sight.run ? play_of(*sight.run) : Json();
+    if (sight.run) {
+        Edit so_far = real_wish_.edit;
+        so_far.total_s.reset();
+        play["text"] = TRY(edited(real_wish_.text, so_far));
+    }
+    return Json{{"run", play}, {"over", sight.over}};
+}
+
+}  // namespace loyal::lab

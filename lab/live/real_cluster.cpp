@@ -1,0 +1,65 @@
+#include "lab/live/real_cluster.h"
+
+#include "lab/run/experiment.h"
+#include "lab/run/runner.h"
+
+namespace loyal::lab {
+
+RealCluster::RealCluster(Scenario scenario, std::uint64_t seed)
+    : scenario_(scenario), thread_([this, scenario = std::move(scenario), seed] { work(scenario, seed); }) {}
+
+RealCluster::~RealCluster() {
+    stop_ = true;
+    thread_.join();
+}
+
+void RealCluster::work(const Scenario& scenario, std::uint64_t seed) {
+    constexpr double unwatched_max_s = 90;  // a browser lets a hidden page ask once a minute
+    RunOptions options;
+    options.seed = seed;
+    options.stop = &stop_;
+    options.progress = [this](const Progress& progress) {
+        now_s_ = progress.at_s;
+        stop_ = stop_ || now_s_ > looked_s_ + unwatched_max_s;
+    };
+    options.further_steps = [this] {
+        const std::lock_guard lock(mutex_);
+        return std::exchange(steps_, {});
+    };
+    options.so_far = [this](const Scenario& grown, Record record) {
+        const std::lock_guard lock(mutex_);
+        scenario_ = grown;
+        record_ = std::move(record);
+    };
+    Result<Record> whole = run_on_processes(scenario, options);
+    const std::lock_guard lock(mutex_);
+    over_ = true;
+    if (whole) {
+        record_ = std::move(*whole);
+    } else {
+        error_ = whole.error();
+    }
+}
+
+void RealCluster::perform(Step step) {
+    const std::lock_guard lock(mutex_);
+    steps_.push_back(std::move(step));
+}
+
+Result<RealCluster::Sight> RealCluster::look() {
+    looked_s_ = now_s_.load();
+    std::unique_lock lock(mutex_);
+    if (error_) {
+        return tl::unexpected(*error_);
+    }
+    if (!record_) {
+        return Sight{};
+    }
+    const Scenario scenario = scenario_;
+    Record record = *record_;
+    const bool over = over_;
+    lock.unlock();
+    return Sight{judged(scenario, std::move(record)), over};
+}
+
+}  // namespace loyal::lab

@@ -1,0 +1,155 @@
+#include "lab/live/web_server.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
+#include <boost/beast/core/tcp_stream.hpp>
+#include <boost/beast/http.hpp>
+
+#include "crypto/random.h"
+
+namespace loyal::lab {
+
+namespace {
+
+namespace asio = boost::asio;
+namespace http = boost::beast::http;
+using asio::ip::tcp;
+using Request = http::request<http::string_body>;
+using Response = http::response<http::string_body>;
+
+constexpr std::size_t body_bytes_max = 192 * 1024;
+constexpr long connections_max = 64;
+constexpr auto request_time_max = std::chrono::seconds(30);
+
+Response response_of(unsigned status, const char* type, std::string body) {
+    Response response(static_cast<http::status>(status), 11, std::move(body));
+    response.set(http::field::content_type, type);
+    response.set(http::field::cache_control, "no-store");
+    response.set("X-Content-Type-Options", "nosniff");
+    response.set("X-Frame-Options", "DENY");
+    response.keep_alive(false);
+    response.prepare_payload();
+    return response;
+}
+
+Response refusal(unsigned status, const char* why) {
+    return response_of(status, "application/json", fmt::format(R"({{"error":"{}"}})", why));
+}
+
+// In a time that does not depend on where they differ.
+bool same_secret(std::string_view given, std::string_view secret) {
+    unsigned differs = given.size() == secret.size() ? 0 : 1;
+    for (std::size_t i = 0; i < std::min(given.size(), secret.size()); ++i) {
+        differs |= static_cast<unsigned char>(given[i] ^ secret[i]);
+    }
+    return differs == 0;
+}
+
+struct Site {
+    std::string page, key;
+    WebServer::Post post;
+    std::uint16_t port = 0;
+
+    [[nodiscard]] Response answer(const Request& request) const {
+        const std::string host(request[http::field::host]), origin(request[http::field::origin]);
+        const std::string at_port = port == 80 ? "" : fmt::format(":{}", port);
+        if ((host != "127.0.0.1" + at_port && host != "localhost" + at_port) ||
+            (!origin.empty() && origin != "http://" + host)) {
+            return refusal(403, "only the lab's own page may ask");
+        }
+        if (request.method() != http::verb::post) {
+            return request.method() == http::verb::get && request.target() == "/"
+                       ? response_of(200, "text/html; charset=utf-8", page)
+                       : refusal(404, "there is nothing here but the page, at /");
+        }
+        if (!same_secret(std::string(request["X-Lab-Key"]), key)) {
+            return refusal(403, "open the whole address that `loyal lab live` printed: its end is the key");
+        }
+        WebAnswer said = post(std::string(request.target()), request.body());
+        return response_of(said.status, "application/json", std::move(said.json));
+    }
+};
+
+// One request and its answer.
+class Exchange : public std::enable_shared_from_this<Exchange> {
+ public:
+    Exchange(tcp::socket socket, std::shared_ptr<const Site> site)
+        : stream_(std::move(socket)), site_(std::move(site)) {}
+
+    void begin() {
+        parser_.body_limit(body_bytes_max);
+        stream_.expires_after(request_time_max);
+        http::async_read(
+            stream_, buffer_, parser_,
+            [self = shared_from_this()](boost::system::error_code error, std::size_t) { self->reply(error); });
+    }
+
+ private:
+    void reply(boost::system::error_code error) {
+        if (error && error != http::error::body_limit) {
+            return;
+        }
+        response_ = error ? refusal(413, "the request is too large") : site_->answer(parser_.get());
+        stream_.expires_after(request_time_max);
+        http::async_write(stream_, response_, [self = shared_from_this()](boost::system::error_code, std::size_t) {});
+    }
+
+    boost::beast::tcp_stream stream_;
+    std::shared_ptr<const Site> site_;
+    boost::beast::flat_buffer buffer_;
+    http::request_parser<http::string_body> parser_;
+    Response response_;
+};
+
+class BeastServer final : public WebServer {
+ public:
+    [[nodiscard]] Result<void> open(Site site) {
+        try {
+            acceptor_ = tcp::acceptor(loop_, {asio::ip::address_v4::loopback(), site.port});
+            site.port = acceptor_.local_endpoint().port();
+        } catch (const boost::system::system_error& error) {
+            return fail(Errc::invalid_argument,
+                        fmt::format("port {} of 127.0.0.1: {}; give another, or leave out --port", site.port,
+                                    error.code().message()));
+        }
+        site_ = std::make_shared<const Site>(std::move(site));
+        accept();
+        return {};
+    }
+    [[nodiscard]] std::string url() const override {
+        return fmt::format("http://127.0.0.1:{}/#{}", site_->port, site_->key);
+    }
+    void run_until(const std::atomic<bool>& stop) override {
+        while (!stop) {
+            loop_.run_one_for(std::chrono::milliseconds(100));
+        }
+    }
+
+ private:
+    void accept() {
+        acceptor_.async_accept([this](boost::system::error_code error, tcp::socket socket) {
+            if (!error && site_.use_count() <= connections_max) {  // each exchange holds it
+                std::make_shared<Exchange>(std::move(socket), site_)->begin();
+            }
+            accept();
+        });
+    }
+
+    asio::io_context loop_;
+    tcp::acceptor acceptor_{loop_};
+    std::shared_ptr<const Site> site_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<WebServer>> WebServer::listen(std::uint16_t port, std::string page, Post post) {
+    auto server = std::make_unique<BeastServer>();
+    const std::string key = fmt::format("{:016x}{:016x}", crypto::random_u64(), crypto::random_u64());
+    TRY(server->open({std::move(page), key, std::move(post), port}));
+    return server;
+}
+
+}  // namespace loyal::lab

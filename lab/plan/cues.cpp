@@ -1,0 +1,178 @@
+#include "lab/plan/cues.h"
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <boost/algorithm/string/split.hpp>
+
+#include "base/limits.h"
+
+namespace loyal::lab {
+
+namespace {
+
+using sim::Errand;
+
+constexpr std::size_t errand_word_bytes_max = 32;
+constexpr std::uint64_t errand_ms_max = 600'000;
+
+std::optional<std::size_t> person_named(std::string_view name, const Workload& workload) {
+    for (std::size_t i = 0; i < workload.people.size(); ++i) {
+        if (client_name_of(workload.people[i]) == client_name_of(name)) {
+            return i;
+        }
+    }
+    return std::nullopt;
+}
+
+Result<std::uint64_t> errand_duration(std::string_view word, std::uint64_t least_ms) {
+    const auto ms = faults::parse_duration_ms(word);
+    if (!ms || *ms < least_ms || *ms > errand_ms_max) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("\"{}\": expected how long, such as \"3s\"; {} ms to 10m", word, least_ms));
+    }
+    return *ms;
+}
+
+// `words` follow the person's name.
+Result<Errand> errand_from(const faults::Words& words) {
+    const auto is = [&words](std::string_view verb, std::size_t least, std::size_t most) {
+        return words.size() >= least && words.size() <= most && words.front() == verb;
+    };
+    Errand errand;
+    errand.key = words.size() > 1 ? words[1] : "";
+    if (is("put", 3, SIZE_MAX) || is("fenced-put", 3, SIZE_MAX)) {
+        errand.kind = words.front() == "put" ? Errand::Kind::put : Errand::Kind::fenced_put;
+        errand.value = fmt::format("{}", fmt::join(words.begin() + 2, words.end(), " "));
+    } else if (is("lock", 3, 3)) {
+        errand.kind = Errand::Kind::lock;
+        errand.duration_ms = TRY(errand_duration(words[2], limits::lease_ttl_ms_min));
+    } else if (is("unlock", 1, 1)) {
+        errand.kind = Errand::Kind::unlock;
+    } else if (!is("get", 2, 2)) {
+        return fail(Errc::invalid_argument,
+                    "expected a name and one of: put KEY VALUE, get KEY, lock KEY 2s, fenced-put KEY VALUE, unlock");
+    }
+    if (std::max(errand.key.size(), errand.value.size()) > errand_word_bytes_max) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("people's keys and values have at most {} bytes", errand_word_bytes_max));
+    }
+    return errand;
+}
+
+std::vector<std::string> pieces_of(std::string_view text, char between) {
+    std::vector<std::string> pieces;
+    return boost::split(pieces, text, [between](char c) { return c == between; });
+}
+
+std::optional<std::uint64_t> whole_number(std::string_view text) {
+    std::uint64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+Result<void> read_groups(const std::string& text, const ClusterShape& cluster, sim::Split& split) {
+    std::set<std::uint16_t> named;
+    for (const std::string& group : pieces_of(text, '|')) {
+        split.groups.emplace_back();
+        for (const std::string& name : pieces_of(group, ',')) {
+            const bool twin = name.ends_with('\'');
+            const auto id = whole_number(std::string_view(name).substr(0, name.size() - (twin ? 1 : 0)));
+            if (!id || *id >= cluster.replicas ||
+                (twin && std::count(cluster.twins.begin(), cluster.twins.end(), *id) == 0)) {
+                return fail(Errc::invalid_argument,
+                            fmt::format("\"{}\" is no replica, and no twin of [cluster] twins; write groups such as "
+                                        "\"0,1,2 | 0',3\"",
+                                        name));
+            }
+            split.groups.back().push_back(static_cast<std::uint16_t>(*id + (twin ? sim::first_twin : 0)));
+            named.insert(split.groups.back().back());
+        }
+    }
+    if (split.groups.size() < 2 || named.size() != cluster.replicas + cluster.twins.size()) {
+        return fail(Errc::invalid_argument,
+                    "expected two groups or more, with every replica and every twin (0') in one");
+    }
+    return {};
+}
+
+Result<void> read_views(std::string_view text, sim::Split& split) {
+    const std::size_t dots = text.find("..");
+    const auto first = whole_number(text.substr(0, dots));
+    const auto last = dots == std::string_view::npos ? first : whole_number(text.substr(dots + 2));
+    if (!first || !last || *first > *last) {
+        return fail(Errc::invalid_argument, fmt::format("\"views={}\": write views=2 or views=0..3", text));
+    }
+    split.first_view = *first;
+    split.last_view = *last;
+    return {};
+}
+
+Result<void> read_kinds(std::string_view text, sim::Split& split) {
+    const std::set<std::string> known = {"PROPOSE",   "VOTE",  "VIEW-CHANGE", "NEW-VIEW", "RELAY",
+                                         "HEARTBEAT", "FETCH", "BLOCKS",      "PRE-VOTE", "PRE-VOTE-GRANT"};
+    split.kinds = pieces_of(text, ',');
+    for (const std::string& kind : split.kinds) {
+        if (!known.contains(kind)) {
+            return fail(Errc::invalid_argument, fmt::format("\"{}\" is none of {}", kind, fmt::join(known, ", ")));
+        }
+    }
+    return {};
+}
+
+Step step_with(sim::Cue cue, std::string text) {
+    Step step;
+    step.kind = Step::Kind::cue;
+    step.cue = std::move(cue);
+    step.text = std::move(text);
+    return step;
+}
+
+}  // namespace
+
+bool begins_with_person(std::string_view value, const Workload& workload) {
+    const faults::Words words = faults::words_of_line(value);
+    return !words.empty() && person_named(words.front(), workload);
+}
+
+Result<Step> parse_errand(std::string_view key, const std::string& value, const Workload& workload) {
+    faults::Words words = faults::words_of_line(value);
+    const auto person = person_named(words.empty() ? "" : words.front(), workload);
+    if (!person) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("\"{}\" begins with nobody of [workload] people = [{}]; add the name there", value,
+                                fmt::join(workload.people, ", ")));
+    }
+    words.erase(words.begin());
+    Errand errand;
+    if (key == "pause") {
+        errand.kind = Errand::Kind::sleep;
+        errand.duration_ms = TRY(errand_duration(words.size() == 1 ? words.front() : value, 1));
+    } else {
+        errand = TRY(errand_from(words));
+    }
+    errand.client = workload.clients + *person;
+    return step_with(errand, fmt::format("{}: {}{}", workload.people[*person], key == "pause" ? "stopped for " : "",
+                                         fmt::join(words, " ")));
+}
+
+Result<Step> parse_split(const std::string& value, const ClusterShape& cluster) {
+    sim::Split split;
+    std::string groups;
+    for (const std::string_view word : faults::words_of_line(value)) {
+        if (word.starts_with("views=")) {
+            TRY(read_views(word.substr(6), split));
+        } else if (word.starts_with("kinds=")) {
+            TRY(read_kinds(word.substr(6), split));
+        } else {
+            groups += word;
+        }
+    }
+    TRY(read_groups(groups, cluster, split));
+    return step_with(split, "network: split " + value);
+}
+
+}  // namespace loyal::lab

@@ -1,0 +1,256 @@
+#include "lab/plan/edit.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <boost/algorithm/string/split.hpp>
+
+#include "faults/fault.h"
+#include "lab/plan/scenario.h"
+#include "lab/plan/toml_fields.h"
+
+namespace loyal::lab {
+
+namespace {
+
+constexpr std::size_t axis_values_max = 200;
+constexpr double aftermath_s = 6;  // of an added step: longer than a person waits for an answer
+
+struct Quantity {
+    double number = 0;
+    std::string unit;  // "", "ms", "ppm", ...; seconds become ms
+};
+
+std::optional<Quantity> quantity_of(std::string_view text) {
+    Quantity quantity;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), quantity.number);
+    quantity.unit.assign(end, text.data() + text.size());
+    if (error != std::errc() || !std::isfinite(quantity.number) ||
+        quantity.unit.find_first_not_of("abcdefghijklmnopqrstuvwxyz") != std::string::npos) {
+        return std::nullopt;
+    }
+    return quantity.unit == "s" ? Quantity{quantity.number * 1'000, "ms"} : quantity;
+}
+
+std::string decimal_text(double number) {
+    return fmt::format("{}", std::round(number * 1e6) / 1e6);
+}
+
+Result<std::vector<std::string>> values_of_range(std::string_view text) {
+    const std::size_t dots = text.find(".."), slash = text.find('/', dots);
+    const auto refusal = fail(Errc::invalid_argument,
+                              fmt::format("\"{}\" is no range; write FIRST..LAST/STEP, as in 0..200ms/25ms, for at "
+                                          "most {} values",
+                                          text, axis_values_max));
+    if (slash == std::string_view::npos) {
+        return refusal;
+    }
+    const auto first = quantity_of(text.substr(0, dots)), last = quantity_of(text.substr(dots + 2, slash - dots - 2));
+    const auto step = quantity_of(text.substr(slash + 1));
+    if (!first || !last || !step || step->number <= 0 || first->number > last->number ||
+        (last->number - first->number) / step->number >= axis_values_max) {
+        return refusal;
+    }
+    std::vector<std::string> values;
+    const auto count = static_cast<std::size_t>((last->number - first->number) / step->number + 1e-9) + 1;
+    for (std::size_t i = 0; i < count; ++i) {
+        values.push_back(decimal_text(first->number + static_cast<double>(i) * step->number) + last->unit);
+    }
+    return values;
+}
+
+// ---- Settings
+
+void set_field(toml::table& table, const std::string& key, const std::string& value) {
+    const auto quantity = quantity_of(value);
+    if (!quantity || (!quantity->unit.empty() && !(quantity->unit == "ms" && key.ends_with("_ms")))) {
+        table.insert_or_assign(key, value);
+    } else if (quantity->number == std::floor(quantity->number) && std::abs(quantity->number) < 1e15) {
+        table.insert_or_assign(key, static_cast<std::int64_t>(quantity->number));
+    } else {
+        table.insert_or_assign(key, quantity->number);
+    }
+}
+
+// False: the step has no such field or word.
+bool set_in_step(toml::table& step, const std::string& name, const std::string& value) {
+    if (const toml::node* field = step.get(name); field != nullptr && field->is_number()) {
+        set_field(step, name, value);
+        return true;
+    }
+    bool found = false;
+    for (auto&& [key, node] : step) {
+        auto* line = node.as_string();
+        const faults::Words words = line == nullptr ? faults::Words() : faults::words_of_line(line->get());
+        std::vector<std::string> changed(words.begin(), words.end());
+        for (std::string& word : changed) {
+            const bool is_duration = name == "pause" && key.str() == name && &word == &changed.back();
+            if (is_duration || word == name || word.starts_with(name + "=")) {
+                word = is_duration ? value : fmt::format("{}={}", name, value);
+                found = true;
+            }
+        }
+        if (line != nullptr) {
+            *line = fmt::format("{}", fmt::join(changed, " "));
+        }
+    }
+    return found;
+}
+
+toml::table& table_in(toml::table& root, std::string_view name) {
+    return *root.emplace<toml::table>(name).first->second.as_table();
+}
+
+Result<void> put_in_force(const Setting& setting, toml::table& root) {
+    std::vector<std::string> path;
+    boost::split(path, setting.path, [](char c) { return c == '.'; });
+    const std::string& top = path.front();
+    if (path.size() == 2 && (top == "cluster" || top == "timers" || top == "workload" || top == "times")) {
+        set_field(table_in(root, top), path.back(), setting.value);
+        return {};
+    }
+    if (top != "step" || path.size() < 2 || path.size() > 3) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("\"{}\" is nothing of a scenario; write cluster.FIELD, timers.FIELD, workload.FIELD, "
+                                "times.FIELD, step.WORD or step.NUMBER.WORD",
+                                setting.path));
+    }
+    bool found = false;
+    toml::array* steps = root["step"].as_array();
+    for (std::size_t i = 0; steps != nullptr && i < steps->size(); ++i) {
+        if (path.size() == 2 || path[1] == std::to_string(i + 1)) {
+            found = set_in_step(*(*steps)[i].as_table(), path.back(), setting.value) || found;
+        }
+    }
+    if (!found) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("{}: no such step has \"{}\"; write it into one first", setting.path, path.back()));
+    }
+    return {};
+}
+
+void add_steps(const Edit& edit, toml::table& root) {
+    double needed_s = edit.total_s.value_or(0);
+    for (const AddedStep& added : edit.steps) {
+        toml::table step{{"at", added.at_s}, {added.key, added.value}};
+        if (added.key == "heal") {
+            step.insert_or_assign("heal", true);
+        }
+        root.emplace<toml::array>("step").first->second.as_array()->push_back(std::move(step));
+        needed_s = std::max(needed_s, std::ceil(added.at_s + aftermath_s));
+    }
+    const Times usual;
+    const double until_after_s =
+        root["times"]["before"].value_or(usual.before) + root["times"]["during"].value_or(usual.during);
+    if (until_after_s + root["times"]["after"].value_or(usual.after) < needed_s) {
+        table_in(root, "times").insert_or_assign("after", needed_s - until_after_s);
+    }
+}
+
+// ---- Writing: in the order of the manual, and numbers as they were typed, which the library's writer does not
+
+std::string toml_text(const toml::node& node) {
+    std::vector<std::string> parts;
+    if (const auto* table = node.as_table()) {
+        for (const auto& [key, value] : *table) {
+            parts.push_back(fmt::format("{} = {}", key.str(), toml_text(value)));
+        }
+        return fmt::format("{{{}}}", fmt::join(parts, ", "));
+    }
+    if (const auto* list = node.as_array()) {
+        std::transform(list->begin(), list->end(), std::back_inserter(parts), toml_text);
+        return fmt::format("[{}]", fmt::join(parts, ", "));
+    }
+    if (const auto* real = node.as_floating_point()) {
+        return decimal_text(real->get());
+    }
+    std::ostringstream out;
+    out << toml::toml_formatter(node, toml::format_flags::allow_unicode_strings);
+    return out.str();
+}
+
+std::string section_text(std::string_view heading, const toml::table& table) {
+    std::string first, others;
+    for (const auto& [key, value] : table) {
+        (key.str() == "at" ? first : others) += fmt::format("{} = {}\n", key.str(), toml_text(value));
+    }
+    return fmt::format("\n{}\n{}{}", heading, first, others);
+}
+
+std::string file_text(const toml::table& root) {
+    std::string text;
+    for (const char* key : {"title", "paragraph", "runners", "waits_for", "seed"}) {
+        text += root.contains(key) ? fmt::format("{} = {}\n", key, toml_text(*root.get(key))) : "";
+    }
+    for (const char* key : {"cluster", "timers", "workload", "times", "step", "expect", "lesson"}) {
+        if (const toml::table* table = root[key].as_table()) {
+            text += section_text(fmt::format("[{}]", key), *table);
+        } else if (const toml::array* steps = root[key].as_array()) {
+            for (const toml::node& step : *steps) {
+                text += section_text("[[step]]", *step.as_table());
+            }
+        }
+    }
+    return text;
+}
+
+toml::array list_of_texts(const std::vector<std::string>& texts) {
+    toml::array list;
+    list.insert(list.end(), texts.begin(), texts.end());
+    return list;
+}
+
+}  // namespace
+
+Result<Axis> parse_axis(std::string_view text) {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string_view::npos || equals == 0 || equals + 1 == text.size()) {
+        return fail(Errc::invalid_argument,
+                    fmt::format("\"{}\": expected what and its values, such as step.delay=0..200ms/25ms or "
+                                "cluster.replicas=4,7",
+                                text));
+    }
+    Axis axis{std::string(text.substr(0, equals)), {}};
+    const std::string_view values = text.substr(equals + 1);
+    if (values.find("..") != std::string_view::npos) {
+        axis.values = TRY(values_of_range(values));
+    } else {
+        boost::split(axis.values, values, [](char c) { return c == ','; });
+    }
+    return axis;
+}
+
+Result<std::string> edited(std::string_view text, const Edit& edit) {
+    toml::table root = toml::parse(text);
+    const toml::array* variants = root["variant"].as_array();
+    if (edit.variant >= (variants == nullptr || variants->empty() ? 1 : variants->size())) {
+        return fail(Errc::invalid_argument, fmt::format("there is no variant {}", edit.variant + 1));
+    }
+    if (variants != nullptr && !variants->empty()) {
+        root = with_variant(root, *(*variants)[edit.variant].as_table());
+    }
+    for (const Setting& setting : edit.settings) {
+        TRY(put_in_force(setting, root));
+    }
+    add_steps(edit, root);
+    if (edit.seed) {
+        root.insert_or_assign("seed", static_cast<std::int64_t>(*edit.seed));
+    }
+    if (!edit.runners.empty()) {
+        root.insert_or_assign("runners", list_of_texts(edit.runners));
+    }
+    if (!edit.people.empty() && !root["workload"]["people"]) {
+        table_in(root, "workload").insert("people", list_of_texts(edit.people));
+    }
+    if (edit.open_ended) {
+        root.erase("lesson");
+        root.insert_or_assign("expect", toml::table{{"live", "either"}, {"beyond_model", true}});
+    }
+    return file_text(root);
+}
+
+}  // namespace loyal::lab

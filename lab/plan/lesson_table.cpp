@@ -1,0 +1,50 @@
+#include "lab/plan/lesson_table.h"
+
+#include <fmt/format.h>
+
+#include "lab/plan/edit.h"
+
+namespace loyal::lab {
+
+Lesson read_lesson(const toml::table& table, std::optional<Error>& error) {
+    TomlFields fields(table, "[lesson]", error,
+                      {"tab", "scene", "ask", "options", "right", "say", "end", "result", "notes", "stage", "book",
+                       "eyes", "hide", "from", "until", "slider", "slider_label"});
+    Lesson lesson;
+    lesson.tab = fields.needed_text("tab");
+    lesson.options = fields.texts("options");
+    if (fields.has("ask")) {
+        lesson.scene = fields.needed_text("scene");
+        lesson.ask = fields.needed_text("ask");
+        lesson.right = fields.number("right", 1, std::max<std::size_t>(lesson.options.size(), 1), 0);
+        if (lesson.options.size() < 2 || lesson.options.size() > 9 || lesson.right == 0) {
+            fields.refuse("ask", "goes with 2 to 9 options, and with right: the number of one of them, from 1");
+        }
+    }
+    lesson.say = fields.texts("say");
+    for (const std::string& line : lesson.say) {
+        if (line.find(": ") == std::string::npos) {
+            fields.refuse("say", fmt::format("\"{}\" has no cue; write \"vote: Now they vote.\"", line));
+        }
+    }
+    lesson.end = fields.text("end", "");
+    lesson.result = fields.text("result", "");
+    lesson.notes = fields.text("notes", "");
+    const TomlFields::Names stages = {"replicas", "store", "clocks"};
+    lesson.stage = stages.at(fields.choice("stage", stages, 0));
+    lesson.book = fields.text("book", "");
+    lesson.eyes = fields.text("eyes", "");
+    lesson.hide = fields.texts("hide");
+    lesson.from_s = fields.real("from", 0, 1'800, 0);
+    lesson.until_s = fields.real("until", 0, 1'800, 0);
+    if (fields.has("slider")) {
+        lesson.slider = fields.text("slider", "");
+        lesson.slider_label = fields.needed_text("slider_label");
+        if (const auto axis = parse_axis(lesson.slider); !axis) {
+            fields.refuse("slider", axis.error().message);
+        }
+    }
+    return lesson;
+}
+
+}  // namespace loyal::lab

@@ -1,0 +1,11 @@
+// Reading [lesson] of a scenario's file. Private to lab.
+#pragma once
+
+#include "lab/plan/lesson.h"
+#include "lab/plan/toml_fields.h"
+
+namespace loyal::lab {
+
+[[nodiscard]] Lesson read_lesson(const toml::table& table, std::optional<Error>& error);
+
+}  // namespace loyal::lab

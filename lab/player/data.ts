@@ -1,0 +1,161 @@
+// What the player is given (lab/report/play.cpp, lab/live/live.cpp). Times are milliseconds of the run.
+
+/** Replicas count from 0, their twins from 500, clients from 1000. */
+export type Party = number;
+export const FIRST_TWIN = 500;
+export const STORE = 998;
+export const CLIENTS = 999;
+export const FIRST_CLIENT = 1000;
+
+export interface Place {
+  height: number;
+  block: string;
+}
+
+export interface Message extends Place {
+  t: number;
+  /** Arrival; null: lost. */
+  r: number | null;
+  from: Party;
+  to: Party;
+  kind: string;
+  view: number;
+  says: string;
+  /** Of a vote: what its voter has seen enough votes for. */
+  sure?: Place;
+  refused?: boolean;
+}
+
+/** sim/fact.h and lab/judge/record.h say which of them has what. */
+export type Fact = { t: number; who: Party } & (
+  | { what: 'wrote'; height?: number; block?: string; key?: string; value?: string; stamp?: number }
+  | { what: 'dropped'; value: string; kept: string; stamp: number; kept_stamp: number }
+  | { what: 'entered'; view: number; leader: number }
+  | { what: 'gave-up'; view: number; why: string }
+  | { what: 'state'; state: string }
+  | { what: 'patience'; ms: number }
+  | { what: 'clock'; ahead: number; error?: number }
+  | { what: 'misses'; peer: number; silent: number }
+  | { what: 'lock'; holder?: Party; token: number; left?: number }
+  | {
+      what: 'asks';
+      verb: 'put' | 'get' | 'lock' | 'unlock' | 'sleep';
+      key: string;
+      value: string;
+      token: number;
+      ms: number;
+    }
+  | { what: 'told'; outcome: string; value: string; token: number }
+  | { what: 'lies'; fault?: string; plain?: string }
+  | { what: 'pause'; ms: number }
+  | { what: 'skew'; fault?: string; ms?: number }
+  | { what: 'disk'; fault?: string }
+  | { what: 'link'; to: Party; fault: string; cut: number; drop: number; delay: number }
+  | { what: 'split'; fault: string }
+  | { what: 'healed'; part: 'links' | 'all' }
+  | { what: 'proof'; culprit: number; kind: string }
+  | { what: 'skip'; messages?: number }
+  | { what: 'crash' | 'restart' | 'wake' }
+);
+export type FactOf<What extends Fact['what']> = Extract<Fact, { what: What }>;
+
+/** The first promise that was broken. */
+export interface Breach {
+  t: number;
+  property: 'agreement' | 'linearizable' | 'durable' | 'once';
+  text: string;
+  replicas: number[];
+  height: number;
+  /** The operation that nothing explains. */
+  deed: { who: Party; op: string; applied: boolean; value: string | null; expect: string | null } | null;
+}
+
+export interface Run {
+  /** byzantine, crash; none: last write wins. */
+  model: string;
+  n: number;
+  /** Votes that decide; equal answers that a client believes; traitors that the cluster bears. */
+  need: number;
+  equal: number;
+  bears: number;
+  traitors: number[];
+  twins: number[];
+  callers: number;
+  people: string[];
+  delay: number;
+  simulated: boolean;
+  seed: string;
+  hash: string;
+  end: number;
+  unfinished: boolean;
+  leftOut: number;
+  outcome: 'as-expected' | 'violated' | 'inconclusive';
+  reasons: string[];
+  breach: Breach | null;
+  messages: Message[];
+  facts: Fact[];
+  /** The scenario that gives this run. */
+  text?: string;
+}
+
+/** lab/plan/lesson.h */
+export interface Lesson {
+  tab: string;
+  scene: string;
+  ask: string;
+  options: string[];
+  right: number;
+  say: string[];
+  end: string;
+  result: string;
+  notes: string;
+  stage: 'replicas' | 'store' | 'clocks';
+  book: string;
+  eyes: string;
+  hide: string[];
+  from: number;
+  until: number;
+  slider: { path: string; values: string[]; label: string } | null;
+}
+
+export interface Variant {
+  name: string;
+  lesson: Lesson | null;
+}
+
+export interface Chapter {
+  name: string;
+  title: string;
+  variants: Variant[];
+  /** Of each variant; a live page asks for them. */
+  runs?: Run[];
+  text?: string;
+}
+
+export interface PageData {
+  mode: 'live' | 'shared' | 'report';
+  chapters: Chapter[];
+}
+
+export interface Behaviour {
+  name: string;
+  plain: string;
+  what: string;
+  needsReplica: boolean;
+  hasFriend: boolean;
+  example: string;
+}
+
+export interface Catalogue {
+  chapters: Chapter[];
+  behaviours: Behaviour[];
+  real: boolean;
+}
+
+/** A step of a scenario. */
+export interface Step {
+  key: string;
+  value: string;
+}
+export type Click = Step & { at: number };
+export type Settings = Record<string, string>;

@@ -1,0 +1,272 @@
+// What is on the screen, and what can be done about it. The views read it and call it; it knows none of them.
+import type { Behaviour, Chapter, Click, Lesson, PageData, Party, Run, Settings, Step } from './data';
+import { Show } from './model/show';
+import { Playback } from './playback';
+import type { Server } from './server';
+import type { Choice } from './view/stage';
+
+/** A run, and what makes it another than its scenario's. */
+export interface Future {
+  show: Show;
+  set: Settings;
+  clicks: Click[];
+  /** What was done last. */
+  label: string;
+}
+
+const LOOK_EVERY_MS = 300;
+
+export class Lab {
+  chapter = 0;
+  variant = 0;
+  future: Future | undefined;
+  /** The futures that clicks have left behind; the last is the one to compare with. */
+  earlier: Future[] = [];
+  /** What is seen: `future`, or the one before it. */
+  playback: Playback | undefined;
+  asking = false;
+  guess: number | null = null;
+  hands: number[] = [];
+  /** The variants of this chapter that were seen to their end. */
+  results = new Map<number, Show>();
+  chosen: Choice | null = null;
+  doing = false;
+  teacher = false;
+  notice = '';
+  behaviours: Behaviour[] = [];
+  /** Real processes may be asked for; they run. */
+  offersReal = false;
+  real = false;
+  /** Grows with every change that is not one of time alone. */
+  version = 0;
+  /** Of what is asked of the server, the newest wins. */
+  private ticket = 0;
+
+  constructor(
+    readonly data: PageData,
+    readonly server: Server | null,
+    private readonly changed: () => void,
+  ) {}
+
+  get current(): Chapter | undefined {
+    return this.data.chapters[this.chapter];
+  }
+  get lesson(): Lesson | null {
+    return this.current?.variants[this.variant]?.lesson ?? null;
+  }
+  get eyes(): Party | null {
+    return this.chosen && !this.doing && !this.asking && this.chosen.to === undefined ? this.chosen.who : null;
+  }
+  get isChanged(): boolean {
+    return this.future !== undefined && this.future.clicks.length + Object.keys(this.future.set).length > 0;
+  }
+  /** The future that is not seen now, of two. */
+  get other(): Future | undefined {
+    const before = this.earlier[this.earlier.length - 1];
+    return before && this.playback?.show === before.show ? this.future : before;
+  }
+
+  update(change: Partial<Lab> = {}): void {
+    Object.assign(this, change);
+    this.version += 1;
+    this.changed();
+  }
+
+  async open(chapter: number, variant: number, ask: boolean, set: Settings = {}): Promise<void> {
+    const lesson = this.data.chapters[chapter]?.variants[variant]?.lesson ?? null;
+    await this.attempt(
+      () => this.runOf(chapter, variant, set, []),
+      (run) => {
+        const changed = Object.keys(set).length > 0;
+        const show = new Show(run, lesson, changed);
+        const person = run.people.findIndex((name) => name.toLowerCase() === lesson?.eyes.toLowerCase());
+        if (chapter !== this.chapter || ask) Object.assign(this, { guess: null, hands: [], results: new Map() });
+        const asking = ask && Boolean(lesson?.ask);
+        const chosen = person < 0 || changed ? null : { who: [...show.worldAt(0).people.keys()][person] ?? 0 };
+        Object.assign(this, {
+          chapter,
+          variant,
+          asking,
+          chosen,
+          doing: false,
+          earlier: [],
+          future: { show, set, clicks: [], label: '' },
+        });
+        this.watch(show, 0, !asking);
+      },
+    );
+  }
+
+  /** Through time; not before the question is answered. */
+  move(how: (playback: Playback) => void): void {
+    if (this.playback && !this.asking) how(this.playback);
+    this.changed();
+  }
+
+  /** Of a variant that has a question of its own. */
+  ask(): void {
+    this.playback?.go(0);
+    this.update({ asking: true, guess: null, hands: [] });
+  }
+
+  answer(guess: number | null): void {
+    this.playback?.go(0, true);
+    this.update({ guess, asking: false });
+  }
+
+  choose(choice: Choice | null): void {
+    if (this.asking) return;
+    const again = JSON.stringify(choice) === JSON.stringify(this.chosen);
+    this.update({ chosen: again ? null : choice, doing: choice?.to !== undefined || this.doing });
+  }
+
+  /** Steps at the moment that is seen, after everything that was shown. */
+  async act(label: string, ...steps: Step[]): Promise<void> {
+    const { playback, server } = this;
+    const from = this.other === this.future ? this.earlier[this.earlier.length - 1] : this.future;
+    if (!playback || !from || !server) return;
+    if (this.real) {
+      await this.actOnReal(server, from, steps);
+      return;
+    }
+    const at = (Math.floor(playback.show.timeAt(playback.at) * 1000 + 0.001) + 1) / 1000;
+    // What was clicked later belongs to a future that is left now.
+    const clicks = [...from.clicks.filter((click) => click.at <= at), ...steps.map((step) => ({ ...step, at }))];
+    await this.attempt(
+      () => this.runOf(this.chapter, this.variant, from.set, clicks),
+      (run) => {
+        const show = new Show(run, this.lesson, true);
+        Object.assign(this, {
+          earlier: [...this.earlier.filter((each) => each !== from), from],
+          future: { show, set: from.set, clicks, label },
+          chosen: null,
+        });
+        this.watch(show, show.placeOf(at), true);
+      },
+    );
+  }
+
+  undo(): void {
+    const before = this.earlier.pop();
+    if (!before) return;
+    const at = this.future?.clicks[this.future.clicks.length - 1]?.at ?? 0;
+    this.watch(before.show, before.show.placeOf(at) - 1, false);
+    this.update({ future: before, notice: '' });
+  }
+
+  /** The same moment in the other future. */
+  switchFuture(): void {
+    const { other, playback } = this;
+    if (!other || !playback) return;
+    this.watch(other.show, playback.over ? Infinity : other.show.placeOf(playback.show.timeAt(playback.at)), false);
+    this.update();
+  }
+
+  /** A change of cluster or timers begins a new run. */
+  async setAnew(path: string, value: string): Promise<void> {
+    const set = { ...this.future?.set, [path]: value };
+    await (this.real ? this.startReal(set) : this.open(this.chapter, this.variant, false, set));
+    this.update({ notice: this.notice || 'This is a new run, from its beginning.' });
+  }
+
+  async runOf(chapter: number, variant: number, set: Settings, clicks: Click[]): Promise<Run> {
+    const of = this.data.chapters[chapter];
+    const run = of && this.server ? await this.server.run(of, variant, set, clicks) : of?.runs?.[variant];
+    if (!run) throw new Error('This page has no such run.');
+    return run;
+  }
+
+  // ---- Real processes
+
+  async startReal(set: Settings = {}): Promise<void> {
+    const { server } = this;
+    const [chapter] = this.data.chapters;
+    if (!server || !chapter) return;
+    this.update({ notice: 'The processes are starting.' });
+    await this.attempt(
+      () => server.startReal(chapter, 0, set),
+      () => {
+        Object.assign(this, {
+          real: true,
+          chapter: 0,
+          variant: 0,
+          asking: false,
+          chosen: null,
+          earlier: [],
+          future: undefined,
+          notice: 'The processes are starting.',
+        });
+        void this.follow(server, set, this.ticket);
+      },
+    );
+  }
+
+  /** The same steps at the same times, where one can go back. */
+  async simulateReal(): Promise<void> {
+    const from = this.future;
+    if (!from) return;
+    await this.attempt(
+      () => this.runOf(0, 0, from.set, from.clicks),
+      (run) => {
+        const show = new Show(run, this.lesson, true);
+        this.future = { ...from, show, label: 'as on the real processes' };
+        this.watch(show, 0, true);
+      },
+    );
+  }
+
+  private async actOnReal(server: Server, future: Future, steps: Step[]): Promise<void> {
+    try {
+      for (const step of steps) future.clicks.push({ ...step, at: (await server.stepReal(step)).at });
+      this.playback?.go(Infinity, true);
+      this.update({ chosen: null, notice: '' });
+    } catch (error) {
+      this.update({ notice: (error as Error).message });
+    }
+  }
+
+  private async follow(server: Server, set: Settings, ticket: number): Promise<void> {
+    for (let over = false, seen = ''; !over; await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))) {
+      const sight = await server.lookAtReal().catch((error: unknown) => error as Error);
+      if (ticket !== this.ticket) return;
+      over = sight instanceof Error || sight.over;
+      const run = sight instanceof Error ? null : sight.run;
+      const news = JSON.stringify([run?.messages.length, run?.facts.length, run?.breach, over]);
+      if (run && news !== seen) {
+        seen = news;
+        const show = new Show(run, this.lesson, true);
+        const before = this.future ? this.playback : undefined;
+        this.watch(show, before?.at ?? 0, before?.playing ?? true);
+        this.update({
+          future: { show, set, clicks: this.future?.clicks ?? [], label: '' },
+          notice: before ? this.notice : '',
+        });
+      }
+      if (over)
+        this.update({ real: false, notice: sight instanceof Error ? sight.message : 'The processes have ended.' });
+    }
+  }
+
+  private watch(show: Show, at: number, playing: boolean): void {
+    this.playback ??= new Playback(show);
+    this.playback.show = show;
+    this.playback.go(at, playing);
+  }
+
+  /** What goes wrong is said, and leaves everything as it was. Whatever succeeds ends real processes that ran. */
+  private async attempt<T>(ask: () => Promise<T>, take: (answer: T) => void): Promise<void> {
+    const wasReal = this.real;
+    const ticket = wasReal ? this.ticket : ++this.ticket;
+    try {
+      const answer = await ask();
+      if (ticket !== this.ticket) return;
+      this.ticket += 1;
+      Object.assign(this, { real: false, notice: '' });
+      take(answer);
+      if (wasReal && !this.real) void this.server?.stopReal();
+      this.update();
+    } catch (error) {
+      this.update({ notice: (error as Error).message });
+    }
+  }
+}

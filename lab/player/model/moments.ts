@@ -1,0 +1,135 @@
+// A run as one row of moments: a message leaves, a message arrives, something becomes so.
+import { CLIENTS, FIRST_CLIENT, STORE } from '../data';
+import type { Breach, Fact, FactOf, Lesson, Message, Party, Run } from '../data';
+import { isReplica } from './words';
+
+const KINDS: Record<string, string> = {
+  SUBMIT: 'ask',
+  RELAY: 'relay',
+  PROPOSE: 'offer',
+  VOTE: 'vote',
+  REPLY: 'answer',
+  REFUSAL: 'refusal',
+  READ: 'read',
+  READ_REPLY: 'value',
+  FETCH: 'fetch',
+  BLOCKS: 'show',
+  'PRE-VOTE': 'doubt',
+  'PRE-VOTE-GRANT': 'agree',
+  'VIEW-CHANGE': 'dismiss',
+  'NEW-VIEW': 'lead',
+  COPY: 'copy',
+  RECOVER: 'forgot',
+  'RECOVER-ACK': 'remind',
+  'STATE-REQUEST': 'fetch',
+  'STATE-CHUNK': 'state',
+};
+
+/** A message on the screen, from `leaves` to `lands` of the show's time. */
+export interface Flight extends Message {
+  /** In plain words: ask, again, offer, vote, sure, ... */
+  plain: string;
+  leaves: number;
+  lands: number;
+}
+
+export type Moment = {
+  /** In the run, and in the show; there -1 is before its beginning. */
+  t: number;
+  at: number;
+} & ({ type: 'send' | 'arrive'; flight: Flight } | { type: 'fact'; fact: Fact } | { type: 'breach'; breach: Breach });
+
+const QUIET = new Set<string>(['wrote', 'entered', 'state', 'patience', 'clock', 'misses', 'lock']);
+export const isQuiet = (fact: Fact): boolean => QUIET.has(fact.what);
+
+function flightsOf(run: Run): Flight[] {
+  const party = (id: Party): Party => (id >= FIRST_CLIENT && id < FIRST_CLIENT + run.callers ? CLIENTS : id);
+  const asked = new Map<Party, number>();
+  const errands = run.facts.filter((fact) => fact.what === 'asks');
+  return run.messages.map((sent) => {
+    // Where nobody lies there is one round of votes only.
+    const message = run.model === 'crash' ? { ...sent, sure: undefined } : sent;
+    let plain = KINDS[message.kind] ?? 'other';
+    if (plain === 'vote' && message.sure?.height === message.height) plain = 'sure';
+    if ((plain === 'ask' || plain === 'read') && party(message.from) !== CLIENTS) {
+      const since = errands.filter((fact) => fact.who === message.from && fact.t <= message.t).pop()?.t ?? 0;
+      const first = asked.get(message.from) ?? -1;
+      if (first < since) asked.set(message.from, message.t);
+      else if (message.t > first + 5 && !['lease', 'lock'].includes(message.says)) plain = 'again';
+    }
+    return { ...message, from: party(message.from), to: party(message.to), plain, leaves: -1, lands: -1 };
+  });
+}
+
+function wishInWords(errand: FactOf<'asks'>): string {
+  if (errand.verb === 'put')
+    return `${errand.key} = ${errand.value}${errand.token ? ` · token ${String(errand.token)}` : ''}`;
+  return errand.verb === 'get' ? `${errand.key}?` : errand.verb === 'lock' ? 'lock, please' : 'lock back';
+}
+
+/** Where the replicas are drawn as one store: of each errand its first message, and the answer that ended it. */
+function flightsToStore(run: Run, flights: Flight[]): Flight[] {
+  const tokens = run.facts.some((fact) => fact.what === 'asks' && fact.token > 0);
+  return run.facts.flatMap((fact): Flight[] => {
+    if (fact.what === 'asks' && fact.verb !== 'sleep') {
+      const first = flights.find((each) => each.from === fact.who && each.t >= fact.t);
+      return first ? [{ ...first, to: STORE, plain: 'wish', says: wishInWords(fact) }] : [];
+    }
+    if (fact.what !== 'told') return [];
+    const last = flights.filter((each) => each.to === fact.who && each.r !== null && each.r <= fact.t).pop();
+    const says = {
+      read: fact.value,
+      saved: 'saved',
+      unlocked: 'thanks',
+      refused: fact.value,
+      locked: tokens ? `yours · token ${String(fact.token)}` : 'yours',
+    }[fact.outcome];
+    const plain = fact.outcome === 'refused' ? 'refusal' : 'grant';
+    return last && says !== undefined ? [{ ...last, from: STORE, plain, says }] : [];
+  });
+}
+
+function factsOf(run: Run): Fact[] {
+  const wakes = run.facts.flatMap((fact): Fact[] => {
+    if (fact.what !== 'pause' || fact.t + fact.ms >= run.end) return [];
+    const during = run.facts.filter(
+      (other) => other.who === fact.who && other.t > fact.t && other.t < fact.t + fact.ms,
+    );
+    const ends = during.some(
+      (other) => other.what === 'crash' || (other.what === 'pause' && other.t + other.ms > fact.t + fact.ms),
+    );
+    return ends ? [] : [{ t: fact.t + fact.ms, what: 'wake', who: fact.who }];
+  });
+  return [...wakes, ...run.facts];
+}
+
+export function momentsOf(run: Run, lesson: Lesson | null, until: number): Moment[] {
+  const all = flightsOf(run);
+  const flights = (lesson?.stage === 'store' ? flightsToStore(run, all) : all).filter(
+    (flight) => !lesson?.hide.includes(flight.plain) && (flight.r === null || flight.r < run.end),
+  );
+  const times = all.flatMap((each) =>
+    each.r !== null && isReplica(each.from) && isReplica(each.to) ? [each.r - each.t] : [],
+  );
+  const usual = run.delay || (times.sort((a, b) => a - b)[times.length >> 1] ?? 0.2);
+  const ordered: [number, number, Moment][] = factsOf(run).map((fact) => [
+    fact.t,
+    1,
+    { t: fact.t, at: -1, type: 'fact', fact },
+  ]);
+  for (const flight of flights) {
+    const t = flight.r ?? flight.t + usual;
+    // A little early, so that a round has landed before its answers leave; causes stay before their effects.
+    const early = Math.min(2, 0.4 * (t - flight.t));
+    ordered.push([flight.t, 2, { t: flight.t, at: -1, type: 'send', flight }]);
+    ordered.push([t - early, early > 0 ? 0 : 2, { t, at: -1, type: 'arrive', flight }]);
+  }
+  if (run.breach) ordered.push([run.breach.t, 1.5, { t: run.breach.t, at: -1, type: 'breach', breach: run.breach }]);
+  const moments = ordered
+    .sort((a, b) => a[0] - b[0] || a[1] - b[1])
+    .map(([, , moment]) => moment)
+    .filter((moment) => ('flight' in moment ? moment.flight.t : moment.t) <= until);
+  // The first broken promise stops time.
+  const breach = moments.findIndex((moment) => moment.type === 'breach');
+  return breach < 0 ? moments : moments.slice(0, breach + 1);
+}

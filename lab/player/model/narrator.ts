@@ -1,0 +1,327 @@
+// Sentences by rule, for every run that has none of its own. Each number in them is read from the state that is shown.
+import type { Fact, FactOf, Party } from '../data';
+import type { Entry } from './entries';
+import type { Flight, Moment } from './moments';
+import type { Beat } from './pace';
+import { diskInWords, troubleSentence } from './trouble';
+import type { Sentence } from './trouble';
+import { solidOf } from './world';
+import type { Replica, World } from './world';
+import {
+  ascending,
+  called,
+  capital,
+  counted,
+  duration,
+  isReplica,
+  listed,
+  nameOf,
+  quoted,
+  replicas,
+  voterOf,
+} from './words';
+
+/** A traitor's answer that no honest replica gave. */
+export function isFalseAnswer(world: World, flight: Flight): boolean {
+  const lies = /lie-to-clients|wrong-execution|stale-reads/.test(world.replicas.get(flight.from)?.fault ?? '');
+  return (
+    lies &&
+    ['answer', 'value'].includes(flight.plain) &&
+    !world.run.messages.some((other) => other.block === flight.block && !world.run.traitors.includes(other.from))
+  );
+}
+
+/** "1, 2 and itself" */
+export function votersInWords(voters: readonly number[], self: Party): string {
+  const others = ascending(voters)
+    .filter((voter) => voter !== voterOf(self))
+    .map(String);
+  return listed(others.length < voters.length ? [...others, 'itself'] : others);
+}
+
+/** The story that a replica has most votes for. */
+export function bestStory(world: World, replica: Replica): Entry | undefined {
+  return world.table(replica).sort((a, b) => world.tally(replica, b).size - world.tally(replica, a).size)[0];
+}
+
+export function wishInWords(errand: FactOf<'asks'>): string {
+  if (errand.verb === 'put') return `wants ${quoted(errand.value)}`;
+  if (errand.verb === 'sleep') return `**freezes** for ${duration(errand.ms)}`;
+  return { get: 'asks what is written', lock: 'asks for the lock', unlock: 'gives the lock back' }[errand.verb];
+}
+
+class Narrator {
+  private readonly said = new Set<string>();
+  /** Counts the stretches of a busy run, and the errands of a calm one: routine is told once in each. */
+  private stretch = 0;
+  private askedAt = 0;
+
+  constructor(
+    private readonly world: World,
+    private readonly moments: readonly Moment[],
+  ) {}
+
+  tell(moment: Moment, index: number): Sentence | null {
+    if (moment.type === 'fact') return this.ofFact(moment.fact, index);
+    return moment.type === 'send'
+      ? (this.ofLie(moment.flight) ?? this.ofLoss(moment.flight) ?? this.ofMessage(moment.flight))
+      : null;
+  }
+
+  private isNew(...key: (string | number)[]): boolean {
+    const text = key.join(' ');
+    return !this.said.has(text) && Boolean(this.said.add(text));
+  }
+
+  private ofLie(flight: Flight): Sentence | null {
+    const { world } = this;
+    const name = nameOf(world.run, flight.from);
+    if (flight.refused)
+      return this.isNew('junk', flight.from)
+        ? [`${name} sends what is garbled or falsely signed. **It is thrown away unread.**`, 'lie']
+        : null;
+    if (isFalseAnswer(world, flight)) {
+      return this.isNew('false', flight.from, this.stretch)
+        ? [`**${name} lies** to ${called(world.run, flight.to)}: its answer is made up.`, 'lie']
+        : null;
+    }
+    if (
+      !['PROPOSE', 'VOTE'].includes(flight.kind) ||
+      !world.isTraitor(flight.from) ||
+      this.said.has(`lie ${String(flight.view)}`)
+    )
+      return null;
+    const stories = new Map<Entry, Party[]>();
+    for (const other of world.run.messages) {
+      const entry = world.entries.get(other.block);
+      const same =
+        voterOf(other.from) === voterOf(flight.from) && other.kind === flight.kind && other.view === flight.view;
+      if (entry && same && isReplica(other.from) && other.height === flight.height)
+        stories.set(entry, [...(stories.get(entry) ?? []), other.to]);
+    }
+    if (stories.size < 2 || !this.isNew('lie', flight.view)) return null;
+    const told = [...stories].slice(0, 3);
+    return flight.kind === 'VOTE'
+      ? [`**${name} votes twice:** for ${listed(told.map(([entry]) => quoted(entry.label)))}.`, 'lie']
+      : [
+          `**${name} lies.** It tells ${told.map(([entry, to]) => `${replicas(to)} ${quoted(entry.label)}`).join(', and ')}.`,
+          'lie',
+        ];
+  }
+
+  private ofLoss(flight: Flight): Sentence | null {
+    const { world } = this;
+    const link = world.link(flight.from, flight.to);
+    if (flight.r !== null || (!link && !world.split) || !this.isNew('lost', link?.t ?? -1)) return null;
+    return [
+      `What ${called(world.run, flight.from)} sends to ${called(world.run, flight.to)} **is lost.** Neither of them can tell.`,
+    ];
+  }
+
+  private ofMessage(flight: Flight): Sentence | null {
+    const { run } = this.world;
+    const name = nameOf(run, flight.from);
+    const value = quoted(this.world.entries.get(flight.block)?.label ?? flight.says);
+    switch (flight.plain) {
+      case 'offer':
+        return this.isNew('offer', this.stretch, flight.view) ? [`${name} leads. It proposes ${value}.`] : null;
+      case 'vote':
+        return flight.from !== flight.view % run.n && this.isNew('vote', flight.view)
+          ? ['Whoever hears the proposal votes for it, **once.**']
+          : null;
+      case 'sure':
+        return this.isNew('sure') ? [`Who has seen ${String(run.need)} votes says so: its vote turns solid.`] : null;
+      case 'again':
+        return this.isNew('again', this.stretch)
+          ? [`${name} has no answer yet, and asks everybody.${this.standstill()}`, 'silence']
+          : null;
+      case 'dismiss':
+      case 'doubt':
+        return this.isNew('dismiss', flight.view > this.world.view + 1 ? 'far' : flight.view)
+          ? [`${name} **gives up on its leader,** and asks the others.${this.standstill()}`, 'silence']
+          : null;
+      case 'lead':
+        return this.isNew('view', flight.view) && flight.view % run.n === voterOf(flight.from)
+          ? this.newLeader(flight.from, flight.t)
+          : null;
+      case 'show':
+        return flight.says && this.isNew('show', this.stretch)
+          ? ['The replicas show each other what they were told.']
+          : null;
+      case 'refusal':
+        return this.isNew('refusal', flight.says) ? [`${name} says no: ${quoted(flight.says)}.`] : null;
+      case 'copy':
+        return this.isNew('copy', this.stretch) ? [`${name} hands it on to the others. Nobody votes.`] : null;
+      default:
+        return null;
+    }
+  }
+
+  private newLeader(leader: Party, t: number): Sentence {
+    const since = Math.max(this.world.wroteAt, this.askedAt);
+    const waited = [...this.world.people.values()].some((person) => person.waits) || this.world.run.callers > 0;
+    return [
+      `${waited ? `Nothing was decided for ${duration(t - since)}. ` : ''}The replicas go on to **the next leader, ${replicas([leader])}.**`,
+      'leader',
+    ];
+  }
+
+  /** " 2 of 3 votes. Missing: replica 1 (frozen) and replica 2 (cut off)." */
+  private standstill(): string {
+    const { world } = this;
+    const living = [...world.replicas.values()].filter((replica) => !replica.dead && !world.isTraitor(replica.id));
+    const counts = living.flatMap((replica) => {
+      const entry = bestStory(world, replica);
+      return entry && entry.height > replica.height ? [{ replica, tally: world.tally(replica, entry) }] : [];
+    });
+    const best = counts.sort((a, b) => b.tally.size - a.tally.size)[0];
+    if (!best || best.tally.size === 0 || best.tally.size >= world.run.need) return '';
+    const missing = [...world.replicas.values()].flatMap((other) => {
+      const why = this.whySilent(other, best.replica);
+      return best.tally.has(voterOf(other.id)) || why === '' ? [] : [`${replicas([other.id])} (${why})`];
+    });
+    return missing.length > 0
+      ? ` Only ${String(best.tally.size)} of ${String(world.run.need)} votes. Missing: ${listed(missing)}.`
+      : '';
+  }
+
+  private whySilent(other: Replica, listener: Replica): string {
+    if (other.dead || other.frozen) return other.dead ? 'dead' : 'frozen';
+    if (this.world.isTraitor(other.id)) return 'a traitor';
+    const link = this.world.link(other.id, listener.id) ?? this.world.link(listener.id, other.id);
+    if (link) return link.cut ? 'cut off' : 'a bad line';
+    return other.disk ? `its disk ${diskInWords(other.disk)}` : '';
+  }
+
+  private ofFact(fact: Fact, index: number): Sentence | null {
+    const { world } = this;
+    const name = nameOf(world.run, fact.who);
+    switch (fact.what) {
+      case 'wrote':
+        return this.ofWrite(fact);
+      case 'told':
+        return this.ofAnswer(fact);
+      case 'dropped':
+        return [
+          `${name} throws ${quoted(fact.value)} away: **by the clocks it is older** than ${quoted(fact.kept)}.`,
+          'clock',
+        ];
+      case 'entered':
+        return fact.view > 0 && !world.isTraitor(fact.who) && this.isNew('view', fact.view)
+          ? this.newLeader(fact.leader, fact.t)
+          : null;
+      case 'proof':
+        return this.isNew('proof', fact.culprit)
+          ? [
+              `${name} holds words signed by ${replicas([fact.culprit])} that no honest replica signs: **that is proof.**`,
+              'proof',
+            ]
+          : null;
+      case 'state': {
+        const words = {
+          halted: 'sees the impossible, and **stops itself**',
+          recovering: 'knows that it lacks something, and catches up before it votes',
+          diverged: 'has noticed that it is wrong',
+        }[fact.state];
+        return words !== undefined && this.isNew('state', fact.who, fact.state) ? [`${name} ${words}.`] : null;
+      }
+      default:
+    }
+    if (!this.isNew(fact.what, fact.t) || (fact.what === 'skip' && this.followsSkip(index))) return null;
+    const group = this.moments
+      .slice(index)
+      .flatMap((moment) =>
+        moment.type === 'fact' && moment.t === fact.t && moment.fact.what === fact.what ? [moment.fact] : [],
+      );
+    if (fact.what === 'asks' || fact.what === 'skip') this.stretch += 1;
+    if (fact.what !== 'asks') return troubleSentence(world, group);
+    this.askedAt = fact.t;
+    const wishes = group.flatMap((each) =>
+      each.what === 'asks' ? [`${nameOf(world.run, each.who)} ${wishInWords(each)}`] : [],
+    );
+    return [`${listed(wishes)}.`, fact.verb === 'sleep' ? 'freeze' : 'ask'];
+  }
+
+  private followsSkip(index: number): boolean {
+    const before = this.moments
+      .slice(0, index)
+      .filter((moment) => moment.type === 'send' || (moment.type === 'fact' && moment.fact.what === 'skip'))
+      .pop();
+    return before?.type === 'fact';
+  }
+
+  private ofWrite(fact: FactOf<'wrote'>): Sentence | null {
+    const { world } = this;
+    const replica = world.replicas.get(fact.who);
+    if (!replica || world.isTraitor(fact.who)) return null;
+    const name = nameOf(world.run, fact.who);
+    if (fact.stamp !== undefined)
+      return this.isNew('stamp', this.stretch)
+        ? [`${name} stamps ${quoted(replica.value)} with its own clock, and keeps it.`]
+        : null;
+    // The card has gone on to the next entry where there is one.
+    const entry = replica.wrote.get(fact.height ?? 0)?.entry;
+    if (
+      !entry ||
+      !world.table(replica).includes(entry) ||
+      !this.isNew('wrote', world.run.callers > 0 ? this.stretch : entry.block)
+    )
+      return null;
+    const tally = world.tally(replica, entry);
+    const solid = solidOf(tally);
+    const writes = `**writes ${quoted(entry.label)}.**`;
+    if (solid.length >= world.run.need)
+      return [
+        `${name} counts ${counted(solid.length, 'solid vote')} (${votersInWords(solid, fact.who)}), and ${writes}`,
+        'votes',
+      ];
+    if (tally.size >= world.run.need)
+      return [
+        `${name} counts ${counted(tally.size, 'vote')} (${votersInWords([...tally.keys()], fact.who)}), and ${writes}`,
+        'votes',
+      ];
+    return [`${name} learns what was decided, and ${writes}`];
+  }
+
+  private ofAnswer(fact: FactOf<'told'>): Sentence | null {
+    const name = nameOf(this.world.run, fact.who);
+    const count = Math.min(this.world.run.equal, this.world.people.get(fact.who)?.equalAnswers ?? 0);
+    const gets = `${name} gets ${count > 1 ? counted(count, 'equal answer') : 'the answer'}:`;
+    switch (fact.outcome) {
+      case 'saved':
+        return [`${gets} **saved.**`, 'good'];
+      case 'read':
+        return [
+          `Enough replicas tell ${name} the same: **${fact.value === '' ? 'nothing' : quoted(fact.value)}.**`,
+          'good',
+        ];
+      case 'locked':
+        return [`${name} has the lock, with token ${String(fact.token)}.`, 'good'];
+      case 'awake':
+        return [`**${name} wakes up,** and has noticed nothing.`, 'wake'];
+      case 'refused':
+        return [`${gets} **no,** ${fact.value === 'fenced' ? 'the token is too old' : quoted(fact.value)}.`];
+      case 'unknown':
+        return [`${name} gives up, and **cannot know whether it was saved.**`, 'silence'];
+      case 'failed':
+        return [
+          `${name} gives up. ${capital(this.world.people.get(fact.who)?.errand?.verb === 'get' ? 'no answer came' : 'it was surely not done')}.`,
+          'silence',
+        ];
+      default:
+        return null;
+    }
+  }
+}
+
+/** `world` is one to which nothing was applied. */
+export function beatsByRule(world: World, moments: readonly Moment[], first: number): Beat[] {
+  const narrator = new Narrator(world, moments);
+  const beats: Beat[] = [];
+  for (const [index, moment] of moments.entries()) {
+    world.apply(moment);
+    const sentence = index < first ? null : narrator.tell(moment, index);
+    if (sentence) beats.push({ index, say: sentence[0], mark: sentence[1], start: 0 });
+  }
+  return beats;
+}

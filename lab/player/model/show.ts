@@ -1,0 +1,97 @@
+// A run, made ready to be watched: its moments at their times, its sentences, its end.
+import type { Lesson, Run } from '../data';
+import { beatsByCues } from './cues';
+import { endingOf } from './ending';
+import type { Ending } from './ending';
+import { Entries } from './entries';
+import { isQuiet, momentsOf } from './moments';
+import type { Flight, Moment } from './moments';
+import { beatsByRule } from './narrator';
+import { pace } from './pace';
+import type { Beat } from './pace';
+import { World } from './world';
+
+/** How many of `items`, which are in order, are at or before `limit`. */
+function countUpTo<T>(items: readonly T[], timeOf: (item: T) => number, limit: number): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (timeOf(items[middle] as T) <= limit) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export class Show {
+  readonly entries: Entries;
+  readonly moments: Moment[];
+  readonly flights: Flight[];
+  readonly beats: Beat[];
+  readonly length: number;
+  readonly ending: Ending;
+  /** The lesson's own words tell it. */
+  readonly scripted: boolean;
+  /** Of each moment: the latest time of the run that has been shown with it. */
+  private readonly reached: number[] = [];
+  private world: World;
+
+  /** `changed`: the run is no longer the lesson's, which then only sets the stage. */
+  constructor(
+    readonly run: Run,
+    readonly lesson: Lesson | null,
+    changed: boolean,
+  ) {
+    this.entries = new Entries(run);
+    this.moments = momentsOf(
+      run,
+      changed && lesson ? { ...lesson, hide: [] } : lesson,
+      (!changed && lesson?.until) || Infinity,
+    );
+    const begins = (moment: Moment): boolean =>
+      moment.t >= (lesson?.from ?? 0) &&
+      (moment.type === 'fact' ? !isQuiet(moment.fact) : run.callers > 0 || moment.type === 'breach');
+    const found = this.moments.findIndex(begins);
+    const first = found < 0 ? this.moments.length : found;
+    const own = !changed && lesson?.say.length ? beatsByCues(run, this.moments, first, lesson.say) : null;
+    this.scripted = own !== null;
+    this.beats = own ?? beatsByRule(new World(run, this.entries), this.moments, first);
+    this.length = pace(this.moments, first, this.beats, !lesson?.ask);
+    this.flights = this.moments.flatMap((moment) => (moment.type === 'send' && moment.at >= 0 ? [moment.flight] : []));
+    // What is still under way when time stops would hang in the air.
+    for (const flight of this.flights) if (flight.lands < 0) flight.lands = Math.min(flight.leaves + 1150, this.length);
+    for (const moment of this.moments)
+      this.reached.push(Math.max(moment.t, this.reached[this.reached.length - 1] ?? 0));
+    this.world = new World(run, this.entries);
+    const ending = endingOf(this.worldAt(this.length));
+    const head = ending.kind === 'safe' && lesson?.ask ? `${ending.head}. Why?` : ending.head;
+    this.ending =
+      own && lesson?.end ? { ...ending, head, say: lesson.end, result: lesson.result || ending.result } : ending;
+  }
+
+  /** The same object as last time when going forward; do not keep it. */
+  worldAt(at: number): World {
+    const count = countUpTo(this.moments, (moment) => moment.at, at);
+    if (count < this.world.applied) this.world = new World(this.run, this.entries);
+    for (const moment of this.moments.slice(this.world.applied, count)) this.world.apply(moment);
+    return this.world;
+  }
+
+  beatAt(at: number): Beat | undefined {
+    return this.beats[countUpTo(this.beats, (beat) => beat.start, at) - 1];
+  }
+
+  /** Of the run, in ms. */
+  timeAt(at: number): number {
+    const count = countUpTo(this.moments, (moment) => moment.at, at);
+    const [before, after] = [this.moments[count - 1], this.moments[count]];
+    const from = this.reached[count - 1] ?? 0;
+    if (!before || !after || before.at < 0) return from;
+    return from + ((this.reached[count] ?? from) - from) * ((at - before.at) / (after.at - before.at));
+  }
+
+  /** Where the show has reached a time of the run. */
+  placeOf(t: number): number {
+    const next = this.moments[countUpTo(this.reached, (reached) => reached, t - 0.0005)];
+    return next ? Math.max(0, next.at) : this.length;
+  }
+}

@@ -1,0 +1,106 @@
+// What was done to somebody, in a sentence.
+import { CLIENTS } from '../data';
+import type { Fact, FactOf, Party, Run } from '../data';
+import type { World } from './world';
+import { ascending, capital, counted, duration, listed, replicas } from './words';
+
+export type Sentence = [say: string, mark?: string];
+
+export function linkInWords(link: FactOf<'link'>): string {
+  if (link.cut) return 'cut';
+  const words = [
+    link.drop > 0 ? `${String(Math.round(link.drop * 100))} % lost` : '',
+    link.delay > 0 ? `+${duration(link.delay)}` : '',
+  ];
+  return words.filter(Boolean).join(', ') || 'unreliable';
+}
+
+function linksSentence(run: Run, links: readonly FactOf<'link'>[]): Sentence {
+  const [first] = links;
+  if (!first) return [''];
+  const ends = (ids: Party[], all: string): string => (ascending(ids).length === run.n ? all : replicas(ids));
+  const from = links.map((link) => link.who);
+  const to = links.map((link) => link.to);
+  const mutual = links.every((link) => links.some((back) => back.who === link.to && back.to === link.who));
+  let what = `Messages from ${ends(from, 'everybody')} to ${ends(to, 'everybody')}`;
+  if (first.who === CLIENTS) what = mutual ? 'Requests and answers' : `Requests to ${ends(to, 'the replicas')}`;
+  else if (first.to === CLIENTS) what = `Answers of ${ends(from, 'the replicas')}`;
+  else if (mutual && links.length === run.n * (run.n - 1)) what = 'All messages between replicas';
+  else if (mutual) {
+    const others = ascending(links.filter((link) => link.who === first.who).map((link) => link.to));
+    what = `Messages between ${replicas(from.filter((id) => !others.includes(id)))} and ${replicas(others)}`;
+  }
+  if (first.fault === '') return [`${what} get through again.`, 'good'];
+  if (first.cut) return [`${what} **no longer get through.**`, 'cut'];
+  const how = [
+    first.delay > 0 ? `take up to ${duration(first.delay)} longer` : '',
+    first.drop > 0 ? `get lost, ${String(Math.round(first.drop * 100))} of 100` : '',
+  ].filter(Boolean);
+  return [`${what} **${listed(how) || 'are no longer reliable'}.**`, 'cut'];
+}
+
+export function skewInWords(fault: string, ahead: number): string {
+  if (fault.startsWith('freeze')) return 'stands still';
+  return fault.startsWith('drift')
+    ? 'runs at the wrong speed'
+    : `is ${duration(ahead)} ${ahead < 0 ? 'behind' : 'ahead'}`;
+}
+
+export function diskInWords(fault: string): string {
+  const words: Record<string, string> = {
+    lost: 'is lost',
+    full: 'is full',
+    slow: 'is slow',
+    rot: 'rots',
+    'rolled back': 'is an old copy again',
+  };
+  return words[fault.split('=')[0] ?? ''] ?? 'fails';
+}
+
+/** `facts`: those of one kind at one moment. */
+export function troubleSentence(world: World, facts: readonly Fact[]): Sentence | null {
+  const [fact] = facts;
+  if (!fact) return null;
+  const whom = replicas(facts.map((each) => each.who));
+  const who = capital(whom);
+  const verb = (one: string, many: string): string => (whom.startsWith('replicas') ? many : one);
+  switch (fact.what) {
+    case 'crash':
+      return [`**${who} ${verb('crashes', 'crash')}.** Nobody is told.`, 'crash'];
+    case 'restart':
+      return [`${who} ${verb('starts', 'start')} again, with what is on the disk.`, 'wake'];
+    case 'pause':
+      return [`**${who} ${verb('freezes', 'freeze')}** for ${duration(fact.ms)}.`, 'freeze'];
+    case 'wake':
+      return [`${who} ${verb('wakes up, and has', 'wake up, and have')} noticed nothing.`, 'wake'];
+    case 'lies':
+      return fact.plain === undefined
+        ? [`${who} ${verb('is', 'are')} honest again.`, 'good']
+        : [`**${who} ${verb('turns traitor:** it', 'turn traitor:** each')} ${fact.plain}.`, 'lie'];
+    case 'skew':
+      return [
+        `The clock of ${whom} ${fact.fault === undefined ? 'is right again' : `**${skewInWords(fact.fault, fact.ms ?? 0)}**`}.`,
+        'clock',
+      ];
+    case 'disk':
+      return [
+        `The disk of ${whom} ${fact.fault === undefined ? 'works again' : `**${diskInWords(fact.fault)}**`}.`,
+        'disk',
+      ];
+    case 'link':
+      return linksSentence(
+        world.run,
+        facts.flatMap((each) => (each.what === 'link' ? [each] : [])),
+      );
+    case 'split':
+      return [`The network **falls apart:** ${fact.fault.split(/ \w+=/)[0]?.replaceAll("'", '′') ?? ''}.`, 'cut'];
+    case 'healed':
+      return [fact.part === 'all' ? 'Everything is mended, but the dead.' : 'The network is mended.', 'good'];
+    case 'skip':
+      return [
+        `All goes on as before${fact.messages === undefined ? '' : `: ${counted(fact.messages, 'message')} are left out here`}.`,
+      ];
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,339 @@
+// What is so after some moments: in truth, and as far as each one knows. Going back is applying them again.
+import { CLIENTS, FIRST_CLIENT, FIRST_TWIN } from '../data';
+import type { Breach, Fact, FactOf, Party, Place, Run } from '../data';
+import type { Entries, Entry } from './entries';
+import type { Flight, Moment } from './moments';
+import { isReplica, voterOf } from './words';
+
+export interface Vote extends Place {
+  voter: number;
+  view: number;
+  sure?: Place | undefined;
+}
+/** By voter; solid: that voter has seen enough votes itself. */
+export type Tally = Map<number, 'plain' | 'solid'>;
+
+export class Replica {
+  dead = false;
+  frozen = false;
+  /** What reached it while it stood still. */
+  unread: Flight[] = [];
+  /** In plain words, and as a scenario has it; empty: it does not. */
+  lies = '';
+  fault = '';
+  caught = false;
+  state = 'well';
+  view = 0;
+  leader = 0;
+  gaveUp = false;
+  misses = new Set<number>();
+  patience = 0;
+  skew = '';
+  ahead = 0;
+  error: number | undefined;
+  disk = '';
+  votes: Vote[] = [];
+  offered = new Set<string>();
+  /** Whom it told of which block. */
+  told = new Map<string, Set<Party>>();
+  height = 0;
+  wrote = new Map<number, { entry: Entry | undefined; view: number }>();
+  value = '';
+  stamp: number | undefined;
+
+  constructor(readonly id: Party) {}
+}
+
+export class Person {
+  /** What was asked last, and what came of it. */
+  errand: FactOf<'asks'> | undefined;
+  told: FactOf<'told'> | undefined;
+  askedAgain = false;
+  /** Who gave which answer to it. */
+  answers = new Map<string, Set<Party>>();
+  /** Of the lock that this person believes to hold. */
+  token = 0;
+  read = '';
+
+  get waits(): boolean {
+    return this.errand !== undefined && this.told === undefined;
+  }
+  get frozen(): boolean {
+    return this.waits && this.errand?.verb === 'sleep';
+  }
+  get equalAnswers(): number {
+    return Math.max(0, ...[...this.answers.values()].map((from) => from.size));
+  }
+}
+
+export class World {
+  readonly replicas = new Map<Party, Replica>();
+  readonly people = new Map<Party, Person>();
+  /** All that were sent, which nobody inside can see. */
+  readonly votes: Vote[] = [];
+  readonly links = new Map<string, FactOf<'link'>>();
+  /** When people wrote, by the clock of the replica next to them. */
+  readonly readings: { who: Party; clock: Party; value: string; shows: number; error: number }[] = [];
+  /** The newest that an honest replica is in. */
+  view = 0;
+  leader = 0;
+  lock: FactOf<'lock'> | undefined;
+  value = '';
+  wroteAt = 0;
+  split = '';
+  breach: Breach | undefined;
+  applied = 0;
+  /** The entries that are on the table in each view. */
+  private readonly open = new Map<number, Set<Entry>>();
+
+  constructor(
+    readonly run: Run,
+    readonly entries: Entries,
+  ) {
+    const ids = [...Array(run.n).keys()].flatMap((id) => (run.twins.includes(id) ? [id, FIRST_TWIN + id] : [id]));
+    for (const id of ids) this.replicas.set(id, new Replica(id));
+    for (const [index] of run.people.entries()) this.people.set(FIRST_CLIENT + run.callers + index, new Person());
+  }
+
+  apply(moment: Moment): void {
+    this.applied += 1;
+    if (moment.type === 'fact') this.note(moment.fact);
+    else if (moment.type === 'breach') this.breach = moment.breach;
+    else if (moment.type === 'send') this.send(moment.flight);
+    else if (moment.flight.r !== null) this.arrive(moment.flight);
+  }
+
+  // ---- Questions
+
+  isTraitor(id: Party): boolean {
+    return Boolean(this.replicas.get(id)?.lies) || (isReplica(id) && this.run.twins.includes(voterOf(id)));
+  }
+
+  link(from: Party, to: Party): FactOf<'link'> | undefined {
+    const end = (id: Party): string => String(isReplica(id) ? voterOf(id) : CLIENTS);
+    return this.links.get(`${end(from)}>${end(to)}`);
+  }
+
+  /** The place that a replica is about to fill, or filled last; each story that is told of it. */
+  table(replica: Replica): Entry[] {
+    const broken =
+      this.breach?.property === 'agreement' && replica.wrote.has(this.breach.height) ? this.breach.height : 0;
+    const ahead = [...(this.open.get(replica.view) ?? [])].filter((entry) => entry.height > replica.height);
+    const height = broken || (ahead.length > 0 ? Math.min(...ahead.map((entry) => entry.height)) : replica.height);
+    const done = replica.wrote.get(height);
+    const stories = [...(this.open.get(done?.view ?? replica.view) ?? [])].filter((entry) => entry.height === height);
+    if (done?.entry && !stories.includes(done.entry)) stories.push(done.entry);
+    return stories.sort((a, b) => a.shape.localeCompare(b.shape));
+  }
+
+  /** What a replica has counted. */
+  tally(replica: Replica, entry: Entry): Tally {
+    const alone = this.entries.at(entry.height).every((other) => other === entry || other.view !== entry.view);
+    const follows = (place: Place): boolean =>
+      alone || (replica.offered.has(place.block) && replica.offered.has(entry.block));
+    return tallyOf(replica.votes, replica.wrote.get(entry.height)?.view ?? replica.view, entry, follows);
+  }
+
+  /** All votes of a view, whoever got them. */
+  cast(view: number, entry: Entry): Tally {
+    const alone = this.entries.at(entry.height).every((other) => other === entry || other.view !== entry.view);
+    return tallyOf(this.votes, view, entry, () => alone);
+  }
+
+  /** Of broken agreement: who counted whose votes for what, and who is in both counts. */
+  cause(): { counts: { replica: Replica; entry: Entry; voters: number[] }[]; twice: number[] } {
+    const counts: ReturnType<World['cause']>['counts'] = [];
+    for (const id of this.breach?.property === 'agreement' ? this.breach.replicas : []) {
+      const replica = this.replicas.get(id);
+      const entry = replica?.wrote.get(this.breach?.height ?? 0)?.entry;
+      if (replica && entry && !counts.some((count) => count.entry === entry)) {
+        counts.push({ replica, entry, voters: [...this.tally(replica, entry).keys()] });
+      }
+    }
+    const [one, other] = counts;
+    return { counts, twice: one && other ? one.voters.filter((voter) => other.voters.includes(voter)) : [] };
+  }
+
+  // ---- Messages
+
+  private send(flight: Flight): void {
+    const person = this.people.get(flight.from);
+    if (person && flight.plain === 'again') person.askedAgain = true;
+    const sender = this.replicas.get(flight.from);
+    const isVote = flight.kind === 'VOTE';
+    if (!sender || flight.refused === true || (!isVote && flight.kind !== 'PROPOSE')) return;
+    const entry = this.entries.get(flight.block);
+    if (entry) this.open.set(flight.view, (this.open.get(flight.view) ?? new Set<Entry>()).add(entry));
+    sender.told.set(flight.block, (sender.told.get(flight.block) ?? new Set<Party>()).add(flight.to));
+    if (!this.isTraitor(sender.id) && flight.view > sender.view)
+      this.enter(sender, flight.view, flight.view % this.run.n);
+    if (!isVote) sender.offered.add(flight.block);
+    // Where nobody lies a proposal is its leader's vote.
+    if (isVote || this.run.model === 'crash') {
+      const vote = voteOf(flight);
+      sender.votes.push(vote);
+      this.votes.push(vote);
+    }
+  }
+
+  private arrive(flight: Flight): void {
+    const person = this.people.get(flight.to);
+    if (person?.waits && (flight.plain === 'answer' || flight.plain === 'value')) {
+      person.answers.set(flight.block, (person.answers.get(flight.block) ?? new Set<Party>()).add(flight.from));
+    }
+    const receiver = this.replicas.get(flight.to);
+    if (!receiver || flight.refused === true) return;
+    if (receiver.frozen) {
+      receiver.unread.push(flight);
+      return;
+    }
+    if (flight.kind === 'PROPOSE' || flight.kind === 'BLOCKS') receiver.offered.add(flight.block);
+    if (flight.kind === 'VOTE' || (flight.kind === 'PROPOSE' && this.run.model === 'crash'))
+      receiver.votes.push(voteOf(flight));
+  }
+
+  // ---- Facts
+
+  private note(fact: Fact): void {
+    const replica = this.replicas.get(fact.who);
+    if (fact.what === 'link') {
+      const key = `${String(fact.who)}>${String(fact.to)}`;
+      if (fact.fault === '') this.links.delete(key);
+      else this.links.set(key, fact);
+    } else if (fact.what === 'healed') this.heal(fact.part);
+    else if (fact.what === 'split') this.split = fact.fault;
+    else if (fact.what === 'lock') this.lock = fact;
+    else if (fact.what === 'asks' || fact.what === 'told') this.noteErrand(fact);
+    else if (replica) this.noteOf(replica, fact);
+  }
+
+  private heal(part: 'links' | 'all'): void {
+    this.links.clear();
+    this.split = '';
+    for (const replica of part === 'all' ? this.replicas.values() : []) {
+      Object.assign(replica, { lies: '', fault: '', skew: '', disk: '', ahead: 0 });
+    }
+  }
+
+  private noteErrand(fact: FactOf<'asks'> | FactOf<'told'>): void {
+    const person = this.people.get(fact.who);
+    if (!person) return;
+    if (fact.what === 'told') {
+      person.told = fact;
+      person.token = fact.outcome === 'refused' ? 0 : fact.token;
+      if (fact.outcome === 'read') person.read = fact.value;
+      return;
+    }
+    Object.assign(person, { errand: fact, told: undefined, askedAgain: false, answers: new Map() });
+    const next = this.replicas.get((fact.who - FIRST_CLIENT) % this.run.n);
+    if (fact.verb === 'put' && next) {
+      this.readings.push({
+        who: fact.who,
+        clock: next.id,
+        value: fact.value,
+        shows: fact.t + next.ahead,
+        error: next.error ?? 0,
+      });
+    }
+  }
+
+  private enter(replica: Replica, view: number, leader: number): void {
+    Object.assign(replica, { view, leader, gaveUp: false });
+    if (view > this.view && !this.isTraitor(replica.id)) Object.assign(this, { view, leader });
+  }
+
+  private write(replica: Replica, fact: FactOf<'wrote'>): void {
+    const height = fact.height ?? replica.height + 1;
+    // A real process tells the height alone: the entry is the one that it has most votes for.
+    const likeliest = [...this.entries.at(height)].sort(
+      (a, b) => this.tally(replica, b).size - this.tally(replica, a).size,
+    )[0];
+    const entry = fact.block === undefined ? likeliest : this.entries.get(fact.block);
+    const value =
+      fact.value ?? (fact.block === undefined && entry && this.entries.shapeOf(entry.label) ? entry.label : undefined);
+    replica.wrote.set(height, { entry, view: replica.view });
+    replica.height = Math.max(replica.height, height);
+    replica.value = value ?? (this.run.callers > 0 ? (entry?.label ?? replica.value) : replica.value);
+    replica.stamp = fact.stamp;
+    if (!this.isTraitor(replica.id)) Object.assign(this, { value: value ?? this.value, wroteAt: fact.t });
+  }
+
+  private noteOf(replica: Replica, fact: Fact): void {
+    switch (fact.what) {
+      case 'wrote':
+        this.write(replica, fact);
+        break;
+      case 'entered':
+        this.enter(replica, fact.view, fact.leader);
+        break;
+      case 'gave-up':
+        replica.gaveUp = true;
+        break;
+      case 'state':
+        replica.state = fact.state;
+        break;
+      case 'patience':
+        replica.patience = fact.ms;
+        break;
+      case 'clock':
+        Object.assign(replica, { ahead: fact.ahead, error: fact.error });
+        break;
+      case 'skew':
+        Object.assign(replica, { skew: fact.fault ?? '', ahead: fact.ms ?? 0 });
+        break;
+      case 'lies':
+        Object.assign(replica, { lies: fact.plain ?? '', fault: fact.fault ?? '' });
+        break;
+      case 'pause':
+        replica.frozen = !replica.dead;
+        break;
+      case 'crash':
+        Object.assign(replica, { dead: true, frozen: false, unread: [], gaveUp: false, misses: new Set() });
+        break;
+      case 'restart':
+        Object.assign(replica, {
+          dead: false,
+          disk: ['lost', 'rolled back'].includes(replica.disk) ? '' : replica.disk,
+        });
+        break;
+      case 'misses':
+        if (fact.silent) replica.misses.add(fact.peer);
+        else replica.misses.delete(fact.peer);
+        break;
+      case 'disk':
+        replica.disk = fact.fault ?? '';
+        if (replica.disk === 'lost') Object.assign(replica, { votes: [], height: 0, value: '', wrote: new Map() });
+        break;
+      case 'wake':
+        replica.frozen = false;
+        for (const flight of replica.unread.splice(0)) this.arrive(flight);
+        break;
+      case 'proof': {
+        const culprit = this.replicas.get(fact.culprit);
+        if (culprit) culprit.caught = true;
+        break;
+      }
+      default:
+    }
+  }
+}
+
+function voteOf({ from, view, height, block, sure }: Flight): Vote {
+  return { voter: voterOf(from), view, height, block, sure };
+}
+
+/** A vote for a later entry is one for those before it, where it `follows` from them. */
+function tallyOf(votes: readonly Vote[], view: number, entry: Entry, follows: (place: Place) => boolean): Tally {
+  const covers = (place: Place): boolean =>
+    place.block === entry.block || (place.height > entry.height && follows(place));
+  const tally: Tally = new Map();
+  for (const vote of votes) {
+    if (vote.view !== view) continue;
+    if (vote.sure && covers(vote.sure)) tally.set(vote.voter, 'solid');
+    else if (!tally.has(vote.voter) && covers(vote)) tally.set(vote.voter, 'plain');
+  }
+  return tally;
+}
+
+export const solidOf = (tally: Tally): number[] =>
+  [...tally].flatMap(([voter, how]) => (how === 'solid' ? [voter] : []));

@@ -1,0 +1,59 @@
+// Where in a show one is, and how one moves through it.
+import type { Show } from './model/show';
+
+export const SPEEDS = [1, 0.5, 0.25];
+
+export class Playback {
+  at = 0;
+  playing = false;
+  speed = 1;
+  private until = Infinity;
+
+  constructor(public show: Show) {}
+
+  get over(): boolean {
+    return this.at >= this.show.length;
+  }
+
+  /** `endless`: more is to come, so the end is no reason to stop. */
+  advance(ms: number, endless: boolean): void {
+    if (!this.playing) return;
+    this.at = Math.min(this.at + ms * this.speed, this.until, this.show.length);
+    if (this.at >= this.until || (this.over && !endless)) this.go(this.at);
+  }
+
+  go(at: number, playing = false): void {
+    this.at = Math.max(0, Math.min(this.show.length, at));
+    this.playing = playing;
+    this.until = Infinity;
+  }
+
+  toggle(): void {
+    this.go(this.over && !this.playing ? 0 : this.at, !this.playing);
+  }
+
+  slower(): void {
+    this.speed = SPEEDS[(SPEEDS.indexOf(this.speed) + 1) % SPEEDS.length] ?? 1;
+  }
+
+  /** It is played, so that one sees where the message goes. */
+  oneForward(): void {
+    const from = this.playing && this.until < Infinity ? this.until : this.at;
+    const next = this.show.flights.filter((flight) => flight.lands > from).sort((a, b) => a.lands - b.lands)[0];
+    this.go(next ? Math.max(from, next.leaves) : this.show.length, next !== undefined);
+    this.until = next?.lands ?? Infinity;
+  }
+
+  oneBack(): void {
+    this.go(Math.max(0, ...this.show.flights.map((flight) => flight.lands).filter((lands) => lands < this.at)));
+  }
+
+  nextEvent(): void {
+    const beat = this.show.beats.find((each) => each.start > this.at);
+    this.go(beat?.start ?? this.show.length, this.playing && beat !== undefined);
+  }
+
+  previousEvent(): void {
+    this.go(this.show.beats.filter((each) => each.start < this.at - 400).pop()?.start ?? 0, this.playing);
+  }
+}

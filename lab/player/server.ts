@@ -1,0 +1,47 @@
+// `loyal lab live`, as the page asks it (lab/live/live.cpp).
+import type { Catalogue, Chapter, Click, Run, Settings, Step } from './data';
+
+export class Server {
+  constructor(private readonly key: string) {}
+
+  catalogue(): Promise<Catalogue> {
+    return this.post('/lessons', {});
+  }
+
+  run(chapter: Chapter, variant: number, set: Settings, clicks: readonly Click[]): Promise<Run> {
+    return this.post('/run', { name: chapter.name, scenario: chapter.text, variant, set, clicks });
+  }
+
+  startReal(chapter: Chapter, variant: number, set: Settings): Promise<unknown> {
+    return this.post('/real', { name: chapter.name, scenario: chapter.text, variant, set });
+  }
+
+  /** `run` is null while the processes start. */
+  lookAtReal(): Promise<{ run: Run | null; over: boolean }> {
+    return this.post('/real/now', {});
+  }
+
+  stepReal(step: Step): Promise<{ at: number }> {
+    return this.post('/real/step', step);
+  }
+
+  stopReal(): Promise<unknown> {
+    return this.post('/real/stop', {});
+  }
+
+  /** Throws an Error whose message is for people. */
+  private async post<Answer>(path: string, request: object): Promise<Answer> {
+    const options = {
+      method: 'POST',
+      headers: { 'X-Lab-Key': this.key },
+      body: JSON.stringify(request),
+      keepalive: path === '/real/stop',
+    };
+    const response = await fetch(path, options).catch(() => {
+      throw new Error('The lab does not answer. Start `loyal lab live` again, and open the address that it prints.');
+    });
+    const answer = (await response.json()) as Answer & { error?: string };
+    if (!response.ok) throw new Error(answer.error);
+    return answer;
+  }
+}

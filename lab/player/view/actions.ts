@@ -1,0 +1,208 @@
+// "Do something to it": each button is a step of a scenario (docs/LAB.md).
+import type { Party, Step } from '../data';
+import type { Lab } from '../lab';
+import type { Replica, World } from '../model/world';
+import { called, isReplica, nameOf, voterOf } from '../model/words';
+import { h } from './dom';
+import type { Child } from './dom';
+import type { Choice } from './stage';
+
+const LINES: [name: string, fault: string][] = [
+  ['Cut', 'cut'],
+  ['Slow', 'delay=300ms'],
+  ['Lossy', 'drop=0.5'],
+  ['Mend', 'drop=0'],
+];
+
+const group = (name: string, ...controls: Child[]): HTMLElement =>
+  h('div', { class: 'group', role: 'group', 'aria-label': name }, h('h3', {}, name), controls);
+
+function select(
+  name: string,
+  label: string,
+  options: [value: string, text: string][],
+  chosen?: string,
+): HTMLSelectElement {
+  return h(
+    'select',
+    { name, 'aria-label': label },
+    options.map(([value, text]) => h('option', { value, selected: value === chosen }, text)),
+  );
+}
+
+class Actions {
+  constructor(
+    private readonly lab: Lab,
+    private readonly world: World,
+  ) {}
+
+  private button(text: string, about: Party, steps: () => Step[]): HTMLElement {
+    return h(
+      'button',
+      {
+        class: 'act',
+        name: text,
+        click: () => {
+          void this.lab.act(`${nameOf(this.world.run, about)}: ${text.toLowerCase()}`, ...steps());
+        },
+      },
+      text,
+    );
+  }
+
+  private step(text: string, about: Party, key: string, value: string): HTMLElement {
+    return this.button(text, about, () => [{ key, value }]);
+  }
+
+  /** Which line, and which way. */
+  lines(who: Party, to?: Party): HTMLElement {
+    const { run } = this.world;
+    const end = isReplica(who) ? String(voterOf(who)) : 'clients';
+    const others = [...Array(run.n).keys()].filter((id) => String(id) !== end);
+    const peer = select(
+      'peer',
+      'The other end',
+      [
+        [others.join(','), isReplica(who) ? 'to all other replicas' : 'to all replicas'],
+        ...others.map((id): [string, string] => [String(id), `to replica ${String(id)}`]),
+      ],
+      to === undefined ? undefined : String(voterOf(to)),
+    );
+    const way = select(
+      'way',
+      'Which way',
+      isReplica(who)
+        ? [
+            ['both', 'both ways'],
+            ['out', 'what it sends'],
+            ['in', 'what it hears'],
+          ]
+        : [
+            ['out', 'requests'],
+            ['in', 'answers'],
+            ['both', 'both ways'],
+          ],
+    );
+    const steps = (fault: string): Step[] => [
+      ...(way.value === 'in' ? [] : [{ key: 'net', value: `${end} -> ${peer.value} ${fault}` }]),
+      ...(way.value === 'out' ? [] : [{ key: 'net', value: `${peer.value} -> ${end} ${fault}` }]),
+    ];
+    return group(
+      isReplica(who) ? 'Its lines' : 'The lines of all people',
+      peer,
+      way,
+      h('br'),
+      LINES.map(([name, fault]) => this.button(name, who, () => steps(fault))),
+    );
+  }
+
+  private betrayal(id: number, replica: Replica): HTMLElement {
+    const { run } = this.world;
+    const how = select(
+      'behaviour',
+      'How it betrays',
+      this.lab.behaviours.map(({ name, plain }) => [name, plain]),
+      'equivocate',
+    );
+    const whom = select(
+      'whom',
+      'With whom, or against whom',
+      [...Array(run.n).keys()]
+        .filter((other) => other !== id)
+        .map((other) => [String(other), `replica ${String(other)}`]),
+    );
+    const chosen = (): Lab['behaviours'][number] | undefined =>
+      this.lab.behaviours.find(({ name }) => name === how.value);
+    const explain = (): void => {
+      whom.hidden = chosen()?.needsReplica !== true;
+      how.title = `${how.value}: ${chosen()?.what ?? ''}`;
+    };
+    how.addEventListener('change', explain);
+    explain();
+    const steps = (): Step[] => {
+      const argument = chosen()?.needsReplica ? whom.value : chosen()?.example;
+      const own = { key: 'fault', value: `${String(id)} byzantine ${how.value}${argument ? `=${argument}` : ''}` };
+      return chosen()?.hasFriend
+        ? [own, { key: 'fault', value: `${whom.value} byzantine ${how.value}=${String(id)}` }]
+        : [own];
+    };
+    return group(
+      'Make it a traitor that',
+      how,
+      whom,
+      this.button('Betray', id, steps),
+      replica.lies !== '' && this.step('Honest again', id, 'fault', `${String(id)} none`),
+    );
+  }
+
+  replica(replica: Replica): Child {
+    const id = voterOf(replica.id);
+    const step = (text: string, key: string, words = ''): HTMLElement =>
+      this.step(text, id, key, `${String(id)} ${words}`.trim());
+    const clock = replica.skew
+      ? step('Right clock', 'clock', 'mend')
+      : [step('Clock 5 s behind', 'clock', 'offset=-5s'), step('Clock 5 s ahead', 'clock', 'offset=5s')];
+    if (this.world.run.model === 'none') return group('Its machine', clock);
+    if (replica.dead)
+      return group(
+        'Its machine',
+        step('Start again', 'restart'),
+        replica.disk !== 'lost' && step('Lose its disk', 'lose-disk'),
+      );
+    return [
+      group(
+        'Its machine',
+        step('Crash', 'kill'),
+        step('Freeze for 1 s', 'pause', '1s'),
+        clock,
+        step('Lose its disk', 'lose-disk'),
+        replica.disk ? step('Mend its disk', 'disk', 'mend') : step('Fill its disk', 'disk', 'full'),
+      ),
+      this.world.run.n > 1 && [this.betrayal(id, replica), this.lines(id)],
+    ];
+  }
+
+  person(id: Party): Child {
+    const { run } = this.world;
+    if (!this.world.people.has(id)) return this.lines(id);
+    const name = called(run, id).toLowerCase();
+    const key =
+      run.facts.flatMap((fact) => (fact.what === 'asks' && fact.key !== '' ? [fact.key] : []))[0] ?? 'meeting';
+    const locks = this.lab.lesson?.stage === 'store';
+    const errands = run.facts.filter((fact) => fact.what === 'asks' && fact.verb === 'put').length;
+    const value = h('input', {
+      name: 'value',
+      'aria-label': 'What to write',
+      maxlength: 16,
+      size: 6,
+      value: locks ? '200' : `${String((10 + errands) % 24)}:00`,
+    });
+    const write = (text: string, verb: string): HTMLElement =>
+      this.button(text, id, () => [{ key: 'ask', value: `${name} ${verb} ${key} ${value.value}` }]);
+    const simple = run.model === 'none';
+    return [
+      group(
+        `As ${nameOf(run, id)}`,
+        value,
+        write('Write', 'put'),
+        this.step('Read', id, 'ask', `${name} get ${key}`),
+        !simple && this.step('Freeze for 3 s', id, 'pause', `${name} 3s`),
+        locks && [
+          this.step('Take the lock', id, 'ask', `${name} lock ${key} 2s`),
+          write('Write with the token', 'fenced-put'),
+          this.step('Give it back', id, 'ask', `${name} unlock`),
+        ],
+      ),
+      !simple && this.lines(id),
+    ];
+  }
+}
+
+export function actionsFor(lab: Lab, world: World, { who, to }: Choice): Child {
+  if (world.breach)
+    return h('p', {}, 'Time has stopped here. Go back to an earlier moment, and change something there.');
+  const actions = new Actions(lab, world);
+  const replica = world.replicas.get(who);
+  if (to !== undefined) return actions.lines(who, to);
+  return replica ? actions.replica(replica) : actions.person(who);
+}

@@ -1,0 +1,277 @@
+// What stands on each one's card. With `eyes` it is only what that one can know.
+import type { Party } from '../data';
+import type { Entry } from '../model/entries';
+import { beliefOf } from '../model/knowledge';
+import type { Show } from '../model/show';
+import { diskInWords, skewInWords } from '../model/trouble';
+import { solidOf } from '../model/world';
+import type { Person, Replica, Tally, World } from '../model/world';
+import { ascending, brief, clockFace, duration, nameOf, numberOf, voterOf } from '../model/words';
+import { classes, h } from './dom';
+import type { Child } from './dom';
+import { icon } from './icons';
+
+export interface Card {
+  classes: string;
+  content: Child;
+  /** What changes with the time of the run alone. */
+  tick?: (t: number) => void;
+}
+
+export const tag = (label: string, shape: string, solid = false): HTMLElement =>
+  h('span', { class: classes('tag', shape, solid && 'solid'), title: label }, brief(label));
+
+/** One place a voter, always the same one. */
+export function slots(n: number, tally: Tally, guilty: readonly number[] = []): HTMLElement {
+  const slot = (voter: number): HTMLElement =>
+    h(
+      'span',
+      {
+        class: classes('slot', tally.get(voter), tally.has(voter) && guilty.includes(voter) && 'guilty'),
+        'data-voter': voter,
+      },
+      tally.has(voter) && String(voter),
+    );
+  return h('span', { class: 'slots' }, [...Array(n).keys()].map(slot));
+}
+
+function storyRow(
+  world: World,
+  replica: Replica,
+  entry: Entry,
+  unmasked: boolean,
+  guilty: readonly number[],
+): HTMLElement {
+  const { n, need } = world.run;
+  if (unmasked) {
+    const to = ascending(replica.told.get(entry.block) ?? []).filter((id) => !world.isTraitor(id));
+    return h(
+      'div',
+      { class: 'row' },
+      tag(entry.label, entry.shape),
+      h('span', { class: 'told' }, to.length > 0 && `told to ${to.map(numberOf).join(', ')}`),
+    );
+  }
+  const tally = world.tally(replica, entry);
+  const decided = solidOf(tally).length >= need || replica.wrote.get(entry.height)?.entry === entry;
+  return h(
+    'div',
+    { class: classes('row', entry.shape), 'data-block': entry.block },
+    tag(entry.label, entry.shape),
+    slots(n, tally, guilty),
+    h(
+      'span',
+      { class: classes('count', decided && 'full') },
+      tally.size > 0 && `${String(Math.min(tally.size, need))}/${String(need)}`,
+    ),
+  );
+}
+
+function notesOf(show: Show, replica: Replica, truth: boolean): Child[] {
+  const note = (mark: string, text: string): Child => h('div', { class: 'note' }, icon(mark, 13), h('span', {}, text));
+  if (replica.dead) return [replica.disk === 'lost' && note('disk', 'its disk is lost')];
+  const state = { recovering: 'catching up', diverged: 'has noticed that it is wrong', halted: 'has stopped itself' }[
+    replica.state
+  ];
+  const misses = ascending(replica.misses);
+  const patient =
+    show.lesson?.slider?.path.startsWith('timers.') === true && replica.patience > 0 && replica.leader !== replica.id;
+  return [
+    truth && replica.lies !== '' && note('lie', replica.lies),
+    replica.frozen && replica.unread.length > 0 && note('ask', `${String(replica.unread.length)} unread`),
+    state !== undefined && note('silence', state),
+    replica.gaveUp && note('leader', 'wants the next leader'),
+    patient && !replica.gaveUp && note('clock', `waits up to ${duration(replica.patience)}`),
+    misses.length > 0 && !replica.frozen && note('silence', `hears nothing from ${misses.join(', ')}`),
+    truth && replica.skew !== '' && note('clock', `clock ${skewInWords(replica.skew, replica.ahead)}`),
+    replica.disk !== '' && note('disk', `disk ${diskInWords(replica.disk)}`),
+  ];
+}
+
+export function replicaCard(show: Show, world: World, replica: Replica, eyes: Party | null): Card {
+  const { run } = world;
+  const truth = eyes === null || eyes === replica.id;
+  const traitor = eyes === null && world.isTraitor(replica.id);
+  const leads = run.model !== 'none' && !replica.dead && replica.leader === replica.id;
+  const { counts, twice } = world.cause();
+  const stories = world
+    .table(replica)
+    .filter((entry) => eyes === null || replica.offered.has(entry.block) || world.tally(replica, entry).size > 0);
+  const rows = stories
+    .slice(0, 2)
+    .map((entry) => storyRow(world, replica, entry, traitor && stories.length > 1, eyes === null ? twice : []));
+  const rowsAtLeast = run.model === 'none' ? 0 : run.n <= 4 && run.traitors.length > 0 ? 2 : 1;
+  while (rows.length < rowsAtLeast) {
+    rows.push(
+      h(
+        'div',
+        { class: 'row a' },
+        rows.length === 0 && [h('span', { class: 'count' }, 'votes'), slots(run.n, new Map())],
+      ),
+    );
+  }
+  const face = h('span', { class: 'face' });
+  const written = replica.wrote.get(world.breach?.height ?? replica.height)?.entry;
+  const shape = written?.label === replica.value ? written.shape : (show.entries.shapeOf(replica.value) ?? 'a');
+  const status = replica.dead
+    ? [icon('crash', 14), 'dead']
+    : replica.frozen
+      ? [icon('freeze', 14), 'frozen']
+      : traitor
+        ? [icon('lie', 15), replica.caught ? 'caught' : run.twins.includes(voterOf(replica.id)) ? 'twin' : 'traitor']
+        : leads && 'leads';
+  return {
+    classes: classes(
+      'replica',
+      leads && 'leader',
+      traitor && 'traitor',
+      truth && replica.dead && 'dead',
+      truth && replica.frozen && 'frozen',
+      eyes === null && counts.some((count) => count.replica === replica) && 'broke',
+    ),
+    content: [
+      h(
+        'div',
+        { class: 'top' },
+        h('span', {}, h('span', { class: 'word' }, 'Replica '), numberOf(replica.id)),
+        h('small', {}, status, leads && icon('leader', 14)),
+      ),
+      show.lesson?.stage === 'clocks' && h('div', { class: 'book' }, 'clock', face),
+      rows,
+      h(
+        'div',
+        { class: 'book' },
+        show.lesson?.book || (run.callers > 0 ? 'wrote last' : 'written'),
+        h(
+          'span',
+          {},
+          replica.stamp !== undefined && h('small', {}, `${clockFace(replica.stamp)} `),
+          replica.value === '' || (traitor && stories.length > 1)
+            ? traitor
+              ? '?'
+              : '–'
+            : tag(replica.value, shape, true),
+        ),
+      ),
+      notesOf(show, replica, eyes === null),
+    ],
+    tick: (t) => {
+      face.textContent =
+        clockFace(t + replica.ahead) + (replica.error === undefined ? '' : ` ± ${duration(replica.error)}`);
+    },
+  };
+}
+
+function errandLines(person: Person): [string, string] {
+  const { errand, told } = person;
+  if (!errand) return ['has asked', 'nothing yet'];
+  const wish = {
+    put: `asked for ${brief(errand.value, 10)}`,
+    get: 'asked to read',
+    lock: 'asked for the lock',
+    unlock: 'gives it back',
+    sleep: 'stands still',
+  }[errand.verb];
+  if (!told) return [wish, ''];
+  const said =
+    {
+      saved: `${brief(errand.value)}: “Saved”`,
+      read: `read ${brief(told.value || 'nothing', 10)}`,
+      locked: 'has the lock',
+      unlocked: 'gave it back',
+      awake: 'is awake again',
+      refused: 'was refused',
+      failed: 'gave up: not done',
+      unknown: 'gave up: saved?',
+    }[told.outcome] ?? told.outcome;
+  return [said, `after ${duration(told.t - errand.t)}`];
+}
+
+export function personCard(show: Show, world: World, id: Party, person: Person, eyes: Party | null): Card {
+  const done = ['saved', 'read', 'locked'].includes(person.told?.outcome ?? '');
+  const top = h(
+    'div',
+    { class: 'top' },
+    nameOf(world.run, id),
+    h('small', {}, person.frozen ? [icon('freeze', 14), 'frozen'] : done && icon('good', 14)),
+  );
+  const wronged = eyes === null && world.breach?.deed?.who === id;
+  const style = classes('person', done && 'done', person.frozen && 'frozen', wronged && 'broke');
+  if (show.lesson?.stage === 'store') {
+    const belief = beliefOf(person, usesTokens(show));
+    const isFalse =
+      eyes === null && belief.startsWith('The lock is mine') && !person.frozen && world.lock?.holder !== id;
+    return {
+      classes: `${style} large`,
+      content: [
+        top,
+        h('p', { class: 'belief' }, belief && `“${belief}”`),
+        isFalse && h('div', { class: 'note false' }, icon('broken', 13), 'not true any more'),
+      ],
+    };
+  }
+  const [first, second] = errandLines(person);
+  const timer = h('span', {}, second);
+  const card = { classes: style, content: [top, h('p', {}, h('span', {}, first), timer)] };
+  const since = person.errand?.t ?? 0;
+  return person.waits
+    ? {
+        ...card,
+        tick: (t) => {
+          timer.textContent = `${person.frozen ? 'for' : 'waiting:'} ${duration(Math.max(0, t - since))}`;
+        },
+      }
+    : card;
+}
+
+export function clientsCard(world: World, eyes: Party | null): Card {
+  const { callers } = world.run;
+  const wronged = eyes === null && world.breach?.deed != null && !world.people.has(world.breach.deed.who);
+  return {
+    classes: classes('person', wronged && 'broke'),
+    content: [
+      h('div', { class: 'top' }, callers === 1 ? 'A client' : `${String(callers)} clients`),
+      h('p', {}, h('span', {}, 'read and write'), h('span', {}, 'all the time')),
+    ],
+  };
+}
+
+const usesTokens = (show: Show): boolean => show.run.facts.some((fact) => fact.what === 'asks' && fact.token > 0);
+
+/** All replicas as one. */
+export function storeCard(show: Show, world: World): Card {
+  const { lock, run } = world;
+  const holder = h('dd');
+  const lease = h('i');
+  const line = (name: string, value: HTMLElement): Child => [h('dt', {}, name), value];
+  return {
+    classes: classes('store', world.breach && 'broke'),
+    content: [
+      h('div', { class: 'top' }, 'The store'),
+      h('p', {}, `${String(run.n)} replicas that vote, and act as one`),
+      h(
+        'dl',
+        {},
+        line(show.lesson?.book || 'value', h('dd', { class: 'value' }, brief(world.value, 10) || '–')),
+        line('lock', holder),
+        h('div', { class: 'lease' }, lease),
+        usesTokens(show) && line('newest token', h('dd', {}, lock?.token ? String(lock.token) : '–')),
+      ),
+    ],
+    tick: (t) => {
+      const held =
+        lock?.holder === undefined
+          ? undefined
+          : run.facts
+              .filter(
+                (fact) => fact.what === 'asks' && fact.verb === 'lock' && fact.who === lock.holder && fact.t <= lock.t,
+              )
+              .pop();
+      const left = Math.max(0, (lock?.t ?? 0) + (lock?.left ?? 0) - t);
+      holder.textContent = !held
+        ? 'free'
+        : `${nameOf(run, held.who)}’s, ${left > 0 ? `${(left / 1000).toFixed(1)} s left` : 'time is up'}`;
+      lease.style.width = `${String(held?.what === 'asks' ? Math.min(100, (100 * left) / held.ms) : 0)}%`;
+    },
+  };
+}

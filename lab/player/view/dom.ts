@@ -1,0 +1,71 @@
+// Building elements. Nothing that comes from a run is ever read as markup: only text nodes and attributes.
+export type Child = Node | string | null | undefined | false | readonly Child[];
+type Attributes = Record<string, string | number | boolean | undefined | (() => void)>;
+
+function nodesOf(child: Child): (Node | string)[] {
+  if (child === null || child === undefined || child === false) return [];
+  return typeof child === 'string' || child instanceof Node ? [child] : child.flatMap(nodesOf);
+}
+
+function grown<T extends Element>(element: T, attributes: Attributes, children: Child[]): T {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === 'function') element.addEventListener(name, value);
+    else if (value !== undefined && value !== false) element.setAttribute(name, String(value));
+  }
+  element.append(...nodesOf(children));
+  return element;
+}
+
+/** A function among the attributes listens to the event of that name. */
+export function h<Tag extends keyof HTMLElementTagNameMap>(
+  tag: Tag,
+  attributes: Attributes = {},
+  ...children: Child[]
+): HTMLElementTagNameMap[Tag] {
+  return grown(document.createElement(tag), attributes, children);
+}
+
+export function svg<Tag extends keyof SVGElementTagNameMap>(
+  tag: Tag,
+  attributes: Attributes = {},
+  ...children: Child[]
+): SVGElementTagNameMap[Tag] {
+  return grown(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
+}
+
+export function byId(id: string): HTMLElement {
+  const element = document.getElementById(id);
+  if (!element) throw new Error(`the page has no #${id}`);
+  return element;
+}
+
+export const classes = (...names: (string | false | undefined)[]): string => names.filter(Boolean).join(' ');
+
+/** A sentence, with **this** in bold. */
+export const rich = (text: string): Child => text.split('**').map((part, i) => (i % 2 === 1 ? h('b', {}, part) : part));
+export const plain = (text: string): string => text.replaceAll('**', '');
+
+const drawn = new WeakMap<Element, string>();
+
+/** Builds the content anew when `state` is another than last time. The focus stays with the control of the same name. */
+export function refresh(element: Element, state: unknown, build: () => Child): void {
+  const key = JSON.stringify(state);
+  if (drawn.get(element) === key) return;
+  drawn.set(element, key);
+  const focused =
+    element.contains(document.activeElement) && document.activeElement !== element ? document.activeElement : null;
+  element.replaceChildren(...nodesOf(build()));
+  if (focused) {
+    const controls = [...element.querySelectorAll<HTMLElement>('button, select, input')];
+    const same = controls.find((control) => control.getAttribute('name') === focused.getAttribute('name'));
+    (same ?? controls[0] ?? byId('play')).focus({ preventScroll: true });
+  }
+}
+
+export function download(name: string, type: string, text: string): void {
+  const url = URL.createObjectURL(new Blob([text], { type }));
+  h('a', { href: url, download: name }).click();
+  setTimeout(() => {
+    URL.revokeObjectURL(url);
+  }, 60_000);
+}

@@ -1,0 +1,75 @@
+// Where everybody stands: replicas in a ring and people beside it, or in rows where there is no room for that.
+import { STORE } from '../data';
+import type { Party } from '../data';
+
+export type Point = readonly [x: number, y: number];
+
+export interface Layout {
+  places: Map<Party, Point>;
+  ring: { centre: Point; rx: number; ry: number } | null;
+  /** That the stage needs; null: what it has. */
+  height: number | null;
+  /** Of replicas' cards. */
+  size: 'full' | 'tight' | 'dots';
+}
+
+function aroundStore(people: Party[], width: number, height: number, narrow: boolean): Layout {
+  const places = new Map<Party, Point>([[STORE, [width / 2, narrow ? 345 : height * 0.3]]]);
+  for (const [i, id] of people.entries())
+    places.set(id, [(width * (i + 0.5)) / people.length, narrow ? 80 : height * 0.76]);
+  return { places, ring: null, height: narrow ? 490 : null, size: 'full' };
+}
+
+/** Clockwise, as in the ring: down the right side and up the left. */
+function inRows(replicas: Party[], people: Party[], width: number, size: Layout['size']): Layout {
+  const places = new Map<Party, Point>();
+  const x = (column: number): number => width * (0.25 + column / 2);
+  for (const [i, id] of people.entries())
+    places.set(id, [people.length === 1 ? width / 2 : x(i % 2), 42 + 78 * (i >> 1)]);
+  const top = 78 * Math.ceil(people.length / 2) + 98;
+  const rows = Math.ceil(replicas.length / 2);
+  const apart = rows > 2 ? 166 : 184;
+  for (const [i, id] of replicas.entries()) {
+    const [column, row] = i === 0 ? [0, 0] : i <= rows ? [1, i - 1] : [0, replicas.length - i];
+    places.set(id, [replicas.length === 1 ? width / 2 : x(column), top + apart * row]);
+  }
+  return { places, ring: null, height: top + apart * (rows - 1) + 122, size };
+}
+
+export function layoutOf(replicas: Party[], people: Party[], width: number, height: number): Layout {
+  const narrow = width < 640;
+  if (replicas.length === 0) return aroundStore(people, width, height, narrow);
+  const size = replicas.length > 7 ? 'dots' : replicas.length > 4 || width < 800 ? 'tight' : 'full';
+  if (size !== 'dots' && width < (replicas.length > 4 ? 740 : 640)) return inRows(replicas, people, width, size);
+  const half = { full: 122, tight: 102, dots: 40 }[size];
+  const aside = narrow ? 0 : size === 'full' ? 40 : 150;
+  const tall = narrow ? 520 : height;
+  const rx = Math.min(280, (width - aside) / 2 - half - (size === 'full' ? 70 : 0));
+  const ry = Math.min(replicas.length > 4 ? 275 : 230, tall / 2 - (narrow ? 80 : 112));
+  const centre: Point = [
+    Math.min(width - half - rx, (width + aside) / 2 + 70),
+    tall / 2 + (narrow ? 40 : replicas.length % 2 === 1 ? 24 : 12),
+  ];
+  const places = new Map<Party, Point>();
+  for (const [i, id] of replicas.entries()) {
+    const angle = (2 * Math.PI * i) / replicas.length;
+    places.set(
+      id,
+      replicas.length === 1 ? centre : [centre[0] + rx * Math.sin(angle), centre[1] - ry * Math.cos(angle)],
+    );
+  }
+  // Above and below the replica that stands on the left.
+  const spots =
+    replicas.length === 1 && people.length === 1
+      ? [0]
+      : people.length <= 2
+        ? [-0.86, 0.86]
+        : [-1.1, 1.1, -0.62, 0.62, 0];
+  for (const [i, id] of people.entries()) {
+    places.set(
+      id,
+      narrow ? [(width * (i + 0.5)) / people.length, 42] : [88, centre[1] + Math.max(ry, 180) * (spots[i] ?? 0)],
+    );
+  }
+  return { places, ring: replicas.length > 2 ? { centre, rx, ry } : null, height: narrow ? tall : null, size };
+}

@@ -1,0 +1,225 @@
+// Below the sentence: what nobody inside can see, futures side by side, and what can be set.
+import type { Future, Lab } from '../lab';
+import type { Show } from '../model/show';
+import type { World } from '../model/world';
+import { called, capital, clockFace, counted, duration, nameOf, replicas } from '../model/words';
+import type { Playback } from '../playback';
+import { slots, tag } from './cards';
+import { byId, classes, h, refresh } from './dom';
+import type { Child } from './dom';
+import { icon } from './icons';
+
+const section = (name: string, ...content: Child[]): HTMLElement => h('section', {}, h('h3', {}, name), content);
+
+function votes(world: World, over: boolean): Child {
+  const { run } = world;
+  // Of the place that most is told of; at the end, of the one that was fought over.
+  const contested = over
+    ? world.votes.find((vote) => world.entries.at(vote.height).filter((entry) => entry.view === vote.view).length > 1)
+    : undefined;
+  const seen = [...world.replicas.values()]
+    .filter((replica) => replica.view === world.view && !replica.dead)
+    .map((replica) => world.table(replica));
+  const table = contested
+    ? world.entries.at(contested.height).filter((entry) => entry.view === contested.view)
+    : (seen.sort((a, b) => b.length - a.length || (b[0]?.height ?? 0) - (a[0]?.height ?? 0))[0] ?? []);
+  const rows = [...table]
+    .sort((a, b) => a.shape.localeCompare(b.shape))
+    .slice(0, 3)
+    .map((entry) => ({ entry, tally: world.cast(contested?.view ?? world.view, entry) }))
+    .filter(({ tally }) => tally.size > 0);
+  if (rows.length === 0 || run.n > 10) return null;
+  const twice = [...Array(run.n).keys()].filter((voter) => rows.filter(({ tally }) => tally.has(voter)).length > 1);
+  return section(
+    'Who voted for what',
+    rows.map(({ entry, tally }) =>
+      h(
+        'div',
+        { class: `row ${entry.shape}` },
+        tag(entry.label, entry.shape),
+        slots(run.n, tally),
+        h(
+          'span',
+          { class: classes('sum', tally.size >= run.need && 'enough') },
+          `${String(tally.size)}: ${tally.size >= run.need ? 'enough' : 'too few'}`,
+        ),
+      ),
+    ),
+    twice.length > 0
+      ? h('p', { class: 'twice' }, `${capital(replicas(twice))} voted twice.`)
+      : h('p', {}, `${String(run.need)} of ${counted(run.n, 'vote')} decide.`),
+  );
+}
+
+/** When people wrote by the clocks next to them, each with how wrong that clock may be. */
+function clocks(world: World): Child {
+  const readings = world.readings.slice(-2);
+  const [first, second] = readings;
+  if (!first) return null;
+  const low = Math.min(...readings.map(({ shows, error }) => shows - error));
+  const span = Math.max(...readings.map(({ shows, error }) => shows + error)) - low || 1;
+  const overlap = second && Math.abs(first.shows - second.shows) <= first.error + second.error;
+  const earlier = second && second.shows < first.shows ? second : first;
+  return section(
+    'What the clocks showed',
+    readings.map(({ who, clock, value, shows, error }) =>
+      h(
+        'div',
+        { class: `reading ${world.entries.shapeOf(value) ?? 'a'}` },
+        h(
+          'span',
+          {},
+          `${nameOf(world.run, who)}, at ${replicas([clock])}: ${clockFace(shows)}${error > 0 ? ` ± ${duration(error)}` : ''}`,
+        ),
+        h(
+          'div',
+          {},
+          h('i', {
+            style: `left:${String((97 * (shows - error - low)) / span)}%;width:${String(3 + (194 * error) / span)}%`,
+          }),
+        ),
+      ),
+    ),
+    second &&
+      h(
+        'p',
+        { class: 'told' },
+        overlap
+          ? 'The bars overlap: the clocks cannot say who was first.'
+          : `By the clocks, ${called(world.run, earlier.who)} was first.`,
+      ),
+  );
+}
+
+function futureRow(name: string, show: Show | undefined, current: boolean, click: () => void): HTMLElement {
+  const ending = show?.ending;
+  return h(
+    'button',
+    { name: `future ${name}`, class: 'future', 'aria-current': current && 'true', click },
+    h('span', {}, name),
+    ending && h('b', { class: ending.kind }, icon(ending.kind === 'safe' ? 'good' : ending.kind, 14), ending.result),
+  );
+}
+
+/** The time of the first message that is another, or has another fate. */
+export function partingOf(one: Show, other: Show): number | undefined {
+  const same = (i: number): boolean => JSON.stringify(one.run.messages[i]) === JSON.stringify(other.run.messages[i]);
+  const index = [...Array(Math.max(one.run.messages.length, other.run.messages.length)).keys()].find((i) => !same(i));
+  return index === undefined
+    ? undefined
+    : Math.min(one.run.messages[index]?.t ?? Infinity, other.run.messages[index]?.t ?? Infinity);
+}
+
+function futures(lab: Lab, playback: Playback): Child {
+  const before = lab.earlier[lab.earlier.length - 1];
+  if (before && lab.future) {
+    const row = (name: string, { show }: Future): HTMLElement =>
+      futureRow(name, show, playback.show === show, () => {
+        if (playback.show !== show) lab.switchFuture();
+      });
+    const parting = partingOf(before.show, lab.future.show);
+    return section(
+      'Two futures',
+      row('Without it', before),
+      row(lab.future.label, lab.future),
+      h(
+        'p',
+        {},
+        parting === undefined
+          ? 'No message is another.'
+          : `The first message that differs leaves at ${duration(parting)}.`,
+      ),
+    );
+  }
+  const variants = lab.current?.variants ?? [];
+  return (
+    variants.length > 1 &&
+    (lab.results.size > 0 || !lab.lesson) &&
+    section(
+      `${String(variants.length)} futures`,
+      variants.map(({ name }, i) =>
+        futureRow(name, lab.results.get(i), i === lab.variant, () => {
+          void lab.open(lab.chapter, i, false);
+        }),
+      ),
+    )
+  );
+}
+
+function settings(lab: Lab, show: Show): Child {
+  const slider = lab.lesson?.slider;
+  if (!lab.server) return null;
+  if (slider && lab.results.size > 0) {
+    const now = lab.future?.set[slider.path];
+    const shown = h('output', {}, now ?? 'try it');
+    const input = h('input', {
+      name: 'slider',
+      type: 'range',
+      min: 0,
+      max: slider.values.length - 1,
+      value: Math.max(0, slider.values.indexOf(now ?? '')),
+      'aria-label': slider.label,
+    });
+    input.addEventListener('input', () => {
+      shown.textContent = slider.values[input.valueAsNumber] ?? '';
+    });
+    input.addEventListener('change', () => {
+      void lab.setAnew(slider.path, shown.textContent ?? '');
+    });
+    return section(slider.label, h('div', { class: 'slider' }, input, shown));
+  }
+  const pick = (text: string, pressed: boolean, path: string, value: string): HTMLElement =>
+    h(
+      'button',
+      {
+        name: text,
+        class: 'act',
+        'aria-pressed': String(pressed),
+        click: () => {
+          void lab.setAnew(path, value);
+        },
+      },
+      text,
+    );
+  return (
+    lab.current?.name === 'playground' &&
+    section(
+      'The cluster',
+      h(
+        'div',
+        { class: 'group' },
+        [4, 7].map((n) => pick(`${String(n)} replicas`, show.run.n === n, 'cluster.replicas', String(n))),
+        h('br'),
+        pick('Bears traitors', show.run.model === 'byzantine', 'cluster.fault_model', 'byzantine'),
+        pick('Bears only crashes', show.run.model === 'crash', 'cluster.fault_model', 'crash'),
+      ),
+    )
+  );
+}
+
+export function drawPanels(lab: Lab, playback: Playback): void {
+  const { show } = playback;
+  const { run } = show;
+  const world = show.worldAt(playback.at);
+  const open = !lab.asking && !lab.chosen;
+  refresh(
+    byId('hidden'),
+    [lab.version, world.applied, playback.over],
+    () =>
+      open &&
+      (show.lesson?.stage === 'clocks' ? clocks(world) : show.lesson?.stage !== 'store' && votes(world, playback.over)),
+  );
+  refresh(
+    byId('futures'),
+    [lab.version, lab.results.size],
+    () => open && [futures(lab, playback), settings(lab, show)],
+  );
+  refresh(byId('source'), lab.version, () => [
+    lab.teacher && lab.lesson?.notes !== undefined && h('p', { class: 'notes' }, lab.lesson.notes),
+    run.simulated
+      ? `${run.model === 'none' ? 'A store without votes, for comparison' : 'The real protocol in the simulator'}, seed ${run.seed}.`
+      : 'Real processes on one machine. What clients send and get is seen at the replicas’ end only.',
+    run.leftOut > 0 && ` Not shown: ${run.leftOut.toLocaleString('en')} heartbeats and other messages.`,
+    lab.isChanged && run.hash !== '' && ` Trace ${run.hash}.`,
+  ]);
+}

@@ -1,0 +1,217 @@
+// The stage: cards, the lines between them, and the messages above both.
+import { CLIENTS, STORE } from '../data';
+import type { Party } from '../data';
+import type { Show } from '../model/show';
+import { linkInWords } from '../model/trouble';
+import type { World } from '../model/world';
+import { isReplica, nameOf, numberOf, voterOf } from '../model/words';
+import { clientsCard, personCard, replicaCard, storeCard } from './cards';
+import type { Card } from './cards';
+import { byId, classes, h, svg } from './dom';
+import { Air, pill } from './flights';
+import type { Geometry } from './flights';
+import { layoutOf } from './layout';
+import type { Layout, Point } from './layout';
+
+/** Somebody, or the line between two. */
+export type Choice = { who: Party; to?: Party };
+
+export class Stage implements Geometry {
+  width = 0;
+  private readonly root = byId('stage');
+  private readonly air = new Air(byId('air'));
+  private readonly cards = new Map<Party, HTMLElement>();
+  private ticks: ((t: number) => void)[] = [];
+  private layout: Layout | undefined;
+  private show: Show | undefined;
+  private state = '';
+  private eyes: Party | null = null;
+
+  /** `touchable`: lines can be chosen, too. */
+  constructor(
+    private readonly choose: (choice: Choice) => void,
+    private readonly touchable: boolean,
+  ) {}
+
+  /** To be called when its size has changed. */
+  forget(): void {
+    this.layout = undefined;
+  }
+
+  draw(show: Show, at: number, eyes: Party | null, chosen: Choice | null): void {
+    const world = show.worldAt(at);
+    if (show !== this.show || !this.layout) this.arrange(show, world);
+    if (eyes !== this.eyes) this.air.clear();
+    this.eyes = eyes;
+    const state = JSON.stringify([world.applied, eyes, chosen]);
+    const changed = state !== this.state;
+    if (changed) {
+      this.state = state;
+      this.drawCards(show, world, chosen);
+      this.drawGround(world, chosen);
+    }
+    const t = show.timeAt(at);
+    for (const tick of this.ticks) tick(t);
+    this.air.draw(show, world, at, eyes, this, changed);
+  }
+
+  centre(id: Party): Point | undefined {
+    return this.layout?.places.get(id);
+  }
+
+  border(id: Party, [x, y]: Point): Point {
+    const [cx, cy] = this.centre(id) ?? [x, y];
+    const card = this.cards.get(id);
+    const share = Math.min(
+      1,
+      ((card?.offsetWidth ?? 0) / 2 + 4) / Math.abs(x - cx),
+      ((card?.offsetHeight ?? 0) / 2 + 12) / Math.abs(y - cy),
+    );
+    return [cx + (x - cx) * share, cy + (y - cy) * share];
+  }
+
+  slot(id: Party, block: string, voter: number): Point | undefined {
+    const box = this.cards
+      .get(id)
+      ?.querySelector(`[data-block="${CSS.escape(block)}"] [data-voter="${String(voter)}"]`)
+      ?.getBoundingClientRect();
+    const stage = this.root.getBoundingClientRect();
+    return box?.width ? [box.x + box.width / 2 - stage.x, box.y + box.height / 2 - stage.y] : undefined;
+  }
+
+  private arrange(show: Show, world: World): void {
+    const people = [...(show.run.callers > 0 ? [CLIENTS] : []), ...world.people.keys()];
+    const replicas = show.lesson?.stage === 'store' ? [] : [...world.replicas.keys()];
+    this.width = this.root.clientWidth;
+    const { height } = layoutOf(replicas, people, this.width, 0);
+    this.root.style.minHeight = `${String(height ?? (replicas.length > 4 ? 600 : 500))}px`;
+    this.layout = layoutOf(replicas, people, this.width, this.root.clientHeight);
+    this.root.className = classes(this.layout.size, height !== null && 'rows', show.run.n > 4 && 'many');
+    const ids = [...people, ...(replicas.length > 0 ? replicas : [STORE])];
+    if (ids.join() !== [...this.cards.keys()].join()) {
+      this.cards.clear();
+      for (const id of ids)
+        this.cards.set(
+          id,
+          id === STORE
+            ? h('div', { 'data-id': id })
+            : h('button', {
+                'data-id': id,
+                click: () => {
+                  this.choose({ who: id });
+                },
+              }),
+        );
+      byId('cast').replaceChildren(...this.cards.values());
+    }
+    for (const [id, [x, y]] of this.layout.places)
+      Object.assign(this.cards.get(id)?.style ?? {}, { left: `${String(x)}px`, top: `${String(y)}px` });
+    this.show = show;
+    this.state = '';
+    this.air.clear();
+  }
+
+  private cardOf(show: Show, world: World, id: Party): Card {
+    const [replica, person] = [world.replicas.get(id), world.people.get(id)];
+    if (replica) return replicaCard(show, world, replica, this.eyes);
+    if (person) return personCard(show, world, id, person, this.eyes);
+    return id === STORE ? storeCard(show, world) : clientsCard(world, this.eyes);
+  }
+
+  private drawCards(show: Show, world: World, chosen: Choice | null): void {
+    this.ticks = [];
+    for (const [id, element] of this.cards) {
+      const card = this.cardOf(show, world, id);
+      const unseen = this.eyes !== null && this.eyes !== id;
+      const name = isReplica(id)
+        ? [h('span', { class: 'word' }, 'Replica '), numberOf(id)]
+        : id === CLIENTS
+          ? 'Clients'
+          : nameOf(world.run, id);
+      const fresh = h('div', {}, unseen ? h('div', { class: 'top' }, h('span', {}, name)) : card.content);
+      element.className = classes(
+        'card',
+        unseen ? `${card.classes.replace(/ (?!large)\S+/g, '')} unseen` : card.classes,
+        chosen?.who === id && chosen.to === undefined && 'chosen',
+      );
+      if (card.tick !== undefined && !unseen && fresh.querySelector('.face, .lease, p')) this.ticks.push(card.tick);
+      else if (element.firstChild?.isEqualNode(fresh)) continue;
+      element.replaceChildren(fresh);
+    }
+  }
+
+  private line(from: Party, to: Party, style: string, click?: () => void): SVGElement | null {
+    const [a, b] = [this.centre(from), this.centre(to)];
+    return a && b
+      ? svg('line', {
+          class: style,
+          x1: a[0],
+          y1: a[1],
+          x2: b[0],
+          y2: b[1],
+          click,
+          'data-line': `${String(from)}-${String(to)}`,
+        })
+      : null;
+  }
+
+  /** On what is seen of the line between two cards. */
+  private label(from: Party, to: Party, share: number, text: string, style: string): SVGElement | null {
+    const [start, end] = [this.centre(from), this.centre(to)];
+    if (!start || !end) return null;
+    const [a, b] = [this.border(from, end), this.border(to, start)];
+    const label = pill(text, style);
+    label.setAttribute(
+      'transform',
+      `translate(${String(a[0] + (b[0] - a[0]) * share)} ${String(a[1] + (b[1] - a[1]) * share)})`,
+    );
+    return Math.hypot(b[0] - a[0], b[1] - a[1]) > 20 ? label : null;
+  }
+
+  private drawGround(world: World, chosen: Choice | null): void {
+    const ring = this.layout?.ring;
+    const ids = [...this.cards.keys()];
+    const lines: (SVGElement | null)[] = [];
+    const labels: (SVGElement | null)[] = [];
+    const pairs = ids.flatMap((a, i) =>
+      ids
+        .slice(i + 1)
+        .filter(isReplica)
+        .map((b) => [a, b] as const),
+    );
+    const spoiled = pairs.filter(([a, b]) => world.link(a, b) ?? world.link(b, a));
+    for (const [a, b] of this.eyes === null && this.layout?.size !== 'dots' ? pairs : []) {
+      const [there, back] = [world.link(a, b), world.link(b, a)];
+      const link = there ?? back;
+      if (link) {
+        lines.push(this.line(a, b, link.cut ? 'link cut' : 'link bad'));
+        const end = (id: Party): string => (isReplica(id) ? numberOf(id) : nameOf(world.run, id));
+        const way = there && back ? '' : there ? `${end(a)}→${end(b)} ` : `${end(b)}→${end(a)} `;
+        if (spoiled.length <= 4) labels.push(this.label(a, b, 0.4, way + linkInWords(link), 'sign'));
+      }
+      if (this.touchable && (isReplica(a) ? voterOf(a) !== voterOf(b) : b === world.leader || link)) {
+        const isChosen = chosen?.who === a && chosen.to === b;
+        lines.push(
+          this.line(a, b, 'way'),
+          this.line(a, b, classes('touch', isChosen && 'chosen'), () => {
+            this.choose({ who: a, to: b });
+          }),
+        );
+      }
+    }
+    // What broke the promise stays: who told whom what.
+    const { counts, twice } = world.cause();
+    for (const { replica, entry } of this.eyes === null ? counts : []) {
+      for (const voter of twice) {
+        lines.push(this.line(voter, replica.id, `cause ${entry.shape}`));
+        labels.push(this.label(voter, replica.id, 0.35, entry.label, `${entry.shape} solid`));
+      }
+    }
+    // Where the lines are drawn, they are the ring.
+    const around =
+      ring && !(this.touchable && this.eyes === null)
+        ? svg('ellipse', { class: 'ring', cx: ring.centre[0], cy: ring.centre[1], rx: ring.rx, ry: ring.ry })
+        : null;
+    byId('ground').replaceChildren(svg('g', {}, around, lines, labels));
+  }
+}

@@ -1,0 +1,58 @@
+#include "lab/run/experiment.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "lab/judge/judge.h"
+#include "lab/judge/moments.h"
+#include "lab/run/naive_store.h"
+#include "lab/run/runner.h"
+#include "lab/run/sim_plan.h"
+#include "lab/run/sim_runner.h"
+#include "lab/run/step_facts.h"
+
+namespace loyal::lab {
+
+Result<void> check_runner(const Scenario& scenario, Runner runner) {
+    if (runner == Runner::processes) {
+        return scenario.runs_real
+                   ? Result<void>()
+                   : fail(Errc::invalid_argument, fmt::format("scenario {} is for the simulator only", scenario.name));
+    }
+    if (!scenario.runs_simulated) {
+        return fail(Errc::invalid_argument, fmt::format("scenario {} needs real processes", scenario.name));
+    }
+    if (scenario.cluster.store == Store::loyal) {
+        TRY(plan_for_simulator(scenario, 0));
+    }
+    return {};
+}
+
+Result<Run> run_experiment(const Scenario& scenario, Runner runner, const RunOptions& options) {
+    Record record = TRY(scenario.cluster.store == Store::last_write_wins ? run_naive(scenario, options)
+                        : runner == Runner::simulator                    ? run_in_simulator(scenario, options)
+                                                                         : run_on_processes(scenario, options));
+    return judged(scenario, std::move(record));
+}
+
+Run judged(const Scenario& scenario, Record record) {
+    std::stable_sort(record.facts.begin(), record.facts.end(),
+                     [](const Fact& a, const Fact& b) { return a.at_s < b.at_s; });
+    Run run{scenario, std::move(record), {}};
+    run.verdict = judge(run.scenario, run.record);
+    for (Event& event : violation_events(run.verdict, run.record.end_s)) {
+        run.record.events.push_back(std::move(event));
+    }
+    keep_telling_moments(run.record, run.verdict);
+    return run;
+}
+
+Run not_run(const Scenario& scenario, std::uint64_t seed, const std::string& why) {
+    Record record = record_for(scenario, seed);
+    record.unfinished = true;
+    record.failures = {why};
+    return judged(scenario, std::move(record));
+}
+
+}  // namespace loyal::lab

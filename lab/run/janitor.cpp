@@ -1,0 +1,75 @@
+#include "lab/run/janitor.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstring>
+
+#include <fmt/format.h>
+
+#include "config/processes.h"
+
+namespace loyal::lab {
+
+namespace {
+
+void tidy_up(const std::filesystem::path& folder, bool keep) {
+    constexpr int gone_within_ms = 5'000;
+    if (const auto cluster = config::load_cluster(folder / "cluster" / "cluster.toml")) {
+        for (const config::ReplicaEntry& entry : cluster->replicas) {
+            const auto process = config::find_replica(*cluster, config::in_folder(*cluster, entry));
+            if (process && process->signal(SIGKILL)) {
+                (void)process->wait_for_end(gone_within_ms);
+            }
+        }
+    }
+    if (!keep) {
+        std::error_code ignored;
+        std::filesystem::remove_all(folder / "cluster", ignored);
+        std::filesystem::remove(folder, ignored);  // if nothing else is in it
+    }
+}
+
+// What ends the lab, and all of its process group, must not end this; nor may it hold anything of the lab's open.
+[[noreturn]] void serve_as_janitor(int leash, const std::filesystem::path& folder, bool keep) {
+    ::setsid();
+    sigset_t all;
+    ::sigfillset(&all);
+    ::sigprocmask(SIG_BLOCK, &all, nullptr);
+    ::dup2(leash, STDIN_FILENO);
+    ::close_range(STDIN_FILENO + 1, ~0U, 0);
+    char nothing = 0;
+    while (::read(STDIN_FILENO, &nothing, 1) < 0 && errno == EINTR) {
+    }
+    tidy_up(folder, keep);
+    ::_exit(0);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Janitor>> Janitor::hire(const std::filesystem::path& folder, bool keep) {
+    int ends[2] = {-1, -1};
+    const pid_t pid = ::pipe2(ends, O_CLOEXEC) == 0 ? ::fork() : -1;
+    if (pid == 0) {
+        ::close(ends[1]);
+        serve_as_janitor(ends[0], folder, keep);
+    }
+    const int why = errno;
+    ::close(ends[0]);
+    if (pid < 0) {
+        ::close(ends[1]);
+        tidy_up(folder, keep);
+        return fail(Errc::io, fmt::format("no process can be started: {}", std::strerror(why)));
+    }
+    return std::unique_ptr<Janitor>(new Janitor(pid, ends[1]));
+}
+
+Janitor::~Janitor() {
+    ::close(leash_);
+    while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
+    }
+}
+
+}  // namespace loyal::lab

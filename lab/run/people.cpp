@@ -1,0 +1,159 @@
+#include "lab/run/people.h"
+
+#include <algorithm>
+
+namespace loyal::lab {
+
+using sim::Errand;
+
+People::People(std::vector<std::unique_ptr<client::Client>> clients, std::size_t first) : first_(first) {
+    for (auto& client : clients) {
+        Person& person = people_.emplace_back();
+        person.client = std::move(client);
+        person.thread = std::thread([this, &person] { work(person); });
+    }
+}
+
+void People::give(const Errand& errand, RunClock clock) {
+    const std::lock_guard guard(mutex_);
+    clock_ = clock;
+    people_.at(errand.client - first_).errands.push_back(errand);
+    changed_.notify_all();
+}
+
+bool People::idle() const {
+    const std::lock_guard guard(mutex_);
+    return std::all_of(people_.begin(), people_.end(), [](const Person& person) { return person.errands.empty(); });
+}
+
+void People::close() {
+    {
+        const std::lock_guard guard(mutex_);
+        closing_ = true;
+        changed_.notify_all();
+    }
+    for (Person& person : people_) {
+        if (person.thread.joinable()) {
+            person.client->close();
+            person.thread.join();
+        }
+    }
+}
+
+void People::add_to(Record& record) const {
+    const std::lock_guard guard(mutex_);
+    record.facts.insert(record.facts.end(), facts_.begin(), facts_.end());
+    record.operations.insert(record.operations.end(), operations_.begin(), operations_.end());
+}
+
+bool People::sleep(std::uint64_t ms) {
+    std::unique_lock guard(mutex_);
+    return !changed_.wait_for(guard, std::chrono::milliseconds(ms), [this] { return closing_; });
+}
+
+void People::work(Person& person) {
+    std::unique_lock guard(mutex_);
+    while (true) {
+        changed_.wait(guard, [&] { return closing_ || !person.errands.empty(); });
+        if (closing_) {
+            return;
+        }
+        const Errand errand = person.errands.front();
+        facts_.push_back({errand.begun(person.token), clock_.now_s()});
+        guard.unlock();
+        const Told told = perform(person, errand);
+        guard.lock();
+        facts_.push_back({errand.ended(told.outcome, told.said, person.token), clock_.now_s()});
+        person.errands.pop_front();
+    }
+}
+
+People::Told People::perform(Person& person, const Errand& errand) {
+    switch (errand.kind) {
+        case Errand::Kind::put:
+        case Errand::Kind::fenced_put: return put(person, errand);
+        case Errand::Kind::get: return get(person, errand);
+        case Errand::Kind::lock: return lock(person, errand);
+        case Errand::Kind::unlock:
+            person.token = 0;
+            person.read_under_lock.reset();
+            return told_of(person.client->write_sync(kvstore::LeaseRevoke{std::exchange(person.lease, {})}),
+                           "unlocked");
+        case Errand::Kind::sleep: break;
+    }
+    sleep(errand.duration_ms);
+    return {"awake"};
+}
+
+// Who reads and then writes under a lock relies on nothing coming in between: that is judged as a compare-and-set.
+People::Told People::put(Person& person, const Errand& errand) {
+    Operation operation{errand.client, "put", errand.key, errand.value, {}, {}, {}};
+    if (person.lock == errand.key && person.read_under_lock) {
+        operation.op = "cas";
+        operation.expect = *std::exchange(person.read_under_lock, std::nullopt);
+    }
+    kvstore::Put asked{bytes_of(errand.key), bytes_of(errand.value)};
+    if (errand.kind == Errand::Kind::fenced_put) {
+        asked.fence = kvstore::Fence{bytes_of(person.lock), person.token};
+    }
+    operation.call_ns = RunClock::now_ns();
+    std::unique_lock guard(mutex_);
+    const std::size_t place = operations_.size();
+    operations_.push_back(operation);
+    guard.unlock();
+    const client::WriteResult result = person.client->write_sync(std::move(asked));
+    guard.lock();
+    if (result.verdict() != client::Verdict::maybe_applied) {
+        const bool done = result.verdict() == client::Verdict::success;
+        operations_[place].status = done ? Operation::Status::ok : Operation::Status::fail;
+        operations_[place].applied = done && operation.op == "cas" ? std::optional(true) : std::nullopt;
+        operations_[place].ret_ns = RunClock::now_ns();
+    }
+    return told_of(result, "saved");
+}
+
+People::Told People::get(Person& person, const Errand& errand) {
+    Operation operation{errand.client, "get", errand.key, {}, {}, {}, {}};
+    operation.call_ns = RunClock::now_ns();
+    const client::ReadResult result = person.client->read_sync(kvstore::Range{bytes_of(errand.key)});
+    operation.ret_ns = RunClock::now_ns();
+    operation.status = result.ok ? Operation::Status::ok : Operation::Status::fail;
+    if (result.ok && !result.range.items.empty()) {
+        operation.out = string_of(result.range.items.front().value);
+    }
+    if (result.ok && person.token != 0 && person.lock == errand.key) {
+        person.read_under_lock.emplace(operation.out);
+    }
+    const std::lock_guard guard(mutex_);
+    operations_.push_back(operation);
+    return result.ok ? Told{"read", operation.out.value_or("")} : Told{"failed", result.why};
+}
+
+People::Told People::lock(Person& person, const Errand& errand) {
+    constexpr std::uint64_t asks_again_ms = 250;
+    client::WriteResult result = person.client->write_sync(kvstore::LeaseGrant{errand.duration_ms});
+    person.lock = errand.key;
+    person.lease = kvstore::LeaseId(kvstore::decode_count(result.outcome.result).value_or(0));
+    person.token = 0;
+    person.read_under_lock.reset();
+    for (bool first = true; result.verdict() == client::Verdict::success && person.token == 0; first = false) {
+        if (!first && !sleep(asks_again_ms)) {
+            return {"failed", "the run is over"};
+        }
+        result = person.client->write_sync(kvstore::LockAcquire{bytes_of(errand.key), person.lease, {}});
+        person.token = kvstore::decode_lock_place(result.outcome.result).value_or(kvstore::LockPlace{}).token;
+    }
+    return told_of(result, "locked");
+}
+
+People::Told People::told_of(const client::WriteResult& result, const char* success) {
+    switch (result.verdict()) {
+        case client::Verdict::success: return {success};
+        case client::Verdict::refused: return {"refused", std::string(to_string(result.outcome.status))};
+        case client::Verdict::not_applied: return {"failed", result.why};
+        case client::Verdict::maybe_applied: break;
+    }
+    return {"unknown", result.why};
+}
+
+}  // namespace loyal::lab

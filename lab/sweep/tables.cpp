@@ -1,0 +1,92 @@
+// A sweep's figures for people, spreadsheets and programs.
+#include <fmt/format.h>
+#include <boost/algorithm/string/replace.hpp>
+#include <nlohmann/json.hpp>
+
+#include "lab/report/text.h"
+#include "lab/sweep/sweep.h"
+
+namespace loyal::lab {
+
+namespace {
+
+std::string spread_text(const std::optional<Spread>& spread) {
+    if (!spread) {
+        return "-";
+    }
+    const std::string low = number_text(spread->q1), high = number_text(spread->q3);
+    return number_text(spread->median) + (low == high ? "" : fmt::format(" ({}..{})", low, high));
+}
+
+// RFC 4180
+std::string csv_field(const std::string& text) {
+    return text.find_first_of(",\"\r\n") == std::string::npos ? text
+                                                              : '"' + boost::replace_all_copy(text, "\"", "\"\"") + '"';
+}
+
+}  // namespace
+
+std::vector<std::vector<std::string>> sweep_rows(const Sweep& sweep) {
+    std::vector<std::vector<std::string>> rows = {{"series", sweep.path, "unsafe"}};
+    rows.front().insert(rows.front().end(), measure_names.begin(), measure_names.end());
+    for (const SweepSeries& series : sweep.series) {
+        for (const SweepPoint& point : series.points) {
+            rows.push_back({series.name, point.value, fmt::format("{} of {}", point.unsafe, point.runs)});
+            if (point.first_unsafe_seed) {
+                rows.back().back() += fmt::format(" (seed {})", *point.first_unsafe_seed);
+            }
+            std::ranges::transform(point.measures, std::back_inserter(rows.back()), spread_text);
+        }
+    }
+    return rows;
+}
+
+std::string sweep_csv(const Sweep& sweep) {
+    std::string text = "series,setting,value,runs,unsafe,first_unsafe_seed";
+    for (const std::string_view name : measure_names) {
+        text += fmt::format(",{0}_min,{0}_q1,{0}_median,{0}_q3,{0}_max", name);
+    }
+    for (const SweepSeries& series : sweep.series) {
+        for (const SweepPoint& point : series.points) {
+            text += fmt::format("\n{},{},{},{},{},{}", csv_field(series.name), csv_field(sweep.path),
+                                csv_field(point.value), point.runs, point.unsafe,
+                                point.first_unsafe_seed ? std::to_string(*point.first_unsafe_seed) : "");
+            for (const auto& of : point.measures) {
+                text += of ? fmt::format(",{:.6g},{:.6g},{:.6g},{:.6g},{:.6g}", of->min, of->q1, of->median, of->q3,
+                                         of->max)
+                           : ",,,,,";
+            }
+        }
+    }
+    return text + "\n";
+}
+
+std::string sweep_json(const Sweep& sweep) {
+    using Document = nlohmann::ordered_json;
+    Document points = Document::array();
+    for (const SweepSeries& series : sweep.series) {
+        for (const SweepPoint& point : series.points) {
+            Document one = {
+                {"series", series.name},
+                {"value", point.value},
+                {"runs", point.runs},
+                {"unsafe", point.unsafe},
+                {"first_unsafe_seed", point.first_unsafe_seed ? Document(*point.first_unsafe_seed) : Document()}};
+            for (std::size_t i = 0; i < measure_names.size(); ++i) {
+                const auto& of = point.measures.at(i);
+                one[std::string(measure_names.at(i))] = of ? Document{{"min", of->min},
+                                                                      {"q1", of->q1},
+                                                                      {"median", of->median},
+                                                                      {"q3", of->q3},
+                                                                      {"max", of->max}}
+                                                           : Document();
+            }
+            points.push_back(std::move(one));
+        }
+    }
+    const Document all = {{"scenario", sweep.scenario},     {"setting", sweep.path},          {"seeds", sweep.seeds},
+                          {"first_seed", sweep.first_seed}, {"unfinished", sweep.unfinished}, {"points", points}};
+    return all.dump(2, ' ', false, Document::error_handler_t::replace) + "\n";
+}
+
+}  // namespace loyal::lab

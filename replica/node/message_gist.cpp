@@ -1,0 +1,167 @@
+#include "replica/node/message_gist.h"
+
+#include <algorithm>
+
+#include "kvstore/operation/answers.h"
+#include "kvstore/operation/operation.h"
+
+namespace loyal::replica {
+namespace {
+
+constexpr std::size_t told_bytes_max = 4'096;  // a larger envelope or answer is not taken apart for a word
+
+struct WishOf {
+    std::string operator()(const kvstore::Put& put) const { return short_value(put.value); }
+    std::string operator()(const kvstore::CompareAndSet& cas) const {
+        return cas.value ? short_value(*cas.value) : "delete";
+    }
+    std::string operator()(const kvstore::Delete&) const { return "delete"; }
+    std::string operator()(const kvstore::Range&) const { return "read"; }
+    std::string operator()(const kvstore::LeaseGrant&) const { return "lease"; }
+    std::string operator()(const kvstore::LeaseRevoke&) const { return "unlock"; }
+    std::string operator()(const kvstore::LockAcquire&) const { return "lock"; }
+    template <class Other>
+    std::string operator()(const Other&) const {
+        return "other";
+    }
+};
+
+// The last operation stands for all: its value is the one that stays.
+std::string wish_of(const consensus::Envelope& envelope) {
+    if (envelope.operations.size() > told_bytes_max) {
+        return "large";
+    }
+    const auto all = kvstore::decode_operations(envelope.operations, envelope.count);
+    return all && !all->empty() ? std::visit(WishOf{}, all->back().operation) : "junk";
+}
+
+std::string wish_of(const consensus::Block& block) {
+    return block.envelopes.empty() ? "empty" : wish_of(block.envelopes.back());
+}
+
+std::string value_read(const wire::ReadReply& reply) {
+    if (!reply.result || reply.result->size() > told_bytes_max) {
+        return "";
+    }
+    const auto range = kvstore::decode_query_answer(*reply.result).and_then([](const auto& answer) {
+        return kvstore::decode_range_result(answer.result);
+    });
+    return !range ? "" : range->items.empty() ? "nothing" : short_value(range->items.front().value);
+}
+
+std::string place_text(const consensus::BlockRef& block) {
+    return std::to_string(block.height.value) + " " + short_id(block.id);
+}
+
+struct PeerGist {
+    Gist operator()(const consensus::Propose& propose) const {
+        const consensus::Header& header = propose.block->header;
+        return {"", header.view.value, header.height.value,
+                "block " + short_id(propose.block->id) + ", " + std::to_string(header.envelopes) + " envelopes",
+                wish_of(*propose.block)};
+    }
+    Gist operator()(const consensus::Vote& vote) const {
+        return {"", vote.view.value, vote.prep.height.value,
+                "prepare " + place_text(vote.prep) + (vote.has_commit() ? ", commit " + place_text(vote.com) : "")};
+    }
+    Gist operator()(const consensus::ViewChange& change) const {
+        return {"", change.new_view.value, change.lock.block.height.value,
+                change.lock.view.is_genesis() ? "no lock" : "lock " + short_id(change.lock.block.id)};
+    }
+    Gist operator()(const consensus::NewView& view) const {
+        return {"", view.view.value, view.base.block.height.value, "starts from " + short_id(view.base.block.id)};
+    }
+    Gist operator()(const consensus::Relay& relay) const { return {"", 0, 0, "", wish_of(relay.envelope)}; }
+    Gist operator()(const consensus::Heartbeat& heartbeat) const {
+        return {"", heartbeat.entered.value, heartbeat.committed.value};
+    }
+    Gist operator()(const consensus::Fetch& fetch) const {
+        return {"", 0, fetch.from.value,
+                fetch.what == consensus::Fetch::What::by_id ? std::to_string(fetch.ids.size()) + " blocks by id" : ""};
+    }
+    Gist operator()(const consensus::Blocks& blocks) const {
+        if (blocks.blocks.empty()) {
+            return {"", 0, 0, "0 blocks"};
+        }
+        const consensus::Block& last = *blocks.blocks.back();
+        return {"", 0, last.header.height.value,
+                std::to_string(blocks.blocks.size()) + " blocks, up to " + short_id(last.id), wish_of(last)};
+    }
+    Gist operator()(const consensus::PreVote& vote) const { return {"", vote.new_view.value}; }
+    Gist operator()(const consensus::PreVoteGrant& grant) const { return {"", grant.new_view.value}; }
+    template <class Other>
+    Gist operator()(const Other&) const {
+        return {};
+    }
+};
+
+struct ClientGist {
+    Gist operator()(const wire::Submit& submit) const { return gist_of(submit.envelope); }
+    Gist operator()(const wire::Read& read) const {
+        const auto* range = std::get_if<kvstore::Range>(&read.query);
+        return {"READ", 0, 0, range != nullptr ? short_value(range->begin) : "leases or locks"};
+    }
+    Gist operator()(const wire::Welcome& welcome) const { return {"WELCOME", welcome.view.value}; }
+    Gist operator()(const wire::Reply& reply) const {
+        Gist gist{"REPLY", reply.view.value, 0, std::to_string(reply.outcomes.size()) + " outcomes"};
+        if (!reply.outcomes.empty()) {
+            const wire::OutcomeReply& last = reply.outcomes.back();
+            gist.detail += ", digest " + short_id(last.digest);
+            gist.says = last.outcome ? to_string(last.outcome->status) : "";
+        }
+        return gist;
+    }
+    Gist operator()(const wire::Refusal& refusal) const {
+        return {"REFUSAL", 0, 0, std::string(wire::name_of(refusal.code))};
+    }
+    Gist operator()(const wire::ReadReply& reply) const {
+        return {"READ_REPLY", 0, reply.executed.value, "digest " + short_id(reply.digest), value_read(reply)};
+    }
+    Gist operator()(const wire::Watch& watch) const { return {"WATCH", 0, 0, short_value(watch.begin)}; }
+    Gist operator()(const wire::Unwatch&) const { return {"UNWATCH"}; }
+    Gist operator()(const wire::WatchEvents& events) const {
+        return {"WATCH_EVENTS", 0, 0, std::to_string(events.changes.size()) + " changes"};
+    }
+    Gist operator()(const wire::WatchProgress&) const { return {"WATCH_PROGRESS"}; }
+    Gist operator()(const wire::WatchEnd& end) const {
+        return {"WATCH_END", 0, 0, std::string(wire::name_of(end.reason))};
+    }
+    template <class Other>
+    Gist operator()(const Other&) const {
+        return {"OTHER"};
+    }
+};
+
+}  // namespace
+
+Gist gist_of(const consensus::PeerMessage& message) {
+    Gist gist = std::visit(PeerGist{}, message);
+    gist.kind = consensus::name_of(message);
+    return gist;
+}
+
+Gist gist_of(const consensus::Envelope& submitted) {
+    return {"SUBMIT", 0, 0,
+            std::to_string(submitted.count) + " operations from " + std::to_string(submitted.seq0.value),
+            wish_of(submitted)};
+}
+
+Gist gist_of(const wire::ClientMessage& message) {
+    return std::visit(ClientGist{}, message);
+}
+
+Gist gist_of(const wire::ReplicaMessage& message) {
+    return std::visit(ClientGist{}, message);
+}
+
+std::string short_id(const crypto::Digest& id) {
+    return to_hex(id.view().first(4));
+}
+
+std::string short_value(ByteView value) {
+    constexpr std::size_t bytes_max = 32;
+    const std::string text = string_of(value.first(std::min(value.size(), bytes_max)));
+    return text.ends_with("....") ? text.substr(0, text.find_last_not_of('.') + 1) : text;
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,128 @@
+// A client that is a person: it does what it is told, one thing after the other, and nothing else.
+#include "sim/sim_client.h"
+
+namespace loyal::sim {
+
+namespace {
+
+constexpr TimeUs lock_poll_us = 250 * ms;
+
+bool succeeded(const client::WriteResult& result) {
+    return result.verdict() == client::Verdict::success;
+}
+
+}  // namespace
+
+void SimClient::run_errand(const Errand& errand) {
+    errands_.push_back(errand);
+    if (errands_.size() == 1) {
+        begin_errand();
+    }
+}
+
+void SimClient::tell(const Fact& fact) {
+    if (Observer* observer = context_.world.observer()) {
+        observer->noted(context_.scheduler.now(), fact);
+    }
+}
+
+void SimClient::begin_errand() {
+    const Errand errand = errands_.front();
+    const std::uint64_t now_ms = context_.scheduler.now_ms();
+    tell(errand.begun(held_.token));
+    switch (errand.kind) {
+        case Errand::Kind::put:
+        case Errand::Kind::fenced_put: put_errand(errand); break;
+        case Errand::Kind::get: get_errand(errand); break;
+        case Errand::Kind::lock:
+            session_->write(kvstore::LeaseGrant{errand.duration_ms}, now_ms, [this, errand](const auto& result) {
+                held_ = {errand.key, kvstore::LeaseId(kvstore::decode_count(result.outcome.result).value_or(0))};
+                return succeeded(result) ? acquire() : end_errand(result, "");
+            });
+            break;
+        case Errand::Kind::unlock:
+            session_->write(kvstore::LeaseRevoke{std::exchange(held_, {}).lease}, now_ms,
+                            [this](const auto& result) { end_errand(result, "unlocked"); });
+            break;
+        case Errand::Kind::sleep:
+            context_.scheduler.after(errand.duration_ms * ms, [this] { end_errand("awake"); });
+            break;
+    }
+    pump();
+}
+
+void SimClient::acquire() {
+    const kvstore::LockAcquire asked{bytes_of(held_.key), held_.lease};
+    session_->write(asked, context_.scheduler.now_ms(), [this](const client::WriteResult& result) {
+        held_.token = kvstore::decode_lock_place(result.outcome.result).value_or(kvstore::LockPlace{}).token;
+        if (!succeeded(result) || held_.token != 0) {
+            return end_errand(result, "locked");
+        }
+        context_.scheduler.after(lock_poll_us, [this] {
+            acquire();
+            pump();
+        });
+    });
+}
+
+// Who reads and then writes under a lock relies on nothing coming in between: that is judged as a compare-and-set.
+void SimClient::put_errand(const Errand& errand) {
+    Call call = begin(false);
+    call.key = errand.key;
+    call.op.kind = Kind::put;
+    call.op.value = errand.value;
+    if (held_.has_read && held_.key == errand.key) {
+        call.op.kind = Kind::cas;
+        call.op.expect = last_seen_[errand.key];
+        held_.has_read = false;
+    }
+    kvstore::Put put{bytes_of(errand.key), bytes_of(errand.value)};
+    if (errand.kind == Errand::Kind::fenced_put) {
+        put.fence = kvstore::Fence{bytes_of(held_.key), held_.token};
+    }
+    open_writes_.emplace(calls_, call);
+    ++outstanding_;
+    session_->write(put, context_.scheduler.now_ms(), [this, number = calls_, call, put](const auto& result) {
+        open_writes_.erase(number);
+        if (result.verdict() == client::Verdict::refused) {
+            report(call, OperationSeen::Status::fail, false);
+            ended(call, false, "refused");
+        } else {
+            write_ended(call, put, result);
+        }
+        end_errand(result, "saved");
+    });
+}
+
+void SimClient::get_errand(const Errand& errand) {
+    Call call = begin(false);
+    call.key = errand.key;
+    const kvstore::Range range{bytes_of(errand.key)};
+    ++outstanding_;
+    session_->read(range, context_.scheduler.now_ms(), [this, call, range](const client::ReadResult& result) {
+        read_ended(call, range, result);
+        held_.has_read = held_.has_read || (result.ok && held_.token != 0 && held_.key == call.key);
+        end_errand(result.ok ? "read" : "failed", result.ok ? last_seen_[call.key].value_or("") : result.why);
+    });
+}
+
+void SimClient::end_errand(const client::WriteResult& result, const char* success) {
+    switch (result.verdict()) {
+        case client::Verdict::success: return end_errand(success);
+        case client::Verdict::refused: return end_errand("refused", std::string(to_string(result.outcome.status)));
+        case client::Verdict::not_applied: return end_errand("failed", result.why);
+        case client::Verdict::maybe_applied: return end_errand("unknown", result.why);
+    }
+}
+
+void SimClient::end_errand(const char* outcome, const std::string& said) {
+    tell(errands_.front().ended(outcome, said, held_.token));
+    context_.scheduler.after(ms, [this] {  // not from within the session
+        errands_.pop_front();
+        if (!errands_.empty() && !reading_back_) {
+            begin_errand();
+        }
+    });
+}
+
+}  // namespace loyal::sim

@@ -1,0 +1,92 @@
+#include "sim/witness.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "replica/node/message_gist.h"
+
+namespace loyal::sim {
+
+namespace {
+
+template <class Number>
+double as_double(Number number) {
+    return static_cast<double>(number);
+}
+
+}  // namespace
+
+void Witness::tell_if_new(const Fact& fact) {
+    Fact& last = told_[{fact.who, fact.what}];
+    if (last != fact) {
+        last = fact;
+        observer_->noted(scheduler_.now(), fact);
+    }
+}
+
+void Witness::stepped(std::uint16_t who, SimReplica& replica, const consensus::Stance& stance) {
+    if (observer_ == nullptr) {
+        return;
+    }
+    const bool recovers = stance.amnesiac || !stance.state_lost.empty();
+    const Seen now{stance.entered, stance.promised, stance.halted ? "halted" : recovers ? "recovering" : "well"};
+    const Seen before = std::exchange(seen_[who], now);
+    if (now.promised > before.promised && now.promised > now.entered) {
+        tell_if_new({"gave-up",
+                     who,
+                     {{"why", replica.node().status().last_time_out}},
+                     {{"view", as_double(now.promised.value)}}});
+    }
+    if (now.entered != before.entered) {
+        tell_if_new(
+            {"entered", who, {}, {{"view", as_double(now.entered.value)}, {"leader", as_double(stance.leader.value)}}});
+    }
+    if (now.state != before.state) {
+        tell_if_new({"state", who, {{"state", now.state}}});
+    }
+}
+
+void Witness::executed(std::uint16_t who, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+    if (observer_ == nullptr) {
+        return;
+    }
+    Fact fact{"wrote", who, {{"block", replica::short_id(block.id)}}, {{"height", as_double(result.height.value)}}};
+    if (result.changes && !result.changes->empty()) {
+        fact.texts["key"] = replica::short_value(result.changes->back().key);
+        fact.texts["value"] = replica::short_value(result.changes->back().now.value);
+    }
+    observer_->noted(scheduler_.now(), fact);
+}
+
+void Witness::sampled(SimReplica& replica) {
+    const auto in_ms = [](std::int64_t us) { return std::round(as_double(us) / 1'000); };
+    const std::uint16_t who = replica.id().value;
+    const auto ahead_us = static_cast<std::int64_t>(replica.wall_us() - scheduler_.now()) - SimClock::epoch_ms * 1'000;
+    Fact clock{"clock", who, {}, {{"ahead", in_ms(ahead_us)}}};
+    const replica::ClockView view = replica.node().clock_view();
+    if (view.verdict == replica::ClockVerdict::inside || view.verdict == replica::ClockVerdict::outside) {
+        clock.numbers["error"] = in_ms(std::abs(view.offset_us) + view.uncertainty_us);
+    }
+    tell_if_new(clock);
+    tell_if_new({"patience", who, {}, {{"ms", as_double(replica.node().status().progress_timeout_ms)}}});
+}
+
+void Witness::committed(const ReferenceModel& model, const std::vector<consensus::ClientId>& clients) {
+    for (const std::string& name : locks_) {
+        const auto lock = kvstore::decode_lock_report(model.query(kvstore::LockQuery{bytes_of(name)}).result);
+        if (!lock || observer_ == nullptr) {
+            continue;
+        }
+        Fact fact{"lock", 0, {{"key", name}}, {{"token", as_double(lock->token)}}};
+        if (!lock->queue.empty()) {
+            const kvstore::LockWaiter& holder = lock->queue.front();
+            const auto lease = kvstore::decode_lease_report(model.query(kvstore::LeaseQuery{holder.lease}).result);
+            fact.numbers["holder"] =
+                as_double(first_client + (std::find(clients.begin(), clients.end(), holder.client) - clients.begin()));
+            fact.numbers["left"] = lease && !lease->leases.empty() ? as_double(lease->leases.front().left_ms) : 0;
+        }
+        tell_if_new(fact);
+    }
+}
+
+}  // namespace loyal::sim

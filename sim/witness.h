@@ -1,0 +1,38 @@
+// Witness: looks into replicas and tells an observer what is new (fact.h). Does nothing without one.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "sim/observer.h"
+#include "sim/sim_replica.h"
+
+namespace loyal::sim {
+
+class Witness {
+ public:
+    Witness(const Scheduler& scheduler, Observer* observer) : scheduler_(scheduler), observer_(observer) {}
+
+    void stepped(std::uint16_t who, SimReplica& replica, const consensus::Stance& stance);
+    void executed(std::uint16_t who, const consensus::Block& block, const kvstore::ExecutedBlock& result);
+    // What changes slowly: its clock, its patience.
+    void sampled(SimReplica& replica);
+    void follow_lock(const std::string& name) { locks_.insert(name); }
+    void committed(const ReferenceModel& model, const std::vector<consensus::ClientId>& clients);
+
+ private:
+    struct Seen {
+        consensus::View entered, promised;
+        const char* state = nullptr;
+    };
+    void tell_if_new(const Fact& fact);
+
+    const Scheduler& scheduler_;
+    Observer* observer_;
+    std::map<std::uint16_t, Seen> seen_;
+    std::map<std::pair<std::uint16_t, std::string>, Fact> told_;
+    std::set<std::string> locks_;
+};
+
+}  // namespace loyal::sim
