@@ -3,7 +3,7 @@ loyal_waits_more_than_it_computes()
 # What a lab run is turned into: page, sentences, JSON.
 loyal_test(lab_report_test
     SOURCES price_test.cpp report_test.cpp sample_runs.cpp story_test.cpp
-    LINK loyal_lab_report fmt::fmt rapidcheck rapidcheck_gtest
+    LINK loyal_lab_report Boost::headers fmt::fmt rapidcheck rapidcheck_gtest
     LABELS unit)
 # In virtual time; with sanitizers the swarm runs the same code.
 if(NOT LOYAL_SANITIZE)

@@ -286,5 +286,69 @@ TEST(HistoryFile, has_one_line_an_operation_as_the_contract_says) {
         "\"ret\":5000000}\n");
 }
 
+TEST(Judge, a_history_breaks_with_the_answer_that_nothing_explains_and_that_stands_first) {
+    Record record = clean();
+    record.operations[401].out = "7";
+    const Verdict verdict = judge(plain(), record);
+    const Violation violation = only_violation(verdict);
+    EXPECT_EQ(violation.operations.front(), 401U);
+    EXPECT_LE(violation.operations.size(), 9U);
+    EXPECT_NEAR(violation.at_s.value_or(0), 2.005, 1e-9);
+    EXPECT_THAT(violation.text, testing::StartsWith("client 0 read \"7\""));
+    EXPECT_NEAR(violation_events(verdict, record.end_s).at(0).at_s, 2.005, 1e-9);
+}
+
+TEST(Judge, agreement_breaks_when_the_second_state_comes_to_be) {
+    Record record = clean();
+    record.digests[20][3] = "other";
+    record.facts = {{{"wrote", 0, {}, {{"height", 20}}}, 1.2},
+                    {{"wrote", 1, {}, {{"height", 20}}}, 1.3},
+                    {{"wrote", 3, {}, {{"height", 20}}}, 1.7}};
+    EXPECT_EQ(only_violation(judge(plain(), record)).at_s, 1.7);
+}
+
+TEST(Judge, a_write_that_was_thrown_away_as_older_is_lost_whatever_came_later) {
+    Record record = clean();
+    record.facts = {{{"dropped", 1, {{"key", "k"}, {"value", "100"}, {"kept", "99"}}}, 1.001}};
+    const Verdict verdict = judge(plain(), record);
+    EXPECT_EQ(verdict.durable, false);
+    EXPECT_EQ(only_violation(verdict).operations.front(), 200U);
+    record.facts[0].texts["kept"] = "101";
+    EXPECT_EQ(judge(plain(), record).durable, true) << "that one really was newer";
+}
+
+TEST(Judge, answers_are_no_liveness_when_no_quorum_is_left) {
+    Record record = clean();
+    record.samples = {{2.0, 1, true, "halted", 0, 0, "", "none", {}}};
+    EXPECT_EQ(judge(plain(), record).live, true);
+    record.samples.push_back({2.5, 2, true, "halted", 0, 0, "", "none", {}});
+    const Verdict verdict = judge(plain(), record);
+    EXPECT_EQ(verdict.live, false);
+    EXPECT_THAT(only_violation(verdict).text, HasSubstr("2 of 4 replicas have halted"));
+}
+
+TEST(Judge, what_did_not_happen_before_a_run_was_stopped_is_no_violation) {
+    Record record = clean();
+    record.operations.resize(100);
+    record.read_back.clear();
+    record.unfinished = true;
+    record.failures = {"it was stopped before its end"};
+    const Verdict verdict = judge(plain(), record);
+    EXPECT_EQ(verdict.outcome, Outcome::inconclusive);
+    EXPECT_TRUE(verdict.violations.empty());
+    EXPECT_FALSE(verdict.live.has_value());
+    EXPECT_EQ(verdict.reasons, record.failures);
+}
+
+TEST(Judge, holds_figures_against_their_bounds_and_does_not_call_a_miss_a_broken_property) {
+    Scenario scenario = plain();
+    scenario.expect.bounds = {{"ops_per_s", 199, 201}, {"p99_ms", {}, 2}, {"view_changes", {}, 0}};
+    EXPECT_EQ(judge(scenario, clean()).outcome, Outcome::as_expected);
+    scenario.expect.bounds = {{"view_changes", 1, {}}, {"p50_ms", {}, 1}};
+    const Verdict verdict = judge(scenario, clean());
+    EXPECT_THAT(verdict.reasons, testing::ElementsAre(HasSubstr("view_changes was 0"), HasSubstr("p50_ms was 2")));
+    EXPECT_EQ(summary_of(verdict), "NOT as expected, though no property is broken");
+}
+
 }  // namespace
 }  // namespace loyal::lab

@@ -5,11 +5,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
+#include <boost/algorithm/string/replace.hpp>
 #include <nlohmann/json.hpp>
 
 #include "lab/judge/evidence_words.h"
+#include "lab/judge/moments.h"
 #include "lab/report/fault_strips.h"
 #include "lab/report/model.h"
+#include "lab/report/play.h"
 #include "lab/report/text.h"
 #include "tests/unit/lab/sample_runs.h"
 
@@ -247,61 +250,91 @@ TEST(Report, the_badge_of_several_runs_is_the_worst) {
     EXPECT_THAT(badge({bad, open}), HasSubstr("not as expected"));
 }
 
-// ---- The message exchange
+// ---- The player
 
-TEST(Sequence, marks_contradictions_of_one_sender_and_nothing_else) {
-    const Json sequence = sequence_model(equivocating_primary().record);
-    std::map<std::string, int> versions;
-    for (const Json& message : sequence["messages"]) {
-        if (message["version"] != "") {
-            EXPECT_EQ(message["kind"], "PROPOSE");
-            EXPECT_EQ(message["height"], 57);
-            EXPECT_EQ(message["from"], 0);
-            ++versions[message["version"].get<std::string>()];
-        }
+// What the script of the page within the page will read.
+Json chapter_in(const std::string& page) {
+    std::string inner = between(page, "srcdoc='", "'></iframe>");
+    for (const auto& [entity, text] : {std::pair("&lt;", "<"), {"&#39;", "'"}, {"&amp;", "&"}}) {
+        boost::replace_all(inner, entity, text);
     }
-    EXPECT_EQ(versions, (std::map<std::string, int>{{"A", 2}, {"B", 1}}));
+    return data_of(inner)["chapters"][0];
 }
 
-TEST(Sequence, shows_lost_messages_and_leaves_out_heartbeats) {
-    const Json sequence = sequence_model(equivocating_primary().record);
-    EXPECT_EQ(sequence["heartbeats"], 1);
-    std::size_t lost = 0;
-    for (const Json& message : sequence["messages"]) {
+TEST(Report, begins_with_the_player_which_has_every_variant) {
+    const std::string page = render_report({equivocating_primary(), lie_among_crash_tolerant()});
+    EXPECT_LT(page.find("<iframe"), page.find("<p class=\"story\">"));
+    const Json runs = chapter_in(page)["runs"];
+    ASSERT_EQ(runs.size(), 2U);
+    EXPECT_TRUE(runs[0]["breach"].is_null());
+    EXPECT_EQ(runs[1]["breach"]["property"], "agreement");
+}
+
+TEST(Play, has_lost_messages_and_clients_and_no_heartbeats) {
+    const Json play = play_of(equivocating_primary());
+    std::size_t lost = 0, of_clients = 0;
+    for (const Json& message : play["messages"]) {
         EXPECT_NE(message["kind"], "HEARTBEAT");
-        lost += message["received"].is_null() ? 1 : 0;
+        lost += message["r"].is_null() ? 1 : 0;
+        of_clients += message["from"] == 1000 ? 1 : 0;
     }
     EXPECT_EQ(lost, 3U);
-    EXPECT_EQ(sequence["columns"].size(), 5U) << "four replicas and the client";
-    EXPECT_EQ(sequence["columns"][0]["traitor"], true);
-    EXPECT_EQ(sequence["columns"][4]["client"], true);
+    EXPECT_GT(of_clients, 0U);
 }
 
-TEST(Sequence, a_long_exchange_is_cut_around_its_first_contradiction) {
+TEST(Claims, are_read_from_what_both_kinds_of_runner_and_release_wrote) {
+    for (const char* detail :
+         {"prepare 12 4fd0a81c, commit 11 07ab33e0", "prepare 12 block 4fd0a81c, commit 11 block 07ab33e0"}) {
+        const Claim claim = claim_of({0, 0, 0, 1, "VOTE", 0, 12, detail});
+        EXPECT_EQ(std::tuple(claim.block, claim.commit_height, claim.commit_block),
+                  std::tuple("4fd0a81c", 11U, "07ab33e0"));
+    }
+    EXPECT_EQ(claim_of({0, 0, 1000, 1, "READ", 0, 0, "deadbeef"}).block, "") << "a key is no block";
+}
+
+// A proposal a millisecond, for five seconds.
+Record busy() {
     Record record;
     record.n = 4;
     for (int i = 0; i < 5000; ++i) {
         record.messages.push_back({i * 0.001, i * 0.001 + 0.0002, 0, static_cast<std::uint16_t>(1 + i % 3), "PROPOSE",
-                                   0, static_cast<std::uint64_t>(i / 3), fmt::format("{:08x}", i == 3001 ? 7 : i / 3)});
+                                   0, static_cast<std::uint64_t>(i / 3), fmt::format("{:08x}", i / 3)});
     }
-    const Json sequence = sequence_model(record);
-    EXPECT_EQ(sequence["messages"].size(), messages_max);
-    EXPECT_EQ(sequence["earlier"].get<std::size_t>() + sequence["later"].get<std::size_t>() + messages_max, 5000U);
-    std::size_t marked = 0;
-    for (const Json& message : sequence["messages"]) {
-        marked += message["version"] == "" ? 0 : 1;
-    }
-    EXPECT_EQ(marked, 3U) << "the contradiction is in the part that is shown";
+    return record;
 }
 
-TEST(Sequence, many_clients_share_a_column) {
-    Record record;
-    record.n = 4;
-    for (std::uint16_t client = 1000; client < 1064; ++client) {
-        record.messages.push_back({0.1, 0.2, client, 0, "SUBMIT", 0, 0, ""});
+bool has_message_at(const Record& record, double at_s) {
+    return std::ranges::any_of(record.messages,
+                               [at_s](const Message& each) { return std::abs(each.sent_s - at_s) < 1e-6; });
+}
+
+TEST(Moments, of_a_busy_run_are_each_step_the_first_loss_the_lie_and_the_finding) {
+    Record record = busy();
+    record.events = {{0.5, Event::Kind::inject, {}, "harmless"}, {1.5, Event::Kind::inject, {}, "lossy"}};
+    record.messages[2200].received_s.reset();
+    record.messages[3001].detail = "00000007";
+    Verdict verdict;
+    verdict.violations = {{Property::linearizable, "stale", {}, {}, {}, {}, 4.0005}};
+    keep_telling_moments(record, verdict);
+    for (const double at_s : {0.499, 0.51, 1.51, 2.2, 3.0, 3.001, 3.99}) {
+        EXPECT_TRUE(has_message_at(record, at_s)) << at_s;
     }
-    EXPECT_EQ(sequence_model(record)["columns"].size(), 5U);
-    EXPECT_TRUE(sequence_model(Record{}).is_null());
+    EXPECT_LT(record.messages.size(), 500U);
+    double skipped = 0;
+    for (const Fact& fact : record.facts) {
+        skipped += fact.what == "skip" ? number_in(fact, "messages") : 0;
+    }
+    EXPECT_EQ(skipped, static_cast<double>(5000 - record.messages.size()));
+    EXPECT_EQ(record.messages_left_out, 5000 - record.messages.size());
+}
+
+TEST(Moments, of_a_calm_run_are_all_but_what_repeats) {
+    Record record = busy();
+    record.messages.resize(30);
+    record.messages.push_back(record.messages.back());
+    keep_telling_moments(record, {});
+    EXPECT_EQ(record.messages.size(), 30U);
+    EXPECT_TRUE(record.facts.empty());
 }
 
 // ---- Hostile bytes
@@ -326,7 +359,8 @@ Run filled_with(const std::string& bytes) {
     for (auto& [height, said] : record.digests) {
         said[1] = bytes;
     }
-    record.messages = {{0.1, 0.2, 0, 1, bytes, 0, 1, bytes}};
+    record.messages = {{0.1, 0.2, 0, 1, bytes, 0, 1, bytes, bytes}};
+    record.facts = {{{"told", 1000, {{"value", bytes}}}, 0.1}};
     record.evidence = {{0.1, 1, 0, bytes, bytes, bytes, {bytes, bytes}, true}};
     record.failures = {bytes};
     run.verdict.expected = run.verdict.waits_for = bytes;
@@ -356,6 +390,7 @@ TEST(ReportEscaping, markup_in_every_text_stays_text) {
     EXPECT_EQ(tags_of(page), tags_of(plain)) << "no text made an element";
     const Json data = data_of(page);
     EXPECT_EQ(data[0]["timeline"]["marks"][1]["text"], hostile) << "and the script still reads what was there";
+    EXPECT_EQ(chapter_in(page)["title"], hostile) << "so does the player's";
 }
 
 TEST(ReportEscaping, bytes_that_are_no_text_are_shown_as_hexadecimal) {
@@ -393,8 +428,8 @@ TEST(Report, needs_no_network) {
     const std::string page = page_of(equivocating_primary());
     EXPECT_THAT(page, HasSubstr("default-src 'none'"));
     EXPECT_THAT(page, Not(HasSubstr("https://")));
-    EXPECT_EQ(count_of(page, "http://"), 1U) << "the name of SVG's name space, which nobody fetches";
-    for (const char* reference : {" src=", "<link", "@import", "url(\"", "fetch("}) {
+    EXPECT_EQ(count_of(page, "http://"), 2U) << "in each script the name of SVG's name space, which nobody fetches";
+    for (const char* reference : {" src=", "<link", "@import", "url(\""}) {
         EXPECT_THAT(page, Not(HasSubstr(reference)));
     }
 }

@@ -6,6 +6,8 @@
 
 #include <set>
 
+#include "lab/plan/edit.h"
+
 namespace loyal::lab {
 namespace {
 
@@ -258,6 +260,98 @@ TEST(ShippedScenarios, a_misspelt_name_gets_a_hint) {
     ASSERT_FALSE(text);
     EXPECT_THAT(text.error().message, HasSubstr("equivocating-primary"));
     EXPECT_TRUE(scenario_text("equivocating-primary"));
+}
+
+std::string step(const std::string& line) {
+    return "[[step]]\nat = 1\n" + line + "\n";
+}
+
+TEST(Scenario, behaviours_that_cannot_be_made_are_refused_before_anything_starts) {
+    EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=0'")), HasSubstr("the traitor itself"));
+    EXPECT_THAT(refusal(step("fault = '0 byzantine mute-to=9'")), HasSubstr("no replica 9"));
+    EXPECT_THAT(refusal(step("fault = '0 byzantine lie-to-clients=alice'")),
+                AllOf(HasSubstr("alice"), HasSubstr("default, lab")));
+    EXPECT_THAT(refusal(step("fault = '0 byzantine censor=client:nobody'")), HasSubstr("nobody"));
+    EXPECT_THAT(refusal(step("fault = '0 byzantine slow-primary=fast'")), HasSubstr("0.8"));
+    (void)read("workload.people = ['Alice']\n" + step("fault = '0 byzantine lie-to-clients=alice slow-primary=0.5'"));
+    // Whose key a traitor has is one.
+    EXPECT_THAT(refusal(step("fault = '0 byzantine collude=3'")), HasSubstr("2 traitors"));
+    EXPECT_THAT(read("cluster.replicas = 7\n" + step("fault = '0 byzantine collude=3'")).traitors(),
+                testing::ElementsAre(0, 3));
+}
+
+TEST(Scenario, timers_are_checked_as_a_cluster_checks_them) {
+    EXPECT_THAT(refusal("[timers]\nheartbeat_ms = 500\n"), AllOf(HasSubstr("line 3"), HasSubstr("progress_min_ms")));
+    EXPECT_THAT(refusal("[timers]\ntenure_ms = 10\n"), HasSubstr("tenure_ms"));
+    EXPECT_THAT(refusal("[timers]\nphi_threshold = 80\n"), HasSubstr("phi_threshold"));
+}
+
+TEST(Scenario, people_run_errands) {
+    const std::string people = "workload.people = ['Ada', 'Ben']\n";
+    const Scenario scenario = read(people + step("ask = 'ben put meeting half past ten'") + step("pause = 'Ada 2s'"));
+    const sim::Errand* put = errand_of(scenario.steps.at(0));
+    EXPECT_EQ(std::tuple(put->client, put->key, put->value), std::tuple(5U, "meeting", "half past ten"));
+    EXPECT_EQ(errand_of(scenario.steps.at(1))->duration_ms, 2'000U);
+    EXPECT_THAT(refusal(people + step("ask = 'cy get k'")), HasSubstr("people = [Ada, Ben]"));
+    EXPECT_THAT(refusal(people + step("ask = 'ada put k'")), HasSubstr("put KEY VALUE"));
+    EXPECT_THAT(refusal("workload.people = ['Ada', 'ADA']\n"), HasSubstr("somebody else"));
+    EXPECT_THAT(refusal("workload.clients = 0\n"), HasSubstr("nobody would ask"));
+}
+
+TEST(Scenario, twins_and_splits_by_view_are_for_the_simulator) {
+    const std::string twins = "runners = ['sim']\ncluster.twins = [0]\n";
+    const Scenario scenario = read(twins + step("split = \"0,1 | 0',2,3 views=1..2 kinds=VOTE\""));
+    const auto& split = std::get<sim::Split>(*scenario.steps.at(0).cue);
+    EXPECT_TRUE(split.parts(0, 2, 1, "VOTE"));
+    EXPECT_FALSE(split.parts(sim::first_twin, 2, 1, "VOTE"));
+    EXPECT_FALSE(split.parts(0, 2, 3, "VOTE"));
+    EXPECT_FALSE(split.parts(0, 2, 1, "PROPOSE"));
+    EXPECT_THAT(refusal(twins + step("split = '0,1 | 2,3'")), HasSubstr("every twin"));
+    EXPECT_THAT(refusal("cluster.twins = [0]\n"), HasSubstr("runners = [\"sim\"]"));
+}
+
+TEST(Edit, that_changes_nothing_gives_every_shipped_scenario_again) {
+    for (const ShippedScenario& shipped : shipped_scenarios()) {
+        Edit edit;
+        for (const Scenario& before : parse_scenario(shipped.text, "x").value().runs()) {
+            const Scenario after = parse_scenario(edited(shipped.text, edit).value(), "x").value();
+            EXPECT_EQ(
+                std::tuple(after.paragraph, after.expect.text, after.times.total(), after.lesson.has_value()),
+                std::tuple(before.paragraph, before.expect.text, before.times.total(), before.lesson.has_value()));
+            EXPECT_TRUE(std::ranges::equal(after.steps, before.steps, [](const Step& a, const Step& b) {
+                return a.at_s == b.at_s && a.text == b.text;
+            })) << shipped.name;
+            ++edit.variant;
+        }
+    }
+}
+
+TEST(Edit, sets_fields_and_words_and_makes_room_for_added_steps) {
+    Edit edit;
+    edit.settings = {
+        {"step.delay", "75ms"}, {"step.slow-primary", "0.5"}, {"step.2.at", "2.5"}, {"timers.heartbeat_ms", "20ms"}};
+    edit.steps = {{7.000001, "kill", "3"}};
+    const std::string text =
+        with(step("net = 'all -> all delay=5ms drop=0.1'") + step("fault = '0 byzantine slow-primary'"));
+    const Scenario scenario = parse_scenario(edited(text, edit).value(), "x").value();
+    EXPECT_THAT(scenario.steps.at(0).text, AllOf(HasSubstr("delay=75ms"), HasSubstr("drop=0.1")));
+    EXPECT_EQ(std::tuple(scenario.steps.at(1).at_s, scenario.steps.at(1).text),
+              std::tuple(2.5, "replica 0: byzantine slow-primary=0.5"));
+    EXPECT_EQ(scenario.steps.at(2).at_s, 7.000001);
+    EXPECT_EQ(scenario.cluster.timers.heartbeat_ms, 20U);
+    EXPECT_GE(scenario.times.total(), 13);
+    edit.settings = {{"step.jitter", "1ms"}};
+    EXPECT_THAT(edited(text, edit).error().message, HasSubstr("no such step has \"jitter\""));
+}
+
+TEST(Axis, is_a_range_or_a_list) {
+    using testing::ElementsAre;
+    EXPECT_THAT(parse_axis("step.delay=0..1s/500ms")->values, ElementsAre("0ms", "500ms", "1000ms"));
+    EXPECT_THAT(parse_axis("step.drop=0..0.3/0.1")->values, ElementsAre("0", "0.1", "0.2", "0.3"));
+    EXPECT_THAT(parse_axis("cluster.replicas=4,7")->values, ElementsAre("4", "7"));
+    for (const char* bad : {"delay", "=1", "a=", "a=1..2", "a=2..1/1", "a=0..1/0", "a=0..1e9/1", "a=0..nan/1"}) {
+        EXPECT_FALSE(parse_axis(bad)) << bad;
+    }
 }
 
 }  // namespace

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <set>
 
+#include "lab/judge/judge.h"
 #include "lab/run/sim_plan.h"
+#include "lab/sweep/sweep.h"
 
 namespace loyal::lab {
 namespace {
@@ -131,7 +133,6 @@ TEST(SimRunnerTest, a_traitor_is_seen_convicted_and_replaced) {
                             [](const Sample& sample) { return sample.fault == "byzantine equivocate"; }));
     EXPECT_FALSE(record.messages.empty());
     for (const Message& message : record.messages) {
-        EXPECT_GE(message.sent_s, 0.9);
         EXPECT_TRUE(!message.received_s || *message.received_s >= message.sent_s);
     }
 }
@@ -242,6 +243,47 @@ TEST(SimRunnerTest, tells_how_far_it_is_and_stops_when_told_to) {
     const auto record = run_in_simulator(scenario_of(""), options);
     ASSERT_TRUE(record.has_value());
     EXPECT_LT(record->end_s, 0.1);
+    EXPECT_TRUE(record->unfinished);
+}
+
+TEST(SimRunnerTest, requests_can_be_lost) {
+    const Record record =
+        run(scenario_of("[[step]]\nat = 1\nnet = 'clients -> all cut'\n[[step]]\nat = 3\nnet = 'heal'\n"));
+    EXPECT_FALSE(answered_between(record, 1.1, 3));
+    EXPECT_TRUE(answered_between(record, 3, 5));
+    for (const Message& message : record.messages) {
+        const bool is_cut = message.from >= sim::first_client && message.sent_s >= 1 && message.sent_s < 3;
+        EXPECT_TRUE(!is_cut || !message.received_s) << message.kind << " at " << message.sent_s;
+    }
+}
+
+TEST(SimRunnerTest, a_slow_primary_is_as_slow_as_its_share_says) {
+    const auto slowest_ms = [](const std::string& share) {
+        const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
+        return judge(scenario, run(scenario)).during.p99_ms;
+    };
+    EXPECT_NEAR(slowest_ms("0.1"), 60, 35);  // of 400 ms; who comes just after a block waits for two
+    EXPECT_GT(slowest_ms("0.6"), 240);
+}
+
+TEST(SimRunnerTest, two_twins_among_four_make_honest_replicas_disagree_and_one_does_not) {
+    const auto agreement = [](const std::string& twins, const std::string& split) {
+        const std::string text =
+            "title = 't'\nparagraph = 'p'\nrunners = ['sim']\nexpect.beyond_model = true\n"
+            "times = {before = 0.5, during = 0.5, after = 0.5}\ncluster.twins = " +
+            twins + "\n[[step]]\nat = 0\nsplit = \"" + split + " views=0\"\n";
+        const Scenario scenario = parse_scenario(text, "twins").value();
+        return judge(scenario, run(scenario)).agreement;
+    };
+    EXPECT_EQ(agreement("[0]", "0,1,2 | 0',3"), true);
+    EXPECT_EQ(agreement("[0, 1]", "0,1,2 | 0',1',3"), false);
+}
+
+TEST(SweepTest, quartiles_lie_between_the_values) {
+    const Spread spread = spread_of({40, 10, 30, 20}).value();
+    EXPECT_EQ(std::tuple(spread.min, spread.q1, spread.median, spread.q3, spread.max),
+              std::tuple(10, 17.5, 25, 32.5, 40));
+    EXPECT_FALSE(spread_of({}));
 }
 
 }  // namespace

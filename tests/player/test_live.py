@@ -1,0 +1,212 @@
+"""Making trouble: clicks, futures, what is saved and shared, and real processes."""
+import json
+import os
+import random
+import signal
+
+import pytest
+from conftest import DESKTOP, PHONE, loyal, serving, soon
+from test_lessons import INSPECTION, card
+
+STEPS = [("kill", "0"), ("pause", "1 1s"), ("clock", "2 offset=-5s"), ("disk", "1 full"), ("lose-disk", "3"),
+         ("net", "0 -> 1,2 cut"), ("net", "clients -> 0 drop=0.5"), ("net", "1 -> clients delay=300ms"),
+         ("fault", "0 byzantine equivocate"), ("ask", "ben put meeting 11:00"), ("pause", "ada 3s")]
+
+
+@pytest.fixture(scope="module")
+def catalogue(server):
+    return server.post("lessons", {})
+
+
+def run_of(server, chapter, clicks=(), **more):
+    return server.post("run", {"name": chapter["name"], "scenario": chapter["text"], "clicks": list(clicks), **more})
+
+
+def do(page, who, button, **choices):
+    clicks = page.js("return lab.future.clicks.length")
+    page.click(f'.card[data-id="{who}"]')
+    page.press("do")
+    for name, value in choices.items():
+        page.js("const e = document.getElementsByName(arguments[0])[0]; e.value = arguments[1];"
+                "e.dispatchEvent(new Event('change'))", name, value)
+    page.press(button)
+    page.until(f"lab.future.clicks.length > {clicks}")
+
+
+def test_it_moves_without_being_asked(page, server):
+    page.open(server.url)
+    page.until("document.querySelector('#air .message')")
+    first = page.js("return document.querySelector('#air .message').getAttribute('transform')")
+    page.until(f"document.querySelector('#air .message')?.getAttribute('transform') !== '{first}'")
+    assert page.js("return performance.getEntriesByType('resource').every((e) => e.name.startsWith(location.origin))")
+
+
+@pytest.mark.parametrize("key, value", STEPS)
+def test_a_step_leaves_the_past_as_it_was(server, catalogue, key, value):
+    def past(run):
+        return ([{**message, "r": None} for message in run["messages"] if message["t"] < 1045],
+                [fact for fact in run["facts"] if fact["t"] < 1045])
+
+    before = run_of(server, catalogue["chapters"][0])
+    after = run_of(server, catalogue["chapters"][0], [{"at": 1045, "key": key, "value": value}])
+    assert len(past(before)[0]) > 10 and past(after) == past(before)
+    assert after["hash"] != before["hash"]
+
+
+def test_every_behaviour_is_offered_and_one_traitor_breaks_nothing_whatever_else_happens(server, catalogue):
+    help_text = loyal("traitor", "--help").stdout
+    dice = random.Random(17)
+    for behaviour in catalogue["behaviours"]:
+        assert behaviour["name"] in help_text
+        if behaviour["hasFriend"]:
+            continue
+        argument = "3" if behaviour["needsReplica"] else behaviour["example"]
+        trouble = [step for step in STEPS if step[0] not in ("fault", "lose-disk")]
+        steps = [("fault", f"{dice.randrange(2)} byzantine {behaviour['name']}{'=' + argument if argument else ''}"),
+                 *dice.sample(trouble, 3)]
+        clicks = [{"at": 900 + 70 * i + dice.randrange(60), "key": k, "value": v} for i, (k, v) in enumerate(steps)]
+        run = run_of(server, catalogue["chapters"][0], clicks)
+        assert (run["breach"], run["outcome"]) == (None, "as-expected"), run["text"]
+
+
+def test_a_click_branches_and_the_saved_file_gives_the_same_run(page, server, tmp_path):
+    page.open(server.url + "/playground/0/0.2")
+    do(page, 1, "Crash")
+    assert "Replica 1 crashes" in page.text("#say") and "dead" in card(page, 1)
+    do(page, 2, "Freeze for 1 s")
+    sentences = " ".join(page.to_the_end())
+    assert "Only 2 of 3 votes. Missing: replica 1 (dead) and replica 2 (frozen)." in sentences
+    assert "Replica 2 wakes up" in sentences and "Ada gets 2 equal answers: saved." in sentences
+    assert page.js(INSPECTION, 2, False) == []
+    saved = page.download("save")
+    verdict = json.loads(loyal("-w", "json", "lab", "run", saved, "--out", tmp_path).stdout)
+    assert verdict["trace_hash"] == page.js("return lab.playback.show.run.hash") and verdict["trace_hash"]
+
+    assert "The first message that differs" in page.text("#futures")
+    page.press("future Without it")
+    assert page.js("return lab.playback.show === lab.earlier[1].show")
+    page.press("undo")
+    page.press("undo")
+    assert page.js("return [lab.future.clicks, lab.earlier]") == [[], []] and "dead" not in page.text("#cast")
+
+
+def test_two_traitors_stop_time_and_the_lab_judges_the_same(page, server, tmp_path):
+    page.open(server.url + "/playground/0/0")
+    do(page, 0, "Betray", behaviour="collude", whom="1")
+    page.to_the_end()
+    assert page.text("#say").startswith("Promise broken") and "because replicas 0 and 1 voted twice" in page.text("#say")
+    assert page.js("return document.querySelectorAll('#ground .cause').length") == 4
+    verdict = json.loads(loyal("-w", "json", "lab", "run", page.download("save"), "--out", tmp_path, code=1).stdout)
+    assert (verdict["verdict"], verdict["agreement"]) == ("violated", False)
+    assert verdict["trace_hash"] == page.js("return lab.playback.show.run.hash")
+
+
+def test_a_line_is_cut_and_what_is_lost_is_drawn(page, server):
+    from selenium.webdriver import ActionChains
+    page.open(server.url + "/playground/0/0")
+    ActionChains(page.driver).move_to_element(page.find('.touch[data-line="0-1"]')).click().perform()
+    page.press("Cut")
+    page.until("lab.future.clicks.length === 2")
+    assert "between replica 0 and replica 1 no longer get through" in page.text("#say")
+    page.js("lab.move((p) => p.go(p.show.flights.find((flight) => flight.r === null).lands - 1))")
+    assert page.js("return document.querySelectorAll('#air .lost').length") > 0
+
+
+def test_what_people_type_stays_text_and_a_shared_page_needs_no_server(page, tmp_path):
+    value = "<i>**a**</script"
+    with serving() as server:
+        page.open(server.url + "/playground/0/1")
+        do(page, 1001, "Write", value=value)
+        sentences = page.to_the_end()
+        picture = page.js("return document.getElementById('cast').innerHTML")
+        shared = page.download("share").rename(tmp_path / "shared.html")
+    assert f"Ben wants “{value}”." in " ".join(sentences).replace("\u2060", "")
+    page.open(shared.as_uri())
+    assert page.to_the_end()[-len(sentences):] == sentences
+    assert page.js("return document.getElementById('cast').innerHTML") == picture
+    assert page.js("return performance.getEntriesByType('resource').length") == 0
+    assert "Save" not in page.text("#tools") and shared.stat().st_size < 200_000
+
+
+@pytest.mark.parametrize("size, scheme", [(DESKTOP, "dark"), (PHONE, "light")])
+def test_seven_replicas_with_two_traitors(page, server, size, scheme):
+    page.open(server.url + "/playground/0/0", size, scheme)
+    page.press("7 replicas")
+    page.until("lab.playback.show.run.n === 7")
+    page.js("lab.move((p) => p.go(0))")
+    do(page, 0, "Betray", behaviour="collude", whom="1")
+    assert page.js(INSPECTION, 12, True) == []
+    assert page.text("#say h2") == "Safe"
+
+
+def test_a_step_that_makes_no_sense_is_said_and_changes_nothing(browser, server):
+    browser.open(server.url + "/playground/0/1")
+    browser.click('.card[data-id="1000"]')
+    browser.press("do")
+    browser.find("input[name=value]").clear()
+    browser.press("Write")
+    soon(lambda: "put KEY VALUE" in browser.text("#notice"), "the remedy")
+    assert browser.js("return lab.future.clicks") == []
+
+
+def test_only_its_own_page_may_ask(server, catalogue):
+    wish = {"name": "x", "scenario": catalogue["chapters"][0]["text"]}
+    assert server.key not in server.ask("")[1]
+    assert server.ask("run", wish)[0] == 200
+    for headers in ({"X-Lab-Key": ""}, {"X-Lab-Key": server.key[:-1]}, {"Origin": "http://other.test"},
+                    {"Host": "other.test"}):
+        assert server.ask("run", wish, **headers)[0] == 403
+    assert server.ask("../CMakeLists.txt")[0] == server.ask("real", wish)[0] == 404
+
+
+@pytest.mark.parametrize("change, status, words", [
+    ({"scenario": "title = 1"}, 422, "line 1"), ({"scenario": "#" * 70_000 + "\ntitle='t'\nparagraph='p'"}, 422, "64 kB"),
+    ({"variant": 3}, 422, "no variant 4"), ({"set": {"cluster.replicas": "10"}}, 422, "at most 7 replicas"),
+    ({"set": {"../x": "1"}}, 422, "nothing of a scenario"), ({"clicks": [{"key": "at", "value": "1"}]}, 422, "no step"),
+    ({"clicks": [{"at": 29_000, "key": "kill", "value": "0"}]}, 422, "30 s"), ({"clicks": 7}, 400, "no request"),
+    ({"clicks": [{"at": 1, "key": "restart", "value": "0"}]}, 422, "nothing ended it"),
+    ({"deep": json.loads("[" * 50 + "]" * 50)}, 400, "too deeply")])
+def test_bad_requests_are_named(server, catalogue, change, status, words):
+    answer = server.ask("run", {"name": "x", "scenario": catalogue["chapters"][0]["text"], **change})
+    assert answer[0] == status and words in answer[1]
+
+
+def test_what_cannot_be_shown_is_refused_at_once(server):
+    assert "give --real" in loyal("lab", "live", "zombie-holder", code=2).stderr
+    assert "leave out --real" in loyal("lab", "live", "twins", "--real", code=2).stderr
+    assert "equivocating-primary" in loyal("lab", "live", "equivocating-primari", code=2).stderr
+    assert "give another" in loyal("lab", "live", "--port", server.root.split(":")[2].strip("/"), code=2).stderr
+
+
+def replicas_in(folder):
+    return [int(file.read_text()) for file in folder.glob("loyal-lab.*/cluster/run/*.pid")]
+
+
+def test_real_processes(page, tmp_path):
+    def shown(who, words):
+        soon(lambda: page.js("lab.move((p) => p.go(Infinity))") or words in card(page, who), f"{words} at {who}")
+
+    with serving("--real", env={**os.environ, "TMPDIR": str(tmp_path)}) as server:
+        page.open(server.url)
+        shown(1001, "read 10:00")
+        assert "real time" in page.text("#clock") and "calendar 10:00" in card(page, 3)
+        assert {"ask", "offer", "vote", "answer", "read", "value"} <= set(
+            page.js("return lab.playback.show.flights.map((flight) => flight.plain)"))
+        do(page, 0, "Crash")
+        shown(1, "leads")
+        do(page, 1000, "Cut")
+        do(page, 1000, "Write", value="12:00")
+        page.until("lab.playback.show.flights.some((flight) => flight.from === 1000 && flight.r === null)")
+        do(page, 1000, "Mend")
+        shown(2, "calendar 12:00")
+        page.press("simulate")
+        page.until("lab.playback.show.run.simulated")
+        soon(lambda: not list(tmp_path.iterdir()), "the end of the processes")
+        page.to_the_end()
+        assert "dead" in card(page, 0) and "calendar 12:00" in card(page, 2)
+
+        page.press("playground")
+        soon(lambda: len(replicas_in(tmp_path)) == 4, "new processes")
+        page.driver.get("about:blank")
+        soon(lambda: not list(tmp_path.iterdir()), "their end with the page")
+        server.process.send_signal(signal.SIGINT)

@@ -1,0 +1,120 @@
+"""Reports, sweeps, and runs that end before their time."""
+import csv
+import json
+import os
+import select
+import signal
+import subprocess
+
+import pytest
+from conftest import DESKTOP, LOYAL, PHONE, loyal, soon
+from test_lessons import INSPECTION
+from test_live import replicas_in
+
+QUICK = "title = 't'\nparagraph = 'p'\ntimes = {before = 0.5, during = 0.3, after = 0.3}\n"
+
+
+def open_report(page, folder, size=DESKTOP):
+    page.open((folder / "report.html").as_uri(), size, player=False)
+    assert page.js("return document.querySelector('iframe').getBoundingClientRect().top") < 200, "the picture is first"
+    assert page.js("return document.documentElement.scrollHeight") < (3500 if size == DESKTOP else 5000)
+    assert page.js("return document.documentElement.scrollWidth <= innerWidth")
+    page.driver.switch_to.frame(page.find("iframe"))
+    page.until("window.lab?.playback !== undefined")
+
+
+@pytest.mark.parametrize("name, sentence, size", [
+    ("equivocating-primary", "Replica 0 lies. It tells", DESKTOP), ("lossy-network", "is lost", PHONE),
+    ("one-traitor-too-many", "turn traitor", DESKTOP), ("liars-of-seven", "traitor", DESKTOP),
+    ("last-write-wins", "5 s behind", PHONE), ("twins", "falls apart", DESKTOP)])
+def test_a_report_plays_the_fault(page, tmp_path, name, sentence, size):
+    verdict = json.loads(loyal("-w", "json", "lab", "run", name, "--sim", "--seed", 1, "--out", tmp_path).stdout)
+    open_report(page, tmp_path, size)
+    broken = [found["at_s"] for found in verdict["violations"] if found["property"] != "live"]
+    assert page.text("#say").startswith("Promise broken") == bool(broken)
+    assert all(at_s > 1.5 for at_s in broken), "nothing is marked before the fault"
+    page.js("lab.move((p) => p.go(0))")
+    assert sentence in " ".join(page.to_the_end())
+    assert page.js(INSPECTION, 25, False) == []
+
+
+def test_a_report_of_real_processes_has_the_clients_and_their_lost_requests(page, tmp_path):
+    (tmp_path / "s.toml").write_text(QUICK + "workload.people = ['Ada']\nexpect.live = 'either'\nstep = [{at = 0.4, ask = "
+                                     "'ada put k v'}, {at = 0.5, net = 'clients -> all cut'}, {at = 0.8, net = 'heal'}]")
+    loyal("lab", "run", tmp_path / "s.toml", "--out", tmp_path)
+    open_report(page, tmp_path)
+    flights = page.js("return lab.playback.show.flights.map((f) => [f.from, f.to, f.r === null])")
+    assert [999, 0, True] in flights and [0, 999, False] in flights and [1004, 0, False] in flights
+    before = (tmp_path / "report.html").read_text()
+    loyal("lab", "report", tmp_path)
+    assert (tmp_path / "report.html").read_text() == before
+
+
+def started(tmp_path, *words):
+    (tmp_path / "temporary").mkdir()
+    return subprocess.Popen([LOYAL, "lab", "run", *words, "--out", tmp_path / "out"], stdout=subprocess.PIPE, text=True,
+                            stderr=subprocess.DEVNULL, env={**os.environ, "TMPDIR": str(tmp_path / "temporary")})
+
+
+def test_nothing_is_left_of_a_lab_that_is_killed(tmp_path):
+    with started(tmp_path, "paused-primary") as lab:
+        soon(lambda: len(list(tmp_path.glob("temporary/*/cluster/data/*/birth"))) == 4, "four replicas")
+        processes = [os.pidfd_open(pid) for pid in replicas_in(tmp_path / "temporary")]
+        lab.kill()
+    soon(lambda: not list((tmp_path / "temporary").iterdir()), "an empty folder")
+
+    assert len(select.select(processes, [], [], 0)[0]) == 4
+
+
+def test_an_interrupted_run_keeps_what_was_finished_and_is_no_violation(tmp_path):
+    (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'first'}, "
+                                     "{name = 'long', times = {after = 300}}, {name = 'third'}]")
+    with started(tmp_path, tmp_path / "s.toml") as lab:
+        soon(lambda: (tmp_path / "out/record-3.json").exists() and replicas_in(tmp_path / "temporary"), "the second")
+        lab.send_signal(signal.SIGINT)
+        said = lab.communicate(timeout=60)[0]
+    assert lab.returncode == 1 and "violated" not in said and "BROKEN" not in said
+    verdict = json.loads((tmp_path / "out/verdict.json").read_text())
+    assert [each["verdict"] for each in verdict["variants"]] == ["as-expected", "inconclusive", "inconclusive"]
+    assert all(each["violations"] == [] for each in verdict["variants"])
+    assert not list((tmp_path / "temporary").iterdir())
+    loyal("lab", "report", tmp_path / "out")
+
+
+def test_a_variant_that_cannot_start_takes_no_other_with_it(tmp_path):
+    (tmp_path / "s.toml").write_text(QUICK + "expect.live = 'either'\nvariant = [{name = 'a', runners = ['sim']}, "
+                                     "{name = 'b', runners = ['sim']}, {name = 'on processes'}]")
+    done = loyal("-w", "json", "lab", "run", tmp_path / "s.toml", "--out", tmp_path, code=1,
+                 env={**os.environ, "TMPDIR": "/proc"})
+    variants = json.loads(done.stdout)["variants"]
+    assert [each["verdict"] for each in variants] == ["as-expected", "as-expected", "inconclusive"]
+    assert "cannot be made" in variants[2]["reasons"][0] and (tmp_path / "report.html").exists()
+
+
+def test_a_sweep_has_the_medians_of_the_runs_that_it_stands_for(page, tmp_path):
+    def scenario(delay, model):
+        (tmp_path / "s.toml").write_text(QUICK + f"expect.live = 'either'\ncluster.fault_model = '{model}'\n"
+                                         f"step = [{{at = 0.4, net = 'all -> all delay={delay} jitter=4ms'}}]")
+        return tmp_path / "s.toml"
+
+    words = ["lab", "sweep", scenario("1ms", "byzantine"), "--set", "step.delay=0..20ms/10ms", "--seeds", 3,
+             "--models", "byzantine,crash", "--csv", tmp_path / "s.csv", "--plot", tmp_path / "s.html"]
+    table = loyal(*words).stdout
+    assert loyal(*words, "--jobs", 1).stdout == table
+    rows = {(row["series"], row["value"]): row for row in csv.DictReader((tmp_path / "s.csv").open())}
+    assert len(rows) == 6
+    alone = sorted(json.loads(loyal("-w", "json", "lab", "run", scenario("10ms", "crash"), "--sim", "--seed", seed,
+                                    "--out", tmp_path).stdout)["phases"]["during"]["p50_ms"] for seed in (1, 2, 3))
+    assert [float(rows["crash", "10ms"][f"p50_ms_{which}"]) for which in ("min", "median", "max")] == pytest.approx(alone)
+    page.open((tmp_path / "s.html").as_uri(), PHONE, player=False)
+    assert page.js("return document.querySelectorAll('figure .line').length") == 12
+    assert page.js("return document.documentElement.scrollWidth <= innerWidth")
+
+
+@pytest.mark.parametrize("words, remedy", [
+    (["--set", "step.delay"], "step.delay=0..200ms/25ms"), (["--set", "step.dorp=1,2"], 'no such step has "dorp"'),
+    (["--set", "timers.heartbeat_ms=50,900"], "heartbeat_ms=900"), (["--csv", "/nowhere/s.csv"], "folder that exists"),
+    (["--models", "paxos"], "byzantine")])
+def test_a_sweep_that_makes_no_sense_runs_nothing(words, remedy):
+    done = loyal("lab", "sweep", "slow-network", "--seeds", 100_000, *words, code=2)
+    assert remedy in done.stderr and done.stdout == ""
