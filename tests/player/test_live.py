@@ -75,7 +75,7 @@ def test_a_click_branches_and_the_saved_file_gives_the_same_run(page, server, tm
     assert "Replica 1 crashes" in page.text("#say") and "dead" in card(page, 1)
     do(page, 2, "Freeze for 1 s")
     sentences = " ".join(page.to_the_end())
-    assert "Only 2 of 3 votes. Missing: replica 1 (dead) and replica 2 (frozen)." in sentences
+    assert "Only 2 of 3 solid votes. Missing: replica 1 (dead) and replica 2 (frozen)." in sentences
     assert "Replica 2 wakes up" in sentences and "Ada gets 2 equal answers: saved." in sentences
     assert page.js(INSPECTION, 2, False) == []
     saved = page.download("save")
@@ -94,7 +94,8 @@ def test_two_traitors_stop_time_and_the_lab_judges_the_same(page, server, tmp_pa
     page.open(server.url + "/playground/0/0")
     do(page, 0, "Betray", behaviour="collude", whom="1")
     page.to_the_end()
-    assert page.text("#say").startswith("Promise broken") and "because replicas 0 and 1 voted twice" in page.text("#say")
+    assert page.text("#say").startswith("Promise broken")
+    assert "because replicas 0 and 1 voted twice" in page.text("#say")
     assert page.js("return document.querySelectorAll('#ground .cause').length") == 4
     verdict = json.loads(loyal("-w", "json", "lab", "run", page.download("save"), "--out", tmp_path, code=1).stdout)
     assert (verdict["verdict"], verdict["agreement"]) == ("violated", False)
@@ -160,7 +161,8 @@ def test_only_its_own_page_may_ask(server, catalogue):
 
 
 @pytest.mark.parametrize("change, status, words", [
-    ({"scenario": "title = 1"}, 422, "line 1"), ({"scenario": "#" * 70_000 + "\ntitle='t'\nparagraph='p'"}, 422, "64 kB"),
+    ({"scenario": "title = 1"}, 422, "line 1"),
+    ({"scenario": "#" * 70_000 + "\ntitle='t'\nparagraph='p'"}, 422, "64 kB"),
     ({"variant": 3}, 422, "no variant 4"), ({"set": {"cluster.replicas": "10"}}, 422, "at most 7 replicas"),
     ({"set": {"../x": "1"}}, 422, "nothing of a scenario"), ({"clicks": [{"key": "at", "value": "1"}]}, 422, "no step"),
     ({"clicks": [{"at": 29_000, "key": "kill", "value": "0"}]}, 422, "30 s"), ({"clicks": 7}, 400, "no request"),
@@ -198,6 +200,7 @@ def test_real_processes(page, tmp_path):
         do(page, 1000, "Write", value="12:00")
         page.until("lab.playback.show.flights.some((flight) => flight.from === 1000 && flight.r === null)")
         do(page, 1000, "Mend")
+        do(page, 1000, "Write", value="12:00")  # she may have given up by now
         shown(2, "calendar 12:00")
         page.press("simulate")
         page.until("lab.playback.show.run.simulated")

@@ -39,8 +39,9 @@ def test_a_report_plays_the_fault(page, tmp_path, name, sentence, size):
 
 
 def test_a_report_of_real_processes_has_the_clients_and_their_lost_requests(page, tmp_path):
-    (tmp_path / "s.toml").write_text(QUICK + "workload.people = ['Ada']\nexpect.live = 'either'\nstep = [{at = 0.4, ask = "
-                                     "'ada put k v'}, {at = 0.5, net = 'clients -> all cut'}, {at = 0.8, net = 'heal'}]")
+    (tmp_path / "s.toml").write_text(
+        QUICK + "workload.people = ['Ada']\nexpect.live = 'either'\nstep = [{at = 0.4, ask = 'ada put k v'}, "
+        "{at = 0.5, net = 'clients -> all cut'}, {at = 0.8, net = 'heal'}]")
     loyal("lab", "run", tmp_path / "s.toml", "--out", tmp_path)
     open_report(page, tmp_path)
     flights = page.js("return lab.playback.show.flights.map((f) => [f.from, f.to, f.r === null])")
@@ -58,7 +59,7 @@ def started(tmp_path, *words):
 
 def test_nothing_is_left_of_a_lab_that_is_killed(tmp_path):
     with started(tmp_path, "paused-primary") as lab:
-        soon(lambda: len(list(tmp_path.glob("temporary/*/cluster/data/*/birth"))) == 4, "four replicas")
+        soon(lambda: len(list(tmp_path.glob("temporary/*/cluster/data/*/running"))) == 4, "four replicas")
         processes = [os.pidfd_open(pid) for pid in replicas_in(tmp_path / "temporary")]
         lab.kill()
     soon(lambda: not list((tmp_path / "temporary").iterdir()), "an empty folder")
@@ -105,7 +106,8 @@ def test_a_sweep_has_the_medians_of_the_runs_that_it_stands_for(page, tmp_path):
     assert len(rows) == 6
     alone = sorted(json.loads(loyal("-w", "json", "lab", "run", scenario("10ms", "crash"), "--sim", "--seed", seed,
                                     "--out", tmp_path).stdout)["phases"]["during"]["p50_ms"] for seed in (1, 2, 3))
-    assert [float(rows["crash", "10ms"][f"p50_ms_{which}"]) for which in ("min", "median", "max")] == pytest.approx(alone)
+    swept = [float(rows["crash", "10ms"][f"p50_ms_{which}"]) for which in ("min", "median", "max")]
+    assert swept == pytest.approx(alone)
     page.open((tmp_path / "s.html").as_uri(), PHONE, player=False)
     assert page.js("return document.querySelectorAll('figure .line').length") == 12
     assert page.js("return document.documentElement.scrollWidth <= innerWidth")

@@ -28,7 +28,7 @@ function ofPerson(world: World, name: string, person: Person): string {
       return `${name} has ${counted(heard, 'answer')} and needs ${String(run.equal)} equal ones: **one may be a lie.**`;
     return heard > 0
       ? `${name} has enough answers.`
-      : `${name} has asked${person.askedAgain ? ' again' : ''}, and hears nothing. **Lost, slow, or dead? From here it all looks the same.**`;
+      : `${name} has asked, and hears nothing. **Lost, slow, or dead? From here it all looks the same.**`;
   }
   const { outcome = '', value = '' } = person.told ?? {};
   if (outcome === 'unknown') return `${name} has given up. **It may be saved, or not, or later.**`;

@@ -175,13 +175,16 @@ class Narrator {
       return entry && entry.height > replica.height ? [{ replica, tally: world.tally(replica, entry) }] : [];
     });
     const best = counts.sort((a, b) => b.tally.size - a.tally.size)[0];
-    if (!best || best.tally.size === 0 || best.tally.size >= world.run.need) return '';
+    if (!best || best.tally.size === 0) return '';
+    const solid = best.tally.size >= world.run.need;
+    const voters = solid ? solidOf(best.tally) : [...best.tally.keys()];
+    if (voters.length >= world.run.need) return '';
     const missing = [...world.replicas.values()].flatMap((other) => {
       const why = this.whySilent(other, best.replica);
-      return best.tally.has(voterOf(other.id)) || why === '' ? [] : [`${replicas([other.id])} (${why})`];
+      return voters.includes(voterOf(other.id)) || why === '' ? [] : [`${replicas([other.id])} (${why})`];
     });
     return missing.length > 0
-      ? ` Only ${String(best.tally.size)} of ${String(world.run.need)} votes. Missing: ${listed(missing)}.`
+      ? ` Only ${String(voters.length)} of ${String(world.run.need)} ${solid ? 'solid ' : ''}votes. Missing: ${listed(missing)}.`
       : '';
   }
 

@@ -48,7 +48,6 @@ export class Person {
   /** What was asked last, and what came of it. */
   errand: FactOf<'asks'> | undefined;
   told: FactOf<'told'> | undefined;
-  askedAgain = false;
   /** Who gave which answer to it. */
   answers = new Map<string, Set<Party>>();
   /** Of the lock that this person believes to hold. */
@@ -157,8 +156,6 @@ export class World {
   // ---- Messages
 
   private send(flight: Flight): void {
-    const person = this.people.get(flight.from);
-    if (person && flight.plain === 'again') person.askedAgain = true;
     const sender = this.replicas.get(flight.from);
     const isVote = flight.kind === 'VOTE';
     if (!sender || flight.refused === true || (!isVote && flight.kind !== 'PROPOSE')) return;
@@ -224,7 +221,7 @@ export class World {
       if (fact.outcome === 'read') person.read = fact.value;
       return;
     }
-    Object.assign(person, { errand: fact, told: undefined, askedAgain: false, answers: new Map() });
+    Object.assign(person, { errand: fact, told: undefined, answers: new Map() });
     const next = this.replicas.get((fact.who - FIRST_CLIENT) % this.run.n);
     if (fact.verb === 'put' && next) {
       this.readings.push({

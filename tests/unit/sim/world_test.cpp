@@ -147,7 +147,7 @@ class Spectator final : public Observer {
     void injected(TimeUs, std::size_t, std::optional<consensus::ReplicaId>) override { ++injections; }
     [[nodiscard]] bool wants_messages(TimeUs) override { return true; }
     void sent(TimeUs, const MessageSeen& message) override {
-        ++messages[message.kind];
+        ++messages[message.gist.kind];
         under_way.insert(message.id);
     }
     void received(TimeUs, std::uint64_t id) override { under_way.erase(id); }
