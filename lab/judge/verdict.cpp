@@ -36,7 +36,8 @@ std::string summary_of(const Verdict& verdict) {
 const Violation* first_breach(const Verdict& verdict) {
     const Violation* first = nullptr;
     for (const Violation& violation : verdict.violations) {
-        if (violation.property != Property::live && (first == nullptr || violation.at_s < first->at_s)) {
+        const bool earlier = first == nullptr || (violation.at_s && (!first->at_s || violation.at_s < first->at_s));
+        if (violation.property != Property::live && earlier) {
             first = &violation;
         }
     }

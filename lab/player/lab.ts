@@ -55,7 +55,8 @@ export class Lab {
     return this.current?.variants[this.variant]?.lesson ?? null;
   }
   get eyes(): Party | null {
-    return this.chosen && !this.doing && !this.asking && this.chosen.to === undefined ? this.chosen.who : null;
+    const beforeAll = this.asking && !this.lesson?.eyes;
+    return this.chosen && !this.doing && !beforeAll && this.chosen.to === undefined ? this.chosen.who : null;
   }
   get isChanged(): boolean {
     return this.future !== undefined && this.future.clicks.length + Object.keys(this.future.set).length > 0;

@@ -87,6 +87,8 @@ def test_why_11_00_did_not_win_stands_on_the_screen(page, server):
 
 
 def test_five_silences_are_one_picture_to_ada(page, server):
+    page.open(f"{server.url}/{lesson(2)}/0")
+    assert page.js("return lab.asking") and not page.js("return document.querySelector('#stage text')")
     pictures, truths = set(), []
     for variant in range(5):
         page.open(f"{server.url}/{lesson(2)}/{variant}/0")

@@ -40,9 +40,9 @@ export function layoutOf(replicas: Party[], people: Party[], width: number, heig
   const narrow = width < 640;
   if (replicas.length === 0) return aroundStore(people, width, height, narrow);
   const size = replicas.length > 7 ? 'dots' : replicas.length > 4 || width < 800 ? 'tight' : 'full';
-  if (size !== 'dots' && width < (replicas.length > 4 ? 810 : 640)) return inRows(replicas, people, width, size);
+  if (size !== 'dots' && width < (replicas.length > 4 ? 785 : 640)) return inRows(replicas, people, width, size);
   const half = { full: 122, tight: 102, dots: 40 }[size];
-  const aside = narrow ? 0 : size === 'full' ? 40 : replicas.length > 4 ? 110 : 150;
+  const aside = narrow ? 0 : size === 'full' ? 40 : replicas.length > 4 ? 80 : 150;
   const tall = narrow ? 520 : height;
   const rx = Math.min(280, (width - aside) / 2 - half - (size === 'full' ? 70 : 0));
   const ry = Math.min(replicas.length > 4 ? 275 : 230, tall / 2 - (narrow ? 80 : 112));
@@ -59,12 +59,9 @@ export function layoutOf(replicas: Party[], people: Party[], width: number, heig
     );
   }
   // Above and below the replica that stands on the left.
+  const far = replicas.length > 4 ? (tall / 2 - 72) / Math.max(ry, 180) : 0.86;
   const spots =
-    replicas.length === 1 && people.length === 1
-      ? [0]
-      : people.length <= 2
-        ? [-0.86, 0.86]
-        : [-1.1, 1.1, -0.62, 0.62, 0];
+    replicas.length === 1 && people.length === 1 ? [0] : people.length <= 2 ? [-far, far] : [-1.1, 1.1, -0.62, 0.62, 0];
   for (const [i, id] of people.entries()) {
     places.set(
       id,

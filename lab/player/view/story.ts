@@ -214,7 +214,7 @@ export function drawStory(lab: Lab, playback: Playback): void {
   refresh(byId('notice'), lab.notice, () => lab.notice);
   const verb = matchMedia('(hover: none)').matches ? 'Tap' : 'Click';
   refresh(byId('eyes'), [lab.eyes, lab.asking, lab.chapter], () =>
-    lab.eyes !== null
+    lab.eyes !== null && !lab.asking
       ? [
           h('span', {}, 'You see only what ', h('b', {}, nameOf(show.run, lab.eyes)), ' sees.'),
           h(

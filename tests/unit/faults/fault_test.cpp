@@ -21,6 +21,8 @@ const std::map<std::string, std::vector<std::string>>& arguments() {
         {"clock-lie", {"+10s", "-1h", "+250ms"}},
         {"corrupt-bits", {"0.001", "1", "1e-6"}},
         {"collude", {"1", "1,3"}},
+        {"slow-primary", {"", "0.8"}},
+        {"last-minute", {"", "0.5"}},
     };
     return all;
 }

@@ -267,7 +267,7 @@ TEST(Report, begins_with_the_player_which_has_every_variant) {
     const Json runs = chapter_in(page)["runs"];
     ASSERT_EQ(runs.size(), 2U);
     EXPECT_TRUE(runs[0]["breach"].is_null());
-    EXPECT_EQ(runs[1]["breach"]["property"], "agreement");
+    EXPECT_EQ(runs[1]["breach"]["property"], "agreement") << "before one whose time is not known";
 }
 
 TEST(Play, has_lost_messages_and_clients_and_no_heartbeats) {
