@@ -5,10 +5,12 @@ that they share. A batch that complains is looked at again in halves: only what 
     script/tidy.py --folder BUILD --tidy clang-tidy --jobs N [--analyzer PATTERN] < files
 
 --analyzer: files whose path matches are read one by one, with the path-sensitive analyzer. Exit 1 with findings.
+A batch without findings is remembered in the user's cache, by all that it includes, its flags and the checks.
 """
 import argparse
 import collections
 import concurrent.futures
+import hashlib
 import json
 import os
 import re
@@ -16,6 +18,8 @@ import shlex
 import subprocess
 import sys
 
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+CLEAN = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "loyalkv", "tidy")
 BATCH = 24
 WITHOUT_ANALYZER = "-clang-analyzer-*"
 OUR_SOURCES = "/(base|crypto|consensus|config|kvstore|wire|faults|client|replica|sim|lab|cli|tests)/[^.]*\\.(h|cpp)$"
@@ -27,6 +31,10 @@ def flags_of(entry):
     out = words.index("-o")
     del words[out : out + 2]
     return tuple(word for word in words if word not in ("-c", entry["file"]))
+
+
+def compiler_of(entry):
+    return shlex.split(entry["command"])[0]
 
 
 def batches_of(files, entries):
@@ -48,6 +56,32 @@ class Tidy:
         command = [self.options.tidy, "-p", self.options.folder, "--quiet", name] + checks
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False)
         return "" if done.returncode == 0 else f"{done.stdout}{name}: clang-tidy ended with {done.returncode}\n"
+
+    def fingerprint(self, compiler, flags, names):
+        """Of everything that decides what clang-tidy says of these files, wherever the tree stands."""
+        source = "".join(f'#include "{name}"\n' for name in names)
+        listed = subprocess.run([compiler, *flags, "-w", "-M", "-x", "c++", "-"], input=source, capture_output=True,
+                                text=True, check=False)
+        if listed.returncode != 0:
+            return None
+        checks = subprocess.check_output([self.options.tidy, "--dump-config", names[0], "--"], text=True)
+        version = subprocess.check_output([self.options.tidy, "--version"], text=True)
+        digest = hashlib.sha256(repr((version, checks, flags, names)).replace(ROOT, "").encode())
+        for name in [__file__, *shlex.split(listed.stdout.replace("\\\n", " "))[1:]]:
+            if name != "<stdin>":
+                with open(name, "rb") as file:
+                    digest.update(hashlib.sha256(file.read()).digest())
+        return digest.hexdigest()
+
+    def style_unless_known(self, number, compiler, flags, names):
+        key = self.fingerprint(compiler, flags, names)
+        if key and os.path.exists(os.path.join(CLEAN, key)):
+            return ""
+        findings = self.style(number, flags, names)
+        if key and not findings and key == self.fingerprint(compiler, flags, names):
+            os.makedirs(CLEAN, exist_ok=True)
+            open(os.path.join(CLEAN, key), "wb").close()
+        return findings
 
     def style(self, number, flags, names):
         """What clang-tidy says of some files, without the analyzer."""
@@ -87,7 +121,8 @@ def main():
     tidy = Tidy(options)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         work = [pool.submit(tidy.single, name, []) for name in analysed]
-        work += [pool.submit(tidy.style, number, *batch) for number, batch in enumerate(batches)]
+        work += [pool.submit(tidy.style_unless_known, number, compiler_of(entries[names[0]]), flags, names)
+                 for number, (flags, names) in enumerate(batches)]
         findings = 0
         for item in concurrent.futures.as_completed(work):
             if item.result():
