@@ -213,3 +213,4 @@ def test_real_processes(page, tmp_path):
         page.driver.get("about:blank")
         soon(lambda: not list(tmp_path.iterdir()), "their end with the page")
         server.process.send_signal(signal.SIGINT)
+    assert [error for error in page.errors() if "/real/now" not in error] == [], "a question may cross their end"
