@@ -41,6 +41,8 @@ class Host {
     // What its data folder has to say.
     [[nodiscard]] config::Birth birth() const;
     [[nodiscard]] bool joins() const { return description_.has_value(); }
+    // It joins, and no handover that it knows of has made it a member.
+    [[nodiscard]] bool is_newcomer() const { return joins() && !last_as(key_.public_key()); }
 
     // What `loyal key next` has put beside the key; looks again. Null: nothing. Valid until the next call.
     [[nodiscard]] const crypto::Identity* next_key();

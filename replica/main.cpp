@@ -224,9 +224,8 @@ int run(const Arguments& arguments) {
     }
     const std::unique_ptr<Operations> operations =
         or_fatal(Operations::start(arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path()}));
-    auto data =
-        or_fatal(loyal::replica::open_data_folder(host.cluster(), host.birth(), host.data(), &operations->audit()),
-                 operations.get());
+    const auto open = host.is_newcomer() ? loyal::replica::open_newcomers_folder : loyal::replica::open_data_folder;
+    auto data = or_fatal(open(host.cluster(), host.birth(), host.data(), &operations->audit()), operations.get());
     if (const auto kept = host.keep(host.cluster().membership()); !kept) {
         end(host, *operations, loyal::replica::fatal_code_of(kept.error().code), kept.error().message);
     }

@@ -489,6 +489,25 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
     return data;
 }
 
+StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, const config::Birth& birth,
+                                              const fs::path& given, ExecutionWitness* witness) {
+    const fs::path path = whole_path(given);
+    std::string why = "it has no birth record";
+    if (const auto born = config::read_birth(path); born || born.error().code != Errc::not_found) {
+        OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
+        if (data.recovered.votes_lost.empty() && !data.recovered.voting.amnesiac) {
+            return data;
+        }
+        why = "its log cannot be trusted";
+    }
+    TRY(move_aside(path, ".damaged"));
+    TRY(create_data_folder(birth, path));
+    OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
+    data.warnings.push_back(path.string() + " was moved to " + path.string() + ".damaged, because " + why +
+                            "; this replica is no member yet, and joins with a new folder");
+    return data;
+}
+
 StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data, bool state_is_whole) {
     const auto begun = std::chrono::steady_clock::now();
     data.warnings.clear();

@@ -63,6 +63,11 @@ struct OpenedData {
 [[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
                                                        const std::filesystem::path& path,
                                                        ExecutionWitness* witness = nullptr);
+// The same for a key that is no member yet. A newcomer that cannot trust its log could never say READY, so its folder
+// is set aside for a new one, whose nonce is new (PROTOCOL.md G9).
+[[nodiscard]] StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, const config::Birth& birth,
+                                                            const std::filesystem::path& path,
+                                                            ExecutionWitness* witness = nullptr);
 // For the next epoch, after every thread that used it has ended in order. With `state_is_whole` log and store stay
 // open, which takes no time that grows with them.
 [[nodiscard]] StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData& data,

@@ -200,11 +200,7 @@ class BitFlips {
             refused_ += ask(victim, true).refused;
         }
         write(rounds_);
-        bool back = true;
-        for (const std::uint16_t victim : victims) {
-            back = wait_until_repaired(victim) && back;
-        }
-        note(back ? fleet_.settle() : "");
+        note(wait_until_repaired() ? fleet_.settle() : "");
         for (const std::uint16_t victim : victims) {
             const Answers answers = ask(victim, true);
             note(answers.refused == 0 ? ""
@@ -243,44 +239,52 @@ class BitFlips {
         return any;
     }
 
-    // It serves, says nothing of damage, and has read all of its log and state again since.
-    [[nodiscard]] bool wait_until_repaired(std::uint16_t victim) {
-        const auto whole = [&] {
-            const auto row = fleet_.status().at(victim);
-            const bool serves = row.is_object() && (row["role"] == "primary" || row["role"] == "backup");
-            return serves && says_nothing_of_damage(row["reasons"]);
-        };
-        const auto rounds = [&] {
-            return std::pair(metric(http_port(victim), "loyal_scrub_rounds_total").value_or(0),
-                             metric(http_port(victim), "loyal_log_scrub_rounds_total").value_or(0));
-        };
+    using Rounds = std::pair<double, double>;  // of the scrubs of state and log
+    [[nodiscard]] Rounds rounds_of(std::uint16_t victim) const {
+        return {metric(http_port(victim), "loyal_scrub_rounds_total").value_or(0),
+                metric(http_port(victim), "loyal_log_scrub_rounds_total").value_or(0)};
+    }
+    [[nodiscard]] bool is_whole(std::uint16_t victim) {
+        const auto row = fleet_.status().at(victim);
+        const bool serves = row.is_object() && (row["role"] == "primary" || row["role"] == "backup");
+        return serves && says_nothing_of_damage(row["reasons"]);
+    }
+
+    // Both have read all of their logs and states once more, serve, and say nothing of damage.
+    [[nodiscard]] bool await_scrub() {
+        std::map<std::uint16_t, Rounds> before;
+        for (const std::uint16_t victim : victims) {
+            before[victim] = rounds_of(victim);
+        }
+        bool back = true;
+        for (const std::uint16_t victim : victims) {
+            const auto done = [&] {
+                const Rounds now = rounds_of(victim);
+                return now.first > before[victim].first + 1 && now.second > before[victim].second + 1 &&
+                       is_whole(victim);
+            };
+            const bool in_time =
+                system_test::eventually([&] { return !fleet_.running(victim) || done(); }, repaired_within);
+            if (!fleet_.running(victim)) {
+                const int exit = fleet_.wait_for_end(victim, 1s);  // what it said is there after that
+                note(fmt::format("replica {} ended with {}: {}", victim, exit, fleet_.last_words(victim)));
+            } else if (!in_time) {
+                const auto row = fleet_.status().at(victim);
+                note(fmt::format("replica {} is not repaired in time: {}", victim,
+                                 row.is_object() ? row["role"].dump() + " " + row["alarms"].dump() : "no answer"));
+            }
+            back = back && in_time && fleet_.running(victim);
+        }
+        return back;
+    }
+
+    [[nodiscard]] bool wait_until_repaired() {
         const auto begun = std::chrono::steady_clock::now();
-        const auto left = [&] {
-            return std::chrono::duration_cast<std::chrono::seconds>(repaired_within -
-                                                                    (std::chrono::steady_clock::now() - begun));
-        };
         bool back = true;
         for (int times = 0; back && times < 2; ++times) {  // the second time with nothing left to be found
-            const auto before = rounds();
-            back = system_test::eventually(
-                [&] {
-                    const auto now = rounds();
-                    return !fleet_.running(victim) || (now.first > before.first + 1 && now.second > before.second + 1);
-                },
-                left());
-            back = back && system_test::eventually([&] { return !fleet_.running(victim) || whole(); }, left());
+            back = await_scrub();
         }
         slowest_s_ = std::max(slowest_s_, seconds_since(begun));
-        if (!fleet_.running(victim)) {
-            const int exit = fleet_.wait_for_end(victim, 1s);  // what it said is there after that
-            note(fmt::format("replica {} ended with {}: {}", victim, exit, fleet_.last_words(victim)));
-            return false;
-        }
-        if (!back) {
-            const auto row = fleet_.status().at(victim);
-            note(fmt::format("replica {} is not repaired in time: {}", victim,
-                             row.is_object() ? row["role"].dump() + " " + row["alarms"].dump() : "no answer"));
-        }
         return back;
     }
 
@@ -309,15 +313,18 @@ class BitFlips {
             fleet_.start(victim);
         }
         note(fleet_.settle());
-        for (std::uint64_t round = 0; round < (settings_.full ? 20U : 2U); ++round) {
-            const std::uint16_t victim = victims[round % std::size(victims)];
-            const Result<std::string> rot = fleet_.control(victim, "disk rot=20");
-            note(rot ? "" : rot.error().message);
-            (void)ask(victim, true);
+        for (std::uint64_t round = 0; round < (settings_.full ? 10U : 1U); ++round) {
+            for (const std::uint16_t victim : victims) {
+                const Result<std::string> rot = fleet_.control(victim, "disk rot=20");
+                note(rot ? "" : rot.error().message);
+                (void)ask(victim, true);
+            }
             write(1'000 + round);
-            note(wait_until_repaired(victim) ? fleet_.settle() : "");
-            note(ask(victim, true).refused == 0 ? "" : "questions are not answered after rot");
-            ++rot_rounds_;
+            note(wait_until_repaired() ? fleet_.settle() : "");
+            for (const std::uint16_t victim : victims) {
+                note(ask(victim, true).refused == 0 ? "" : "questions are not answered after rot");
+                ++rot_rounds_;
+            }
         }
         for (const std::uint16_t victim : victims) {
             damaged_[victim] = rot_rounds_ > 0;

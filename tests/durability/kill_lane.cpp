@@ -19,8 +19,8 @@ namespace {
 constexpr std::size_t workload_operations = 50, workload_keys = 10;
 // What a replica missed that dies while it starts: blocks that the others have, blocks that they forgot.
 constexpr std::size_t missed_starting = 10, missed_fetching = 220;
-// Far more than any point needs: a replica that lags puts more into one call.
-constexpr std::size_t operations_max = 20 * workload_operations;
+// The rarest call is the rename of a new file of the log, once in 4 MiB; a put takes a sector of it at least.
+constexpr std::size_t operations_max = (4U << 20U) / 512;
 // The smallest that the default window allows: every workload contains a checkpoint, with all that it writes.
 constexpr std::uint64_t checkpoint_interval = 32;
 constexpr int exit_io = 69;

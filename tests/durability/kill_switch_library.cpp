@@ -1,5 +1,6 @@
 // Loaded into loyald with LD_PRELOAD: see kill_switch.h. Stands between it (LMDB and libstdc++ included) and the system
-// calls that change or sync a file. Standard output and error, sockets and pipes are left alone.
+// calls that change or sync a file. Standard output and error, sockets and pipes are left alone. So is the record of
+// the clock: a timer writes it and not the workload, and a replica that cannot do so rightly goes on.
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -9,8 +10,11 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <cstdlib>
+#include <span>
+#include <string_view>
 
 #include "tests/durability/kill_switch.h"
 
@@ -44,11 +48,17 @@ KillSwitch* the_switch() {
     }
 }
 
-void name_file(KillSwitch& s, int file) {
+// Cut short if need be, and ended by a zero.
+std::string_view name_file(int file, std::span<char> name) {
     char link[32];
     (void)std::snprintf(link, sizeof link, "/proc/self/fd/%d", file);
-    const ssize_t size = file < 0 ? 0 : ::readlink(link, s.hit_file, sizeof s.hit_file - 1);
-    s.hit_file[size > 0 ? size : 0] = '\0';
+    const ssize_t size = file < 0 ? 0 : ::readlink(link, name.data(), name.size() - 1);
+    name[size > 0 ? static_cast<std::size_t>(size) : 0] = '\0';
+    return name.data();
+}
+
+bool is_clock_record(std::string_view path) {
+    return path.ends_with("/clock.new");
 }
 
 enum class Verdict { go_on, torn, fail, pretend };
@@ -80,7 +90,7 @@ Verdict ask(FileCall call, int file) {
         return Verdict::go_on;
     }
     s->hit_call = call;
-    name_file(*s, file);
+    (void)name_file(file, s->hit_file);
     ++s->hit;
     switch (how) {
         case KillHow::before: die();
@@ -101,7 +111,9 @@ Verdict ask(FileCall call, int file) {
 
 bool is_file(int file) {
     struct stat status {};
-    return file > STDERR_FILENO && ::fstat(file, &status) == 0 && S_ISREG(status.st_mode);
+    char name[PATH_MAX];
+    return file > STDERR_FILENO && ::fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
+           !is_clock_record(name_file(file, name));
 }
 
 ssize_t plain_pwrite(int file, const void* data, std::size_t size, off_t at) {
@@ -214,7 +226,8 @@ int ftruncate64(int file, off64_t size) noexcept {
     return asked_truncate(file, size);
 }
 int rename(const char* from, const char* to) noexcept {
-    return ask(FileCall::call_rename, -1) == Verdict::fail ? -1 : static_cast<int>(::syscall(SYS_rename, from, to));
+    const bool fails = !is_clock_record(from) && ask(FileCall::call_rename, -1) == Verdict::fail;
+    return fails ? -1 : static_cast<int>(::syscall(SYS_rename, from, to));
 }
 
 }  // extern "C"

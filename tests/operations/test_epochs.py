@@ -6,6 +6,7 @@ import shutil
 import signal
 import time
 
+import pytest
 from load import Load
 from rig import Cluster, Running, run, soon
 
@@ -135,6 +136,29 @@ def test_a_newcomer_with_a_second_folder_recovers_before_it_votes(tmp_path, at_e
     assert "--join" in run("loyald --config . --key heir.key --data heir", 5, tmp_path)
     Running(line, tmp_path / "third", at_end).says("another data folder")
     all_vote_in(cluster, 1)
+
+
+@pytest.mark.parametrize("harm", ["stopped while it was born", "log lost"])
+def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_end, cluster, harm):
+    shutil.copy(cluster.folder / "cluster.toml", tmp_path)
+    run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
+    line = "loyald --config . --join heir.toml --key heir.key --data heir"
+    if harm == "log lost":
+        heir = Running(line, tmp_path / "first", at_end)
+        heir.says("event=start")
+        heir.kill()
+        nonce = (tmp_path / "heir/nonce").read_bytes()
+        shutil.rmtree(tmp_path / "heir/log")
+    else:
+        nonce = b""
+        (tmp_path / "heir").mkdir()
+        (tmp_path / "heir/birth.tmp-1-0").write_text("loyal-birth 2\n")
+    heir = Running(line, tmp_path / "second", at_end)
+    heir.says("event=start")
+    cluster.loyal(f"members replace 2 {tmp_path}/heir.toml {WAIT}")
+    all_vote_in(cluster, 1)
+    assert "joins with a new folder" in heir.log.read_text() and "may have forgotten" not in heir.log.read_text()
+    assert (tmp_path / "heir/nonce").read_bytes() != nonce and any((tmp_path / "heir.damaged").iterdir())
 
 
 def test_a_founder_cannot_begin_anew_by_joining(tmp_path):
