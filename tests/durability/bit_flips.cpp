@@ -78,6 +78,7 @@ class BitFlips {
         options.replicas = 5;
         options.fault_model = consensus::FaultModel::crash;
         options.recovery_rotation_ms = rotation_ms;
+        options.history_revisions = limits::history_revisions_min;  // a scrub reads some hundred records a second
         return options;
     }
 

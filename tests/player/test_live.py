@@ -113,6 +113,15 @@ def test_a_line_is_cut_and_what_is_lost_is_drawn(page, server):
     assert page.js("return document.querySelectorAll('#air .lost').length") > 0
 
 
+def test_what_is_no_value_is_not_said_to_be_written(page, tmp_path):
+    (tmp_path / "door.toml").write_text("title = 't'\nparagraph = 'p'\nworkload = {clients = 0, people = ['Ada']}\n"
+                                        "step = [{at = 1, ask = 'ada lock door 9s'}]\n")
+    with serving(tmp_path / "door.toml") as server:
+        page.open(server.url)
+        sentences = " ".join(page.to_the_end())
+    assert "decides about the lock" in sentences and "writes “lock”" not in sentences
+
+
 def test_what_people_type_stays_text_and_a_shared_page_needs_no_server(page, tmp_path):
     value = "<i>**a**</script"
     with serving() as server:

@@ -21,6 +21,18 @@ import {
   voterOf,
 } from './words';
 
+/** What a replica does with a block that holds no value, by the word that it has for that block (`message_gist.cpp`). */
+const DEEDS = new Map([
+  ['read', 'answers the read'],
+  ['delete', 'deletes the key'],
+  ['lease', 'grants the lease'],
+  ['lock', 'decides about the lock'],
+  ['unlock', 'ends the lease'],
+  ['empty', 'goes on to the next block'],
+  ['large', 'carries out the request'],
+  ['other', 'carries out the request'],
+]);
+
 /** A traitor's answer that no honest replica gave. */
 export function isFalseAnswer(world: World, flight: Flight): boolean {
   const lies = /lie-to-clients|wrong-execution|stale-reads/.test(world.replicas.get(flight.from)?.fault ?? '');
@@ -272,7 +284,8 @@ class Narrator {
       return null;
     const tally = world.tally(replica, entry);
     const solid = solidOf(tally);
-    const writes = `**writes ${quoted(entry.label)}.**`;
+    const deed = world.entries.shapeOf(entry.label) ? undefined : DEEDS.get(entry.label);
+    const writes = `**${deed ?? `writes ${quoted(entry.label)}`}.**`;
     if (solid.length >= world.run.need)
       return [
         `${name} counts ${counted(solid.length, 'solid vote')} (${votersInWords(solid, fact.who)}), and ${writes}`,
