@@ -7,7 +7,8 @@ endforeach()
 # loyal_test(NAME SOURCES ... LINK ... LABELS ... LONG ...): a GoogleTest program, registered test by test. Labels are
 # those above. With sanitizers a process takes longer to start than most tests take: there a program runs in a few shards,
 # properties are tried with fewer inputs, and the LONG tests (GoogleTest patterns) are left out: they do the same a
-# thousand times over, which says no more of memory and threads than the short ones and the swarm do.
+# thousand times over, which says no more of memory and threads than the short ones and the swarm do. Without sanitizers
+# they are labelled `sim`, so that `unit` stays quick.
 function(loyal_test name)
     cmake_parse_arguments(ARG "" "" "SOURCES;LINK;LABELS;LONG" ${ARGN})
     list(JOIN ARG_LONG ":" long_tests)
@@ -22,7 +23,11 @@ function(loyal_test name)
         endforeach()
     else()
         list(GET ARG_LABELS 0 stage)  # a list would be taken for further properties
-        gtest_discover_tests(${name} PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+        gtest_discover_tests(${name} TEST_FILTER "*-${long_tests}" PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+        if(ARG_LONG)
+            gtest_discover_tests(${name} TEST_FILTER "${long_tests}" PROPERTIES LABELS sim TIMEOUT 120 DISCOVERY_TIMEOUT 60)
+            add_dependencies(tests_sim ${name})
+        endif()
     endif()
     foreach(label ${ARG_LABELS})
         add_dependencies(tests_${label} ${name})

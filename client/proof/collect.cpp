@@ -49,9 +49,10 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
             settled.reset();
             continue;
         }
-        // Replicas that have just entered an epoch may lack the last commits for a moment, and with them every proof.
+        // Replicas may lack every proof for a moment: the last commits when they have just entered an epoch, the
+        // certificate when the first checkpoint was committed fast (N6).
         settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms));
-        if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
+        if (proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
             return proof;
         }
         std::this_thread::sleep_for(ask_again);

@@ -151,6 +151,12 @@ def test_folders_of_the_last_members_bring_everything_back_and_others_do_not_cou
     assert run(f"loyal --cluster {new.folder} --key {story.folder}/keys/client-default.key get epoch") == "3"
 
 
+def test_the_first_checkpoint_proves_as_soon_as_its_last_write_is_done(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 32")
+    cluster.loyal("shell", stdin="".join(f"put k{i} v{i}\n" for i in range(64)) + "get k1 --proof-state state\n")
+    assert "v1" in cluster.loyal("verify state")
+
+
 @pytest.mark.parametrize("options", ["--replicas 4", "--replicas 3 --fault-model crash"], ids=["byzantine", "crash"])
 def test_proofs_and_backups_go_on_through_changes(tmp_path, at_end, options):
     cluster = Cluster(tmp_path / "cluster", at_end, f"{options} --checkpoint-interval 32")

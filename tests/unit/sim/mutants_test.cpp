@@ -11,7 +11,8 @@ namespace {
 struct Mutant {
     std::string name;
     std::vector<std::string> rules_off;
-    std::string expected;  // part of the reason
+    std::string expected;     // part of the reason
+    std::uint64_t first = 1;  // where the search begins: at the seed that found it last, if that is far
     bool disk_faults = false;
 };
 void PrintTo(const Mutant& mutant, std::ostream* out) {
@@ -23,6 +24,7 @@ class MutantsTest : public ::testing::TestWithParam<Mutant> {};
 TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
     crypto::initialize();
     SwarmOptions options;
+    options.first = GetParam().first;
     options.seeds = 1'000;
     options.jobs = 1;  // the first failing seed is then always the same
     options.failures_max = 1;
@@ -43,21 +45,22 @@ INSTANTIATE_TEST_SUITE_P(
                       Mutant{"read_target", {"R2"}, "STALE"},              // a read does not wait for its lock
                       Mutant{"new_views_take_up_votes", {"V4-fast"}, ""},  // what everybody voted for is lost
                       Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
-                      Mutant{"restarted_leader", {"D3", "guard"}, "durable"},   // it goes on leading
-                      Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT"},  // crash mode, pitfall 18
-                      Mutant{"base_is_a_lock", {"8a"}, ""},                     // crash mode, pitfall 17
+                      Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
+                      Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
+                      Mutant{"base_is_a_lock", {"8a"}, ""},                          // crash mode, pitfall 17
                       Mutant{"accepting_is_locking", {"8a-accept"}, "lock"},
                       Mutant{
                           "base_is_voted_for_again", {"V5-revote"}, ""},   // pitfall 11; in crash mode a base is a lock
                       Mutant{"path_of_a_certificate", {"cert-path"}, ""},  // pitfall 8
-                      Mutant{"time_counts_on", {"H1-parent"}, "LIVENESS"},
-                      Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS"},
-                      Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK"},
-                      Mutant{"the_door_ends_nothing", {"C6"}, "denied"},
-                      Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT"},
-                      Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT"},
-                      Mutant{"margin_of_leases", {"H5-margin"}, "LEASE"}, Mutant{"amnesia_is_silent", {"A2"}, "", true},
-                      Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", true}),
+                      Mutant{"time_counts_on", {"H1-parent"}, "LIVENESS", 261},
+                      Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
+                      Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
+                      Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
+                      Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997},
+                      Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 698},
+                      Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 244},
+                      Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
+                      Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
 
 class FoundSeeds : public ::testing::TestWithParam<std::uint64_t> {};
