@@ -176,17 +176,17 @@ def test_disk_low_then_full(cluster):
 def test_a_full_disk_is_freed_by_deleting(cluster):
     disk = cluster.own.data.parent
     (cluster.app.folder / "value").write_bytes(os.urandom(MIB // 2))
-    for number in range(48):
+    for number in range(64):
         cluster.app.loyal(f"--timeout 60s put logs/{number} @value")
-    rig.soon(lambda: cluster.monitor.query(f"loyal_db_bytes > {24 * MIB}"), "a state on disk")
-    rig.run(f"mount -o remount,size=640M {disk}")
+    rig.soon(lambda: cluster.monitor.query(f"loyal_db_bytes > {32 * MIB}"), "a state on disk")
+    rig.run(f"mount -o remount,size=1G {disk}")
 
     def is_just_too_full():
-        """The limit is an eighth, with what the replica holds back and gives up bit by bit."""
+        """The limit is an eighth, with what the replica holds back: up to 96 MiB since the test before."""
         free, held = shutil.disk_usage(disk).free, (cluster.own.data / "reserve").stat().st_blocks * 512
         with contextlib.suppress(OSError), (disk / "other").open("ab", buffering=0) as other_file:
-            other_file.write(bytes(max(min(free + held - 78 * MIB, free), 0)))
-        return free + held <= 78 * MIB
+            other_file.write(bytes(max(min(free + held - 126 * MIB, free), 0)))
+        return free + held <= 126 * MIB
 
     rig.soon(is_just_too_full, "a full disk")
     cluster.raises("LoyalDiskFull")
