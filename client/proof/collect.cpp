@@ -25,6 +25,7 @@ constexpr auto newer_wait = std::chrono::milliseconds(50);
 
 // For the replicas to say which epoch they are in.
 constexpr std::uint64_t epoch_wait_ms = 1'000;
+constexpr std::uint64_t certificate_wait_ms = 2'000;
 
 consensus::Epoch epoch_of(const client::Client& client) {
     return client.cluster().membership().epoch();
@@ -49,10 +50,9 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
             settled.reset();
             continue;
         }
-        // Replicas may lack every proof for a moment: the last commits when they have just entered an epoch, the
-        // certificate when the first checkpoint was committed fast (N6).
+        // Replicas that have just entered an epoch may lack the last commits for a moment, and with them every proof.
         settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms));
-        if (proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
+        if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
             return proof;
         }
         std::this_thread::sleep_for(ask_again);
@@ -227,6 +227,15 @@ Result<Proof> newest_state_proof(client::Client& client, const config::Cluster& 
     return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
 }
 
+// The block that carries the first checkpoint is committed. If that was fast (N6), its certificate comes a moment
+// later.
+bool is_checkpoint_due(client::Client& client, const config::Cluster& cluster, ByteView key) {
+    kvstore::Range range{Bytes(key.begin(), key.end())};
+    range.keys_only = true;
+    const client::ReadResult read = client.read_sync(range, {.timeout_ms = certificate_wait_ms});
+    return cluster.checkpoint_interval > 0 && read.executed.value >= 2 * cluster.checkpoint_interval;
+}
+
 }  // namespace
 
 Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
@@ -244,7 +253,18 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
                                   std::uint64_t timeout_ms) {
     const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
     return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
-        return newest_state_proof(client, cluster, verifier, key, deadline);
+        const auto is_lacking = [](const Result<Proof>& proof) {
+            return !proof && proof.error().code == Errc::unavailable;
+        };
+        auto proof = newest_state_proof(client, cluster, verifier, key, deadline);
+        if (is_lacking(proof) && is_checkpoint_due(client, cluster, key)) {
+            const auto until = std::min(deadline, Clock::now() + std::chrono::milliseconds(certificate_wait_ms));
+            while (is_lacking(proof) && Clock::now() + ask_again < until) {
+                std::this_thread::sleep_for(ask_again);
+                proof = newest_state_proof(client, cluster, verifier, key, deadline);
+            }
+        }
+        return proof;
     });
 }
 
