@@ -90,6 +90,9 @@ class Page:
         self.driver.get(url)
         if player:
             self.until("window.lab?.playback !== undefined")
+            # Its first picture gives the stage a size, and the frame after that draws all anew.
+            self.driver.execute_async_script(
+                "const frames = (n) => n ? requestAnimationFrame(() => frames(n - 1)) : arguments[0](); frames(4)")
 
     def js(self, script, *arguments):
         return self.driver.execute_script(script, *arguments)
@@ -101,9 +104,17 @@ class Page:
         return soon(lambda: self.driver.find_elements("css selector", selector), selector)[0]
 
     def click(self, selector):
-        element = self.find(selector)
-        self.js("arguments[0].scrollIntoView({block: 'center', inline: 'center'})", element)
-        element.click()
+        """The page may draw it anew between the look and the click, which has then not happened."""
+        from selenium.common.exceptions import StaleElementReferenceException
+
+        def clicked():
+            with contextlib.suppress(StaleElementReferenceException):
+                element = self.find(selector)
+                self.js("arguments[0].scrollIntoView({block: 'center', inline: 'center'})", element)
+                element.click()
+                return True
+
+        soon(clicked, f"a click on {selector}")
 
     def press(self, name):
         self.click(f'button[name="{name}"]')
