@@ -89,7 +89,8 @@ bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<View
     const auto reports = std::count_if(view_changes.begin(), view_changes.end(), [&](const ViewChange& change) {
         return may_report_above(highest, change, window) && change.last_prep.block.height >= base.block.height;
     });
-    return base.view == highest.view && base.block.height > highest.block.height &&
+    // A fast commit needs locks of its own view, so there is none above the genesis lock.
+    return !highest.view.is_genesis() && base.view == highest.view && base.block.height > highest.block.height &&
            static_cast<std::size_t>(reports) + liars >= view_changes.size();
 }
 

@@ -283,6 +283,24 @@ TEST_F(Verifying, new_views) {
     EXPECT_EQ(why_not(signed_again(from_genesis), 1), "");
 }
 
+// Every replica reports a vote above the genesis lock. No certificate shows where these votes belong, so the base
+// cannot be raised, neither to the reported block nor to another one.
+TEST_F(Verifying, a_new_view_on_the_genesis_lock_begins_from_the_genesis_block) {
+    std::vector<ViewChange> changes;
+    for (std::size_t voter = 0; voter < 3; ++voter) {
+        changes.push_back(cluster.view_change(voter, View(1), genesis_lock_of(cluster), {View(0), chain[0]->ref()}));
+    }
+    EXPECT_EQ(why_not(cluster.new_view(1, View(1), changes, genesis_lock_of(cluster)), 1), "");
+    const BlockPtr invented = cluster.block(1, View(1), cluster.genesis(), Hlc(), "invented");
+    for (const BlockRef& base : {invented->ref(), chain[0]->ref()}) {
+        const NewView message = cluster.new_view(1, View(1), changes, {LockView(), base});
+        EXPECT_EQ(why_not(message, 1), "new view whose base is not the one highest lock of its view changes");
+        const auto evidence = evidence_in_refused(*cluster.verifier, message);
+        ASSERT_TRUE(evidence);
+        EXPECT_EQ(evidence->kind, EvidenceKind::bad_new_view);
+    }
+}
+
 TEST_F(Verifying, fetched_blocks) {
     const auto answer = [&] {
         Blocks blocks;
