@@ -415,7 +415,11 @@ Result<void> MessageVerifier::check_blocks(const Blocks& message, Envelopes& env
         return alone ? check_checkpoint(*message.checkpoint) : reject("checkpoint among fetched blocks");
     }
     if (membership_.fault_model == FaultModel::crash) {
-        return {};
+        return message.commit || message.prepare ? reject("certificates do not exist in the crash fault model")
+                                                 : Result<void>();
+    }
+    if (message.commit && message.headers.empty()) {
+        return reject("commit certificate without fetched headers");
     }
     if (!message.headers.empty()) {
         if (!message.commit || message.commit->kind != CertKind::commit ||

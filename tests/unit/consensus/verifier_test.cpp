@@ -301,6 +301,13 @@ TEST_F(Verifying, a_new_view_on_the_genesis_lock_begins_from_the_genesis_block) 
     }
 }
 
+TEST_F(Verifying, a_commit_certificate_needs_the_headers_that_it_certifies) {
+    Blocks answer;
+    answer.commit = certificate(CertKind::commit);
+    answer.commit->votes[0].voter = ReplicaId(4);
+    EXPECT_EQ(why_not(answer, 2), "commit certificate without fetched headers");
+}
+
 TEST_F(Verifying, fetched_blocks) {
     const auto answer = [&] {
         Blocks blocks;
