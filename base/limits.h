@@ -88,7 +88,8 @@ inline constexpr std::size_t bytes_per_ms_min = 4096;
 // ---- Protocol window
 inline constexpr std::uint64_t window_max = 32;  // W; the option window is 1..window_max
 inline constexpr std::uint64_t window_default = 8;
-inline constexpr std::size_t fetch_blocks_max = 64;  // headers in one BLOCKS answer
+inline constexpr std::size_t fetch_blocks_max = 64;           // headers in one BLOCKS answer
+inline constexpr std::size_t fetch_ids_max = 2 * window_max;  // blocks that one FETCH asks for by id
 inline constexpr std::size_t fetch_bytes_max = 3U << 20;
 inline constexpr std::uint64_t view_max = std::uint64_t{1} << 62;
 inline constexpr std::uint64_t height_max = std::uint64_t{1} << 62;

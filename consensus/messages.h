@@ -178,7 +178,7 @@ struct Fetch {  // 10
     enum class What : std::uint8_t { committed = 1, by_id = 2, new_view = 3 };
     What what = What::committed;
     Height from;                      // committed: the first height wanted
-    std::vector<crypto::Digest> ids;  // by_id: at most 2 * window_max
+    std::vector<crypto::Digest> ids;  // by_id: at most limits::fetch_ids_max
 };
 
 // Root of the state after the block of that height (S2).

@@ -1,7 +1,10 @@
-// MessageVerifier: the one door from decoded to Verified (rule N9, pitfall 1). Stateless after construction and
-// thread-safe, so a pool may call it. Checks authorship and signatures, and everything about a message that can be
-// decided without the replica's state: certificate validity (cert_ok), NEWVIEW's set, envelope signatures in a body.
-// In the crash fault model the authenticated link stands in for signatures (PROTOCOL.md §8d).
+// MessageVerifier: the only way from a decoded message to a Verified one (rule N9, pitfall 1). It checks authorship,
+// signatures, and everything else that can be decided without the replica's state: certificates (cert_ok), a NEWVIEW's
+// view changes and base, and the envelope signatures in a body. It does not pass the decoded message on, but builds a
+// new one from the fields that it checked (verifier_messages.cpp).
+//
+// Stateless after construction and thread-safe. In the crash fault model the authenticated connection takes the place
+// of signatures (PROTOCOL.md §8d).
 #pragma once
 
 #include <map>
@@ -71,22 +74,17 @@ class MessageVerifier {
     [[nodiscard]] const Membership& membership() const { return membership_; }
 
  private:
-    // What is left to check of a message's blocks is added to `envelopes`.
-    using Envelopes = std::vector<const Envelope*>;
-    [[nodiscard]] Result<void> check_propose(const Propose& message, ReplicaId from, Envelopes& envelopes) const;
+    class Builder;  // verifier_messages.cpp
+
     [[nodiscard]] Result<void> check_vote(const Vote& vote, bool with_signature) const;
     [[nodiscard]] Result<void> check_certificate(const Certificate& certificate, bool with_signatures) const;
-    [[nodiscard]] Result<void> check_view_change(const ViewChange& message, bool with_certificate) const;
-    [[nodiscard]] Result<void> check_reported_headers(const ViewChange& message) const;
-    [[nodiscard]] Result<void> check_raised_base(const NewView& message, const Lock& highest) const;
-    [[nodiscard]] Result<void> check_blocks(const Blocks& message, Envelopes& envelopes) const;
-    [[nodiscard]] Result<void> check_echo(const Echo& message) const;
-    [[nodiscard]] Result<void> check_recover_ack(const RecoverAck& message) const;
-    [[nodiscard]] bool is_its_leaders(const Block& block) const;
+    [[nodiscard]] Result<void> check_certified_vote(const Certificate& certificate,
+                                                    const std::vector<crypto::Digest>& path_ids,
+                                                    const Vote& vote) const;
+    [[nodiscard]] bool has_primary_signature(const Block& block) const;
     // The view is of an epoch that is over: what was committed there is judged by its members (G11).
     [[nodiscard]] bool is_past(View view) const { return epoch_of(view) < membership_.epoch(); }
     [[nodiscard]] Result<void> check_past_commit(const Certificate& certificate) const;
-    [[nodiscard]] Result<void> check_later(const Block& block, Envelopes& envelopes) const;
 
     const Membership& membership_;
     const crypto::SignatureVerifier& signatures_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 namespace loyal::consensus {
 
@@ -82,6 +83,27 @@ std::optional<Lock> raise_base(const Lock& highest, const std::vector<ViewChange
         }
     }
     return base;
+}
+
+// Includes the reports that lead to another block than the lock's, because a receiver has to see that they do.
+std::vector<Header> headers_of_reports(const Lock& highest, const std::vector<ViewChange>& view_changes,
+                                       const Headers& headers, std::uint64_t window) {
+    std::set<BlockRef> blocks;
+    for (const ViewChange& change : view_changes) {
+        if (!may_report_above(highest, change, window)) {
+            continue;
+        }
+        for (BlockRef at = change.last_prep.block; at.height > highest.block.height;) {
+            blocks.insert(at);
+            at = {at.height.minus(1), headers.at(at.id).parent};
+        }
+    }
+    std::vector<Header> found;
+    found.reserve(blocks.size());
+    for (const BlockRef& block : blocks) {
+        found.push_back(headers.at(block.id));
+    }
+    return found;
 }
 
 bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<ViewChange>& view_changes,

@@ -39,6 +39,10 @@ void add_headers(const ClusterContext& context, const std::vector<Header>& from,
 // none above it. Its view stays that of the lock. Nothing: a header is missing.
 [[nodiscard]] std::optional<Lock> raise_base(const Lock& highest, const std::vector<ViewChange>& view_changes,
                                              const Headers& headers, std::size_t liars, std::uint64_t window);
+// The headers that raise_base reads, by height and id: those from each reported vote down to the height of `highest`.
+// raise_base must have succeeded with the same arguments.
+[[nodiscard]] std::vector<Header> headers_of_reports(const Lock& highest, const std::vector<ViewChange>& view_changes,
+                                                     const Headers& headers, std::uint64_t window);
 // Whether raise_base could say so, for all that the VIEW-CHANGEs tell without headers.
 [[nodiscard]] bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<ViewChange>& view_changes,
                                  std::size_t liars, std::uint64_t window);

@@ -13,10 +13,9 @@ namespace {
 using namespace detail;
 using namespace consensus;
 
-// By id at most 2 * window_max bodies are asked for; a committed range has fetch_blocks_max and an uncommitted tail W.
-constexpr std::size_t fetch_ids_max = 2 * limits::window_max;
+// A committed range has fetch_blocks_max blocks, and an uncommitted tail W.
 constexpr std::size_t blocks_max = limits::fetch_blocks_max + limits::window_max;
-static_assert(fetch_ids_max <= blocks_max);
+static_assert(limits::fetch_ids_max <= blocks_max);
 
 // ---- Encoding
 
@@ -114,7 +113,7 @@ Result<PeerMessage> fetch_from(const v1::Fetch& in) {
     if (!height_ok(in.from())) {
         return malformed("FETCH", "a height out of range");
     }
-    if (in.ids().size() % id_bytes != 0 || in.ids().size() / id_bytes > fetch_ids_max) {
+    if (in.ids().size() % id_bytes != 0 || in.ids().size() / id_bytes > limits::fetch_ids_max) {
         return malformed("FETCH", "a list of ids of " + std::to_string(in.ids().size()) + " bytes");
     }
     Fetch fetch;

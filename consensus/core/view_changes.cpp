@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <set>
 #include <utility>
 
 namespace loyal::consensus {
@@ -186,20 +185,7 @@ std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
 // V4: what everybody's votes may have committed, with the headers that show it.
 void ViewChanges::take_up_votes(NewView& message, const Headers& headers) const {
     const Lock highest = message.base;
-    std::set<BlockRef> shown;
-    for (const ViewChange& change : message.view_changes) {
-        if (!may_report_above(highest, change, setup_.window)) {
-            continue;
-        }
-        // Also those that lead to another block than the lock's: that they do has to be shown.
-        for (BlockRef at = change.last_prep.block; at.height > highest.block.height;) {
-            shown.insert(at);
-            at = {at.height.minus(1), headers.at(at.id).parent};
-        }
-    }
-    for (const BlockRef& block : shown) {
-        message.headers.push_back(headers.at(block.id));
-    }
+    message.headers = headers_of_reports(highest, message.view_changes, headers, setup_.window);
     message.base =
         raise_base(highest, message.view_changes, headers, setup_.quorum.fb, setup_.window).value_or(highest);
 }

@@ -162,7 +162,7 @@ TEST_F(VerifyingRecovery, echoes) {
     EXPECT_EQ(why_not(wrong), "bad signature on a vote");
     wrong = good;
     wrong.vote->voter = ReplicaId(9);
-    EXPECT_EQ(why_not(wrong), "echo of nobody's vote");
+    EXPECT_EQ(why_not(wrong), "vote of an unknown voter");
     wrong = good;
     wrong.vote->voter = ReplicaId(1);  // in another's name
     EXPECT_EQ(why_not(wrong), "bad signature on a vote");
@@ -171,10 +171,10 @@ TEST_F(VerifyingRecovery, echoes) {
     EXPECT_EQ(why_not(wrong), "bad signature on a view change");
     wrong = good;
     wrong.view_change->certificate = commit_of(top);
-    EXPECT_EQ(why_not(wrong), "echo with an attachment");
+    EXPECT_FALSE(std::get<Echo>(*cluster.verifier->verify(wrong, ReplicaId(1)).value()).view_change->has_attachments());
     wrong = good;
     wrong.view_change->voter = ReplicaId(9);
-    EXPECT_EQ(why_not(wrong), "bad signature on a view change");
+    EXPECT_EQ(why_not(wrong), "view change of an unknown voter");
 }
 
 TEST_F(VerifyingRecovery, answers_to_recover) {
@@ -196,10 +196,11 @@ TEST_F(VerifyingRecovery, answers_to_recover) {
     EXPECT_EQ(why_not(wrong), "bad signature on a view change");
     wrong.view_changes[1] = change(2, 3);
     wrong.view_changes[1].certificate = commit_of(top);
-    EXPECT_EQ(why_not(wrong), another);
+    const auto kept = cluster.verifier->verify(wrong, ReplicaId(1)).value();
+    EXPECT_FALSE(std::get<RecoverAck>(*kept).view_changes[1].has_attachments());
     wrong.view_changes[1] = change(2, 3);
     wrong.view_changes[1].voter = ReplicaId(40);
-    EXPECT_EQ(why_not(wrong), another);
+    EXPECT_EQ(why_not(wrong), "view change of an unknown voter");
     RecoverAck forged{7, View(1), new_view(), {}};
     forged.new_view->signature.bytes[0] ^= 1U;
     EXPECT_EQ(why_not(forged), "bad signature on a new view");

@@ -19,6 +19,10 @@ class Verifying : public ::testing::Test {
         const auto verdict = cluster.verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));
         return verdict ? "" : verdict.error().message;
     }
+    template <class Message>
+    [[nodiscard]] Message verified(const Message& message, std::uint16_t from) const {
+        return std::get<Message>(*cluster.verifier->verify(message, ReplicaId(from)).value());
+    }
     [[nodiscard]] std::string why_not(const Certificate& certificate) const {
         const auto verdict = cluster.verifier->check_certificate(certificate);
         return verdict ? "" : verdict.error().message;
@@ -127,13 +131,13 @@ TEST_F(Verifying, certificates) {
     EXPECT_EQ(why_not(broken), "certificate without a quorum");
     broken = certificate();
     broken.votes[2] = broken.votes[1];
-    EXPECT_EQ(why_not(broken), "certificate with a vote of another view, an unknown voter, or twice the same");
+    EXPECT_EQ(why_not(broken), "certificate with a vote of another view, or twice the same voter");
     broken = certificate();
     broken.votes[0] = cluster.vote(0, View(1), chain[2]->ref());
-    EXPECT_EQ(why_not(broken), "certificate with a vote of another view, an unknown voter, or twice the same");
+    EXPECT_EQ(why_not(broken), "certificate with a vote of another view, or twice the same voter");
     broken = certificate();
-    broken.votes[0].voter = ReplicaId(40);
-    EXPECT_EQ(why_not(broken), "certificate with a vote of another view, an unknown voter, or twice the same");
+    broken.votes[0].voter = ReplicaId(4);
+    EXPECT_EQ(why_not(broken), "vote of an unknown voter");
     broken = certificate();
     broken.votes[0].signature.bytes[0] ^= 1U;
     EXPECT_EQ(why_not(broken), "bad signature on a vote");
@@ -195,19 +199,19 @@ TEST_F(Verifying, view_changes) {
     EXPECT_EQ(why_not(broken, 1), "bad signature on a view change");
     broken = change(1, 1);
     broken.certificate.reset();
-    EXPECT_EQ(why_not(broken, 1), "view change whose certificate does not prove its lock");
+    EXPECT_EQ(why_not(broken, 1), "certificate that does not prove its lock");
     EXPECT_EQ(why_not(cluster.view_change(1, View(1), {LockView(View(0)), chain[1]->ref()}, {View(0), chain[2]->ref()},
                                           certificate()),
                       1),
-              "view change whose certificate does not prove its lock");
+              "certificate that does not prove its lock");
     EXPECT_EQ(why_not(cluster.view_change(1, View(1), {LockView(View(0)), {Height(7), chain[0]->id}},
                                           {View(0), chain[2]->ref()}, certificate()),
                       1),
-              "view change whose certificate does not prove its lock");
+              "certificate that does not prove its lock");
     EXPECT_EQ(why_not(cluster.view_change(1, View(1), {LockView(View(0)), chain[0]->ref()}, {View(0), chain[2]->ref()},
                                           certificate(CertKind::commit)),
                       1),
-              "view change whose certificate does not prove its lock");
+              "certificate that does not prove its lock");
     const std::string not_earlier = "view change whose lock is not of an earlier view";
     EXPECT_EQ(why_not(cluster.view_change(1, View(1), {LockView(View(1)), chain[0]->ref()}, {View(0), chain[2]->ref()},
                                           certificate()),
@@ -222,7 +226,7 @@ TEST_F(Verifying, view_changes) {
     EXPECT_EQ(
         why_not(cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), chain[2]->ref()}, certificate()),
                 1),
-        "view change with a certificate that it does not need");
+        "certificate for a lock that needs none");
 }
 
 TEST_F(Verifying, new_views) {
@@ -234,7 +238,7 @@ TEST_F(Verifying, new_views) {
     broken = new_view();
     broken.view_changes.pop_back();
     EXPECT_EQ(why_not(signed_again(broken), 1), "new view without a quorum of view changes");
-    const std::string bad_set = "new view with a view change of another view, an unknown voter, or twice the same";
+    const std::string bad_set = "new view with a view change of another view, or twice the same voter";
     broken = new_view();
     broken.view_changes[2] = broken.view_changes[1];
     EXPECT_EQ(why_not(signed_again(broken), 1), bad_set);
@@ -242,8 +246,8 @@ TEST_F(Verifying, new_views) {
     broken.view_changes[2] = change(2, 2);
     EXPECT_EQ(why_not(signed_again(broken), 1), bad_set);
     broken = new_view();
-    broken.view_changes[2].voter = ReplicaId(50);
-    EXPECT_EQ(why_not(signed_again(broken), 1), bad_set);
+    broken.view_changes[2].voter = ReplicaId(4);
+    EXPECT_EQ(why_not(signed_again(broken), 1), "view change of an unknown voter");
     broken = new_view();
     broken.view_changes[2].signature.bytes[0] ^= 1U;
     EXPECT_EQ(why_not(signed_again(broken), 1), "bad signature on a view change");
@@ -261,7 +265,7 @@ TEST_F(Verifying, new_views) {
     EXPECT_EQ(why_not(signed_again(broken), 1), "new view with too many headers");
     broken = new_view();
     broken.certificate.reset();
-    EXPECT_EQ(why_not(signed_again(broken), 1), "new view whose certificate does not prove its base");
+    EXPECT_EQ(why_not(signed_again(broken), 1), "certificate that does not prove its lock");
     broken = new_view();
     broken.certificate->votes.pop_back();
     EXPECT_EQ(why_not(signed_again(broken), 1), "certificate without a quorum");
@@ -276,11 +280,30 @@ TEST_F(Verifying, new_views) {
     for (ViewChange& each : from_genesis.view_changes) {
         each = cluster.view_change(each.voter.value, View(1), genesis_lock_of(cluster), {View(0), cluster.genesis()});
     }
-    EXPECT_EQ(why_not(signed_again(from_genesis), 1), "new view with a certificate that it does not need");
+    EXPECT_EQ(why_not(signed_again(from_genesis), 1), "certificate for a lock that needs none");
     from_genesis.certificate.reset();
-    EXPECT_EQ(why_not(signed_again(from_genesis), 1), "new view with headers that it does not need");
-    from_genesis.headers.clear();
-    EXPECT_EQ(why_not(signed_again(from_genesis), 1), "");
+    EXPECT_TRUE(verified(signed_again(from_genesis), 1).headers.empty()) << "nothing needs them";
+}
+
+TEST_F(Verifying, a_verified_message_has_no_field_that_was_not_checked) {
+    NewView padded = new_view();
+    padded.headers.push_back(cluster.block(0, View(0), cluster.genesis(), Hlc(), "unrelated")->header);
+    padded.view_changes[0].certificate = Certificate();
+    padded.view_changes[0].headers.resize(1);
+    const NewView kept = verified(padded, 1);
+    EXPECT_EQ(kept.headers, new_view().headers);
+    EXPECT_FALSE(kept.view_changes[0].has_attachments());
+
+    EXPECT_TRUE(verified(Fetch{Fetch::What::committed, Height(7), {chain[0]->id}}, 1).ids.empty());
+    EXPECT_EQ(verified(Fetch{Fetch::What::by_id, Height(7), {chain[0]->id}}, 1).from, Height());
+}
+
+// A replica stores a fetched block and later sends it on by itself, where only the signature vouches for it.
+TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
+    auto forged = std::make_shared<Block>(*chain[0]);
+    forged->signature.bytes[0] ^= 1U;
+    const Blocks answer{{chain[0]->header}, certificate(CertKind::commit), {forged}, {}, {}};
+    EXPECT_EQ(why_not(answer, 2), "fetched block without its leader's signature");
 }
 
 // Every replica reports a vote above the genesis lock. No certificate shows where these votes belong, so the base
@@ -305,7 +328,7 @@ TEST_F(Verifying, a_commit_certificate_needs_the_headers_that_it_certifies) {
     Blocks answer;
     answer.commit = certificate(CertKind::commit);
     answer.commit->votes[0].voter = ReplicaId(4);
-    EXPECT_EQ(why_not(answer, 2), "commit certificate without fetched headers");
+    EXPECT_EQ(why_not(answer, 2), "commit certificate that no fetched header needs");
 }
 
 TEST_F(Verifying, fetched_blocks) {

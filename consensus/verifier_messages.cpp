@@ -1,0 +1,469 @@
+// Builds the verified form of each peer message from the decoded one.
+//
+// Each function takes its message apart with a structured binding and returns a new message. A field therefore reaches
+// the core only through a check or through claimed(), and a field that is added to a message does not compile until it
+// is handled here. Fields that a message has no use for are rejected or left out.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/limits.h"
+#include "consensus/guard.h"
+#include "consensus/verifier.h"
+#include "consensus/view_change_safety.h"
+
+namespace loyal::consensus {
+namespace {
+
+tl::unexpected<Error> rejected(std::string why) {
+    return fail(Errc::unauthentic, std::move(why));
+}
+
+// Marks a field that cannot be verified without state: it is only what the authenticated sender says or asks. Its
+// reader must stay correct for every value that the decoder accepts.
+template <class T>
+T claimed(T value) {
+    return value;
+}
+
+// Non-voters may not take part in consensus (G9, G10). A removed replica serves blocks and state. A learner fetches
+// them, and relays its READY.
+bool non_voter_may_send(const PeerMessage& message, bool was_removed) {
+    const auto is = [&]<class... Kind>() { return (std::holds_alternative<Kind>(message) || ...); };
+    return was_removed ? is.operator()<Heartbeat, Blocks, StateChunk>() : is.operator()<Fetch, StateRequest, Relay>();
+}
+
+// The part of V3 that needs neither the signature nor the attachments.
+Result<void> check_view_change_content(const Membership& membership, const ViewChange& message, const RuleSet& rules) {
+    if (guard("view-change-voter", message.voter.value >= membership.replicas.size())) {
+        return rejected("view change of an unknown voter");
+    }
+    if ((guard("view-change-lock-view", !message.lock.view.before(message.new_view)) && rules.has("V5-lock-view")) ||
+        guard("view-change-epoch", message.new_view <= first_view_of(membership.epoch())) ||
+        guard("view-change-last-vote-view", message.last_prep.view >= message.new_view)) {
+        return rejected("view change whose lock is not of an earlier view");
+    }
+    if (message.lock.view.is_genesis() &&
+        guard("view-change-genesis-lock", message.lock.block != membership.first_block())) {
+        return rejected("view change with a false genesis lock");
+    }
+    return {};
+}
+
+}  // namespace
+
+// Rule V5. Ties at the maximal rank with different ids make the message invalid (E6), never assert.
+Result<void> check_new_view_content(const Membership& membership, const NewView& message, const RuleSet& rules) {
+    const Quorum quorum = membership.quorum();
+    if (guard("new-view-primary", message.leader != leader_of(message.view, quorum.n))) {
+        return rejected("new view not from the leader of its view");
+    }
+    if (guard("new-view-size", message.view_changes.size() > quorum.n)) {
+        return rejected("new view with too many view changes");
+    }
+    std::set<ReplicaId> voters;
+    for (const ViewChange& change : message.view_changes) {
+        if ((guard("new-view-other-view", change.new_view != message.view) && rules.has("V5-view")) ||
+            (guard("new-view-voter-twice", !voters.insert(change.voter).second) && rules.has("V5-distinct"))) {
+            return rejected("new view with a view change of another view, or twice the same voter");
+        }
+        TRY(check_view_change_content(membership, change, rules));
+    }
+    if (guard("new-view-quorum", message.view_changes.size() < quorum.q)) {
+        return rejected("new view without a quorum of view changes");
+    }
+    const auto highest = select_base(message.view_changes, rules);
+    const bool raised = highest && !guard("raised-in-crash-model", membership.fault_model == FaultModel::crash) &&
+                        rules.has("V4-fast") &&
+                        may_be_raised(*highest, message.base, message.view_changes, quorum.fb, membership.window);
+    if (guard("new-view-base", highest != message.base && !raised)) {
+        return rejected("new view whose base is not the one highest lock of its view changes");
+    }
+    return {};
+}
+
+class MessageVerifier::Builder {
+ public:
+    // `later` receives the envelopes of blocks, whose signatures MessageVerifier::go_on checks.
+    Builder(const MessageVerifier& verifier, ReplicaId from, std::vector<const Envelope*>& later)
+        : verifier_(verifier),
+          membership_(verifier.membership_),
+          rules_(verifier.rules_),
+          crash_model_(membership_.fault_model == FaultModel::crash),
+          from_(from),
+          later_(later) {}
+
+    // ---- Normal case
+
+    // The conditions of N3 that need no state.
+    Result<Propose> build(Propose message) {
+        auto& [block, committed] = message;
+        if (guard("proposal-sender", from_ != leader_of(block->header.view, verifier_.quorum_.n))) {
+            return rejected("proposal from a replica that does not lead its view");
+        }
+        if (!crash_model_ && guard("proposal-signature", !verifier_.signature_ok(from_, SignDomain::propose,
+                                                                                 block->id.view(), block->signature))) {
+            return rejected("bad signature on a proposal");
+        }
+        TRY(check_body(*block));
+        return Propose{std::move(block), claimed(committed)};
+    }
+
+    // The connection authenticates a vote. Voter::prove verifies its signature before it goes into a certificate (N9).
+    Result<Vote> build(const Vote& message) const {
+        if (guard("vote-sender", message.voter != from_)) {
+            return rejected("vote in another replica's name");
+        }
+        TRY(verifier_.check_vote(message, !rules_.has("N9-late") && rules_.has("N9")));
+        const auto& [view, prep, com, voter, signature] = message;
+        return Vote{claimed(view), claimed(prep), claimed(com), from_, claimed(signature)};
+    }
+
+    Result<Relay> build(Relay message) const {
+        auto& [envelope] = message;
+        TRY(verifier_.check_authentic(envelope));
+        return Relay{std::move(envelope)};
+    }
+
+    // ---- View change
+
+    // Rule V3.
+    Result<ViewChange> build(ViewChange message) const {
+        if (guard("view-change-sender", message.voter != from_)) {
+            return rejected("view change in another's name");
+        }
+        ViewChange verified = TRY(signed_part(message));
+        verified.certificate = TRY(proof_of(verified.lock, std::move(message.certificate)));
+        verified.headers = TRY(headers_below(verified.last_prep.block, std::move(message.headers)));
+        return verified;
+    }
+
+    // The conditions of V5 that need no state.
+    Result<NewView> build(NewView message) const {
+        TRY(check_new_view_content(membership_, message, rules_));
+        auto& [view, base, view_changes, certificate, leader, signature, headers] = message;
+        if (!crash_model_ &&
+            guard("new-view-signature",
+                  !verifier_.signature_ok(leader, SignDomain::new_view, new_view_content(message), signature))) {
+            return rejected("bad signature on a new view");
+        }
+        NewView verified{view, base, {}, std::nullopt, leader, signature, {}};
+        verified.view_changes = TRY(signed_parts(view_changes));
+        const Lock highest = select_base(verified.view_changes, rules_).value_or(base);
+        verified.certificate = TRY(proof_of(highest, std::move(certificate)));
+        verified.headers = TRY(proof_of_base(verified, highest, headers));
+        return verified;
+    }
+
+    // ---- Catch-up
+
+    static Result<Fetch> build(Fetch message) {
+        auto& [what, from, ids] = message;
+        if (guard("fetch-size", ids.size() > limits::fetch_ids_max)) {
+            return rejected("fetch of too many blocks");
+        }
+        return Fetch{claimed(what), what == Fetch::What::committed ? claimed(from) : Height(),
+                     what == Fetch::What::by_id ? claimed(std::move(ids)) : std::vector<crypto::Digest>()};
+    }
+
+    Result<Blocks> build(Blocks message) {
+        auto& [headers, commit, blocks, prepare, checkpoint] = message;
+        if (guard("blocks-header-count", headers.size() > limits::fetch_blocks_max) ||
+            guard("blocks-body-count", blocks.size() > 2 * limits::fetch_blocks_max)) {
+            return rejected("too many blocks");
+        }
+        Blocks verified;
+        if (checkpoint) {
+            if (guard("checkpoint-alone", !headers.empty() || !blocks.empty() || commit || prepare)) {
+                return rejected("checkpoint among fetched blocks");
+            }
+            // Only the fetched state can confirm `checkpoint->block` beyond its height (S6).
+            TRY(verifier_.check_checkpoint(*checkpoint));
+            verified.checkpoint = std::move(checkpoint);
+            return verified;
+        }
+        const std::set<crypto::Digest> committed = TRY(ids_of_chain(headers));
+        verified.commit = TRY(proof_of_chain(headers, std::move(commit)));
+        verified.headers = std::move(headers);
+        if (prepare) {
+            if (guard("blocks-prepare-kind", prepare->kind != CertKind::prepare) ||
+                guard("blocks-prepare-valid", !verifier_.check_certificate(*prepare))) {
+                return rejected("fetched blocks with a bad prepare certificate");
+            }
+            verified.prepare = std::move(prepare);
+        }
+        for (BlockPtr& block : blocks) {
+            TRY(check_fetched(*block, committed.contains(block->id)));
+            verified.blocks.push_back(std::move(block));
+        }
+        return verified;
+    }
+
+    // ---- Recovery of lost votes
+
+    // The statements are meant to be the receiver's own; the core checks that they are.
+    Result<Echo> build(Echo message) const {
+        auto& [vote, view_change, settings] = message;
+        Echo verified{std::nullopt, std::nullopt, claimed(std::move(settings))};
+        if (vote) {
+            TRY(verifier_.check_vote(*vote, true));
+            verified.vote = vote;
+        }
+        if (view_change) {
+            verified.view_change = TRY(signed_part(*view_change));
+        }
+        return verified;
+    }
+
+    Result<RecoverAck> build(RecoverAck message) const {
+        auto& [nonce, proven, new_view, view_changes] = message;
+        RecoverAck verified{claimed(nonce), proven, std::nullopt, {}};
+        if (new_view) {
+            if (guard("recover-ack-two-proofs", !view_changes.empty()) ||
+                guard("recover-ack-new-view", new_view->view != proven)) {
+                return rejected("recover ack that proves another view");
+            }
+            verified.new_view = TRY(build(std::move(*new_view)));
+            return verified;
+        }
+        if (view_changes.empty()) {
+            if (guard("recover-ack-without-proof", proven != first_view_of(membership_.epoch()))) {
+                return rejected("recover ack without a proof");
+            }
+            return verified;
+        }
+        if (guard("recover-ack-count", view_changes.size() != verifier_.quorum_.w)) {
+            return rejected("recover ack without enough view changes");
+        }
+        std::set<ReplicaId> voters;
+        for (const ViewChange& change : view_changes) {
+            if (guard("recover-ack-view", change.new_view < proven) ||
+                guard("recover-ack-voter-twice", !voters.insert(change.voter).second)) {
+                return rejected("recover ack that proves another view");
+            }
+        }
+        verified.view_changes = TRY(signed_parts(view_changes));
+        return verified;
+    }
+
+    static Result<Recover> build(Recover message) {
+        const auto [nonce] = message;
+        return Recover{claimed(nonce)};
+    }
+
+    // ---- State transfer: the fetcher verifies each chunk against the certified root (S6)
+
+    static Result<StateRequest> build(StateRequest message) {
+        auto& [checkpoint, part, index, names, count] = message;
+        if (guard("state-request-size", names.size() > limits::state_names_max)) {
+            return rejected("request for too many records");
+        }
+        return StateRequest{claimed(checkpoint), claimed(part), claimed(index), claimed(std::move(names)),
+                            claimed(count)};
+    }
+
+    static Result<StateChunk> build(StateChunk message) {
+        auto& [checkpoint, part, index, available, content] = message;
+        return StateChunk{claimed(checkpoint), claimed(part), claimed(index), claimed(available),
+                          claimed(std::move(content))};
+    }
+
+    // ---- Messages that only describe their sender
+
+    static Result<Heartbeat> build(const Heartbeat& message) {
+        const auto& [entered, promised, committed, prepared, hears, part, execution_rules] = message;
+        return Heartbeat{claimed(entered), claimed(promised), claimed(committed),      claimed(prepared),
+                         claimed(hears),   claimed(part),     claimed(execution_rules)};
+    }
+
+    static Result<PreVote> build(PreVote message) {
+        const auto [new_view] = message;
+        return PreVote{claimed(new_view)};
+    }
+
+    static Result<PreVoteGrant> build(PreVoteGrant message) {
+        const auto [new_view] = message;
+        return PreVoteGrant{claimed(new_view)};
+    }
+
+    static Result<ClockProbe> build(ClockProbe message) {
+        const auto [sent_us] = message;
+        return ClockProbe{claimed(sent_us)};
+    }
+
+    static Result<ClockAnswer> build(ClockAnswer message) {
+        const auto [probe_us, received_us, sent_us] = message;
+        return ClockAnswer{claimed(probe_us), claimed(received_us), claimed(sent_us)};
+    }
+
+ private:
+    // A primary's pool holds each envelope once. Blocks of execution rules 0 were not held to that.
+    Result<void> check_body(const Block& block) {
+        std::set<crypto::Digest> seen;
+        for (const Envelope& envelope : block.envelopes) {
+            const bool again = !seen.insert(envelope.digest).second;
+            if (guard("envelope-twice", again && block.header.execution_rules >= 1) && rules_.has("N3-equal")) {
+                return rejected("block with the same envelope twice");
+            }
+            if (!crash_model_) {
+                later_.push_back(&envelope);
+            }
+        }
+        return {};
+    }
+
+    // A commit certificate vouches for the body of a block, but not for the primary's signature, which no hash covers.
+    // That signature is stored and sent on, so it has to be good even on a committed block.
+    Result<void> check_fetched(const Block& block, bool is_committed) {
+        if (crash_model_) {
+            return {};
+        }
+        if (guard("fetched-signature", !verifier_.has_primary_signature(block))) {
+            return rejected("fetched block without its leader's signature");
+        }
+        return is_committed ? Result<void>() : check_body(block);
+    }
+
+    // Returns the view change without its attachments, which its signature does not cover.
+    Result<ViewChange> signed_part(const ViewChange& message) const {
+        const auto& [new_view, lock, last_prep, voter, signature, certificate, headers] = message;
+        TRY(check_view_change_content(membership_, message, rules_));
+        if (!crash_model_ &&
+            guard("view-change-signature",
+                  !verifier_.signature_ok(voter, SignDomain::view_change, view_change_content(message), signature))) {
+            return rejected("bad signature on a view change");
+        }
+        return ViewChange{new_view, lock, last_prep, voter, signature, std::nullopt, {}};
+    }
+
+    Result<std::vector<ViewChange>> signed_parts(const std::vector<ViewChange>& messages) const {
+        std::vector<ViewChange> verified;
+        verified.reserve(messages.size());
+        for (const ViewChange& message : messages) {
+            ViewChange change = TRY(signed_part(message));
+            verified.push_back(std::move(change));
+        }
+        return verified;
+    }
+
+    // Returns the prepare certificate that proves `lock`, or nullopt for a lock that needs none.
+    Result<std::optional<Certificate>> proof_of(const Lock& lock, std::optional<Certificate> certificate) const {
+        if (crash_model_ || lock.view.is_genesis()) {
+            if (guard("lock-needs-no-certificate", certificate.has_value())) {
+                return rejected("certificate for a lock that needs none");
+            }
+            return std::nullopt;
+        }
+        if (guard("lock-without-certificate", !certificate) ||
+            guard("lock-certificate-kind", certificate->kind != CertKind::prepare) ||
+            guard("lock-certificate-view", !lock.view.is(certificate->view)) ||
+            guard("lock-certificate-height", certificate->target.height != lock.block.height) ||
+            guard("lock-certificate-block", header_id(membership_.context, certificate->target) != lock.block.id)) {
+            return rejected("certificate that does not prove its lock");
+        }
+        TRY(verifier_.check_certificate(*certificate));
+        return certificate;
+    }
+
+    // Returns `headers` if they are the chain from `top` downwards.
+    Result<std::vector<Header>> headers_below(BlockRef top, std::vector<Header> headers) const {
+        if (guard("reported-header-count",
+                  headers.size() > (crash_model_ ? 0 : votes_above_lock_max(membership_.window)))) {
+            return rejected("view change with too many headers");
+        }
+        for (const Header& header : headers) {
+            if (guard("reported-header-height", header.height != top.height) ||
+                guard("reported-header-id", header_id(membership_.context, header) != top.id)) {
+                return rejected("view change with headers that do not lead to its last vote");
+            }
+            top = {top.height.minus(1), header.parent};
+        }
+        return headers;
+    }
+
+    // Rule V4: recomputes the base from the signed view changes, and returns the headers that this needed. The base can
+    // be above the highest lock only if that lock's block allows fast commits.
+    Result<std::vector<Header>> proof_of_base(const NewView& message, const Lock& highest,
+                                              const std::vector<Header>& given) const {
+        const std::uint64_t window = membership_.window;
+        if (guard("new-view-header-count", given.size() > verifier_.quorum_.n * votes_above_lock_max(window))) {
+            return rejected("new view with too many headers");
+        }
+        if (!message.certificate || !may_hide_fast_commits(message.certificate->target, rules_)) {
+            if (guard("base-without-fast-commits", message.base != highest)) {
+                return rejected("new view whose base no certificate proves");
+            }
+            return std::vector<Header>();
+        }
+        Headers headers;
+        add_headers(membership_.context, given, headers);
+        if (guard("base-recomputed",
+                  raise_base(highest, message.view_changes, headers, verifier_.quorum_.fb, window) != message.base)) {
+            return rejected("new view whose base is not the one that its view changes lead to");
+        }
+        return headers_of_reports(highest, message.view_changes, headers, window);
+    }
+
+    Result<std::set<crypto::Digest>> ids_of_chain(const std::vector<Header>& headers) const {
+        std::set<crypto::Digest> ids;
+        for (std::size_t i = 0; i < headers.size(); ++i) {
+            const crypto::Digest id = header_id(membership_.context, headers[i]);
+            if (i + 1 < headers.size() &&
+                (guard("fetched-header-parent", headers[i + 1].parent != id) ||
+                 guard("fetched-header-height", headers[i + 1].height != headers[i].height.next()))) {
+                return rejected("fetched headers are not hash-linked");
+            }
+            ids.insert(id);
+        }
+        return ids;
+    }
+
+    // Returns the commit certificate of the last header, or nullopt if the headers need none.
+    Result<std::optional<Certificate>> proof_of_chain(const std::vector<Header>& headers,
+                                                      std::optional<Certificate> commit) const {
+        if (crash_model_ || headers.empty()) {
+            if (guard("commit-not-needed", commit.has_value())) {
+                return rejected("commit certificate that no fetched header needs");
+            }
+            return std::nullopt;
+        }
+        if (guard("fetched-without-certificate", !commit) ||
+            guard("fetched-certificate-kind", commit->kind != CertKind::commit) ||
+            guard("fetched-certificate-target", commit->target != headers.back())) {
+            return rejected("fetched headers without their commit certificate");
+        }
+        TRY(verifier_.check_certificate(*commit));
+        return commit;
+    }
+
+    const MessageVerifier& verifier_;
+    const Membership& membership_;
+    const RuleSet& rules_;
+    const bool crash_model_;
+    const ReplicaId from_;
+    std::vector<const Envelope*>& later_;
+};
+
+Result<MessageVerifier::Checking> MessageVerifier::begin(PeerMessage message, ReplicaId from) const {
+    if (from.value >= quorum_.n &&
+        (guard("sender-known", from.value >= places_max) ||
+         guard("sender-votes", !non_voter_may_send(message, from.value < membership_.first_newcomer())))) {
+        return rejected("sender is not a replica of this cluster");
+    }
+    Checking checking;
+    Builder builder(*this, from, checking.envelopes_);
+    // Blocks are shared and do not move, so the pointers to their envelopes stay valid.
+    const auto build = [&builder](auto& decoded) -> Result<PeerMessage> {
+        return TRY(builder.build(std::move(decoded)));
+    };
+    checking.message_ = TRY(std::visit(build, message));
+    return checking;
+}
+
+Result<void> MessageVerifier::check_new_view(const NewView& message) const {
+    std::vector<const Envelope*> no_envelopes;
+    TRY(Builder(*this, message.leader, no_envelopes).build(message));
+    return {};
+}
+
+}  // namespace loyal::consensus
