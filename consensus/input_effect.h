@@ -24,6 +24,10 @@ struct Submitted {  // an admitted envelope that a client sent to this replica
     crypto::Verified<Envelope> envelope;
     std::optional<ReplicaId> relayed_by = {};  // or to this one, which handed it over (C2)
 };
+struct Readmitted {  // the response to a Readmit effect
+    crypto::Digest envelope;
+    bool accepted = false;
+};
 struct Transfer {  // a further part of a long message of that peer arrived
     ReplicaId from;
 };
@@ -57,8 +61,8 @@ struct LogDamaged {
 // No more inputs wait. The core now writes what it decided (one Persist) and proposes if it may (rule N8).
 struct EndOfBatch {};
 
-using Input = std::variant<Received, Submitted, Transfer, Tick, ClockReading, Persisted, Executed, CheckpointReady,
-                           StateLost, LogDamaged, EndOfBatch>;
+using Input = std::variant<Received, Submitted, Readmitted, Transfer, Tick, ClockReading, Persisted, Executed,
+                           CheckpointReady, StateLost, LogDamaged, EndOfBatch>;
 
 // ---- Durable records
 // Voting state (`vs`). Written whole whenever any part changed.
@@ -112,6 +116,10 @@ struct Send {
 struct Execute {  // committed blocks, in height order, each exactly once per run of the process
     BlockPtr block;
 };
+// C2: run admission again for an envelope in the pool, on the state as it is executed now, and respond with Readmitted.
+struct Readmit {
+    Envelope envelope;
+};
 struct ServeCommitted {  // answer a Fetch{committed} from the durable log
     ReplicaId to;
     Height from;
@@ -141,8 +149,8 @@ struct ViewEntered {
 struct Trace {  // worth a line in the log
     std::string text;
 };
-using Effect =
-    std::variant<Persist, Send, Execute, ServeCommitted, Stable, FetchState, Accuse, Rejected, ViewEntered, Trace>;
+using Effect = std::variant<Persist, Send, Execute, Readmit, ServeCommitted, Stable, FetchState, Accuse, Rejected,
+                            ViewEntered, Trace>;
 using Effects = std::vector<Effect>;
 
 // What a restarted replica reads back from its log and its executed state.

@@ -81,6 +81,7 @@ void Core::Conductor::dispatch(const Input& input) {
     std::visit(Overloaded{
                    [&](const Received& received) { on_received(received.from, *received.message); },
                    [&](const Submitted& submitted) { on_submitted(*submitted.envelope, submitted.relayed_by); },
+                   [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
                    [&](const Transfer& transfer) { on_transfer(transfer.from); },
                    [&](const Tick&) { on_tick(); },
                    [&](const ClockReading& reading) { wall_ms_ = std::max(wall_ms_, reading.wall_ms); },

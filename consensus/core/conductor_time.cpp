@@ -36,8 +36,16 @@ void Core::Conductor::relay_envelopes() {
     }
     const std::uint64_t patience = pacemaker_.relay_ticks(tick_);
     const std::uint64_t again = pacemaker_.relay_again_ticks(voter_.entered());
-    for (Envelope& envelope : proposals_.to_relay(tick_, patience, again)) {
+    EnvelopePool::Due due = proposals_.to_relay(tick_, patience, again);
+    for (Envelope& envelope : due.relay) {
         out_.send(voter_.leader(), Relay{std::move(envelope)});
+    }
+    for (Envelope& envelope : due.readmit) {
+        if (serving()) {
+            out_.emit(Readmit{std::move(envelope)});
+        } else {
+            proposals_.readmitted({envelope.digest, false}, tick_);  // admission would refuse it as well
+        }
     }
 }
 
@@ -75,6 +83,8 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.left_out_since = proposals_.pool().left_out_since();
     facts.catches_up =
         lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
+    facts.executing =
+        executed < chain_.committed().height && !checkpoints_.state_lost() && setup_.rules.has("T1-executing");
     facts.may_ask_again = view_changes_.may_ask_again(tick_);
     return facts;
 }

@@ -1,6 +1,7 @@
 #include "consensus/core/envelope_pool.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace loyal::consensus {
 namespace {
@@ -46,7 +47,8 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
     }
     Entry entry;
     entry.envelope = envelope;
-    entry.arrived_tick = entry.here_tick = tick;
+    entry.arrived_tick = entry.here_tick = entry.timed_from = entry.admitted_tick = tick;
+    entry.admitted_after = blocks_executed_;
     if (at_leader) {
         entry.at_leader_tick = tick;
     }
@@ -108,6 +110,7 @@ void EnvelopePool::remove(Place place) {
 }
 
 void EnvelopePool::executed(const Block& block, bool by_sequence) {
+    ++blocks_executed_;
     for (const Envelope& done : block.envelopes) {
         const auto session = by_session_.find({done.client, done.session});
         if (session == by_session_.end()) {
@@ -144,8 +147,8 @@ void EnvelopePool::expire(Hlc committed) {
 }
 
 // What no block holds yet: the first of each client, then the second of each, and so on; clients in the order of their
-// first. No more of them than a block may hold.
-std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns() const {
+// first. Stops at the end of the turn in which `most` is reached.
+std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most) const {
     std::vector<std::vector<const Entry*>> queues;
     std::map<ClientId, std::size_t> places;
     std::size_t found = 0;
@@ -158,13 +161,13 @@ std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns() const {
             queues.emplace_back();
         }
         queues[place].push_back(&entry);
-        if (++found == limits::block_envelopes_max && shares_.size() == 1) {
+        if (++found == most && shares_.size() == 1) {
             break;
         }
     }
     std::vector<const Entry*> order;
-    order.reserve(std::min(found, limits::block_envelopes_max));
-    for (std::size_t turn = 0; order.size() < std::min(found, limits::block_envelopes_max); ++turn) {
+    order.reserve(std::min(found, most));
+    for (std::size_t turn = 0; order.size() < std::min(found, most); ++turn) {
         for (const auto& queue : queues) {
             if (turn < queue.size()) {
                 order.push_back(queue[turn]);
@@ -178,7 +181,7 @@ std::vector<Envelope> EnvelopePool::next_batch() const {
     std::vector<Envelope> batch;
     std::size_t bytes = 0;
     std::size_t operations = 0;
-    for (const Entry* entry : in_turns()) {
+    for (const Entry* entry : in_turns(limits::block_envelopes_max)) {
         const std::size_t size = 4 + entry->envelope.bytes.size();
         if (!batch.empty() && bytes + size > limits::body_bytes_target) {
             break;
@@ -193,41 +196,78 @@ std::vector<Envelope> EnvelopePool::next_batch() const {
     return batch;
 }
 
-// Links break, so what is still missing later is handed over again. A long envelope that finds no room keeps back all
-// that is new, or smaller ones would take what becomes free before it, for ever.
-std::vector<Envelope> EnvelopePool::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
-                                             bool bounded, std::size_t bytes_per_tick) {
+// The primary admits a relayed envelope by its own state, and any executed block can change that verdict: a client may
+// acknowledge or reuse the sequence numbers, or be removed. A backup must not wait for what the primary has to refuse.
+bool EnvelopePool::needs_readmission(const Entry& entry, std::uint64_t tick, const RelayPolicy& policy) const {
+    return policy.admission_lasts && entry.admitted_after != blocks_executed_ &&
+           tick - entry.admitted_tick >= *policy.admission_lasts;
+}
+
+// Connections break, so an envelope that is still missing later is relayed again. A large envelope that exceeds the
+// capacity holds back all new ones behind it; otherwise smaller ones could take the free capacity for ever.
+EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& policy) {
     Share open;
+    std::size_t operations = 0;
+    const auto reserve = [&](const Envelope& envelope) {
+        open.add(envelope);
+        operations += envelope.count;
+    };
     for (const Entry& entry : entries_) {
         if (entry.at_leader_tick) {
-            open.add(entry.envelope);
+            reserve(entry.envelope);
         }
     }
-    std::vector<Envelope> due;
+    Due due;
     bool full = false;
-    for (Entry& entry : entries_) {
-        const std::uint64_t since = entry.at_leader_tick ? entry.relayed_tick : entry.here_tick;
-        const std::uint64_t transfer = entry.envelope.bytes.size() / bytes_per_tick;
-        if (entry.in_chain || tick - since < (entry.at_leader_tick ? again : patience) + transfer) {
-            continue;
-        }
-        if (due.size() == relays_at_once_max) {
-            break;
-        }
-        if (!entry.at_leader_tick) {
-            full = full || !open.has_room(entry.envelope, relayed_envelopes_max, relayed_bytes_max);
-            if (bounded && full) {
-                entry.held_back = true;
+    for (const Entry* next : in_turns(entries_.size())) {
+        Entry& entry = *by_digest_.at(next->envelope.digest);
+        const Envelope& envelope = entry.envelope;
+        const std::uint64_t transfer = envelope.bytes.size() / policy.bytes_per_tick;
+        const bool is_new = !entry.at_leader_tick;
+        if (is_new) {
+            // The client alone decides when the primary gets an envelope that was not relayed.
+            entry.timed_from = std::max(entry.timed_from, tick - std::min(tick, policy.patience));
+            if (tick - entry.here_tick < policy.patience + transfer) {
                 continue;
             }
-            open.add(entry.envelope);
+            entry.held_back = true;
+            full = full || !open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
+                   operations + envelope.count > policy.operations_max;
+            if (policy.bounded && full) {
+                continue;
+            }
+            reserve(envelope);
         }
-        entry.at_leader_tick = entry.at_leader_tick.value_or(tick);
-        entry.held_back = false;
-        entry.relayed_tick = tick;
-        due.push_back(entry.envelope);
+        if (needs_readmission(entry, tick, policy)) {
+            if (!std::exchange(entry.readmitting, true)) {
+                due.readmit.push_back(envelope);
+            }
+            if (is_new) {
+                continue;
+            }
+        }
+        if (due.relay.size() < relays_at_once_max && (is_new || tick - entry.relayed_tick >= policy.again + transfer)) {
+            entry.at_leader_tick = entry.at_leader_tick.value_or(tick);
+            entry.held_back = false;
+            entry.relayed_tick = tick;
+            due.relay.push_back(envelope);
+        }
     }
     return due;
+}
+
+void EnvelopePool::readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick) {
+    const auto found = by_digest_.find(envelope);
+    if (found == by_digest_.end()) {
+        return;
+    }
+    const Place place = found->second;
+    if (!accepted) {
+        return remove(place);
+    }
+    place->readmitting = false;
+    place->admitted_tick = tick;
+    place->admitted_after = blocks_executed_;
 }
 
 void EnvelopePool::pretend_relayed() {
@@ -255,7 +295,7 @@ std::vector<std::uint64_t> EnvelopePool::given_ticks(const Block& block) const {
     std::vector<std::uint64_t> ticks;
     for (const Envelope& envelope : block.envelopes) {
         if (const Entry* entry = find(envelope.digest); entry != nullptr && !entry->held_back) {
-            ticks.push_back(entry->at_leader_tick.value_or(entry->here_tick));
+            ticks.push_back(entry->at_leader_tick.value_or(entry->timed_from));
         }
     }
     return ticks;
@@ -287,7 +327,7 @@ void EnvelopePool::clear_in_chain() {
 
 void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
     for (Entry& entry : entries_) {
-        entry.here_tick = tick;
+        entry.here_tick = entry.timed_from = tick;
         entry.relayed = entry.held_back = false;
         entry.at_leader_tick = at_leader ? std::optional(tick) : std::nullopt;
     }

@@ -1,6 +1,7 @@
-// Envelopes that wait to be ordered, in order of arrival. An envelope is pending while some operation of it is neither
-// executed nor hopeless (PROTOCOL.md T1); the pool learns of execution from the blocks themselves. Bounded in count and
-// bytes, also of each client, and batches are filled in turns of the clients: a greedy one starves nobody.
+// Envelopes that wait to be ordered, in order of arrival. An envelope leaves when blocks have executed all its sequence
+// numbers, when it expires, or when admission no longer accepts it (PROTOCOL.md C2, T1). The pool is bounded in count
+// and bytes, in total and per client, and clients take turns in batches and relays, so a greedy client starves no
+// other.
 #pragma once
 
 #include <bitset>
@@ -26,6 +27,7 @@ class EnvelopePool {
         Envelope envelope;
         std::uint64_t arrived_tick = 0;
         std::uint64_t here_tick = 0;                  // the same, or when this view began
+        std::uint64_t timed_from = 0;                 // start of its order latency while it is not relayed (T2)
         std::optional<std::uint64_t> at_leader_tick;  // since when the leader must have it: timers start here (C2)
         bool held_back = false;                       // too much is open to hand it over
         std::uint64_t relayed_tick = 0;               // when it was handed over last
@@ -33,6 +35,9 @@ class EnvelopePool {
         std::optional<ReplicaId> room_of;             // it took this peer's room
         bool in_chain = false;                        // in a block above the executed ones
         std::bitset<limits::envelope_ops_max> open;   // operations not executed yet
+        std::uint64_t admitted_tick = 0;              // when admission last accepted it
+        std::uint64_t admitted_after = 0;             // how many blocks the pool had seen executed by then
+        bool readmitting = false;                     // admission has been asked again and has not responded
     };
 
     explicit EnvelopePool(std::size_t bytes_of_client_max = limits::envelope_pool_bytes_of_client_max)
@@ -59,12 +64,24 @@ class EnvelopePool {
     void restart_timers(std::uint64_t tick, bool at_leader);
 
     // ---- Handing over to the leader (C2)
-    // What is due: after `patience` ticks for the first time, then every `again`. A few at once, as a peer takes them.
-    // `bounded`: no more are open than the leader has room for; the others wait here, and no timer runs for them. A
-    // long envelope has another tick for each `bytes_per_tick`.
-    [[nodiscard]] std::vector<Envelope> to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
-                                                 bool bounded = true,
-                                                 std::size_t bytes_per_tick = limits::envelope_bytes_max + 1);
+    struct RelayPolicy {
+        std::uint64_t patience = 0;  // ticks before an envelope is relayed for the first time
+        std::uint64_t again = 0;     // ticks between repetitions
+        std::size_t bytes_per_tick = limits::envelope_bytes_max + 1;  // a large envelope gets more ticks for both
+        // The primary's capacity for this backup applies. Envelopes beyond it wait here, and no timer runs for them.
+        bool bounded = true;
+        std::size_t operations_max = SIZE_MAX;  // relayed and not yet executed; at least those of one envelope
+        // For how many ticks admission's verdict counts although blocks were executed since. Nullopt: for ever.
+        std::optional<std::uint64_t> admission_lasts = {};
+    };
+    struct Due {
+        std::vector<Envelope> relay;
+        std::vector<Envelope> readmit;  // each needs a call of readmitted()
+    };
+    // Returns the envelopes that are due, at most 32 relays per call.
+    [[nodiscard]] Due to_relay(std::uint64_t tick, const RelayPolicy& policy);
+    // Takes admission's new verdict. An envelope that it no longer accepts leaves the pool.
+    void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);
     // Mutant: counts as handed over what the leader may never have got.
     void pretend_relayed();
     [[nodiscard]] bool leader_has_any() const;
@@ -99,7 +116,8 @@ class EnvelopePool {
     [[nodiscard]] bool has_room(const Envelope& envelope) const;
     void put_first(Place place);
     void remove(Place place);
-    [[nodiscard]] std::vector<const Entry*> in_turns() const;
+    [[nodiscard]] std::vector<const Entry*> in_turns(std::size_t most) const;
+    [[nodiscard]] bool needs_readmission(const Entry& entry, std::uint64_t tick, const RelayPolicy& policy) const;
 
     std::size_t bytes_of_client_max_;
     std::list<Entry> entries_;
@@ -108,6 +126,7 @@ class EnvelopePool {
     std::map<ClientId, Share> shares_;
     std::map<ReplicaId, Share> relayed_;  // beyond the clients' shares
     Share all_;
+    std::uint64_t blocks_executed_ = 0;
 };
 
 }  // namespace loyal::consensus

@@ -210,7 +210,7 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
         return;
     }
     for (const std::uint64_t since : given) {
-        const std::uint64_t latency_ms = setup_.ms_of(tick - since);
+        const std::uint64_t latency_ms = setup_.ms_of(tick - since - executing_.since(since + 1));
         leaders_.ordered(latency_ms - transfer_ms(since, latency_ms));
     }
     leaders_.committed(done);
@@ -241,6 +241,9 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     const bool leading = setup_.leads(facts.view);
     if (!tenure_began_ && facts.blocks > 0) {
         tenure_began_ = tick;
+    }
+    if (facts.executing) {
+        executing_.add(tick, 1);
     }
     const char* slow = slow_leader(facts, tick);
     if (silent_leader(facts.view, tick)) {
@@ -276,9 +279,19 @@ bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
     return suspicious || silence_ms >= limit_ms(silence_heartbeats);
 }
 
-// T3. A backlog is an envelope that the leader was handed (C2) and has not proposed.
+// T3. A backlog is an envelope that the primary was handed (C2) and has left out for longer than ordering normally
+// takes. A steady stream of relays is not one, and neither is a queue in front of a busy executor: a client can cause
+// both.
+bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
+    if (!facts.left_out_since || facts.executing) {
+        return false;
+    }
+    const std::uint64_t normal_ms = leaders_.normal_latency_ms(setup_.leader_of(facts.view));
+    return setup_.ms_of(tick - *facts.left_out_since) > normal_ms || !setup_.rules.has("T3-backlog");
+}
+
 const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
-    leaders_.waiting(facts.left_out_since.has_value());
+    leaders_.waiting(has_backlog(facts, tick));
     const LeaderBook::Slow found = leaders_.check(setup_.ms_of(tick));
     if (found != LeaderBook::Slow::no) {
         slow_ = found;
@@ -316,6 +329,10 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     if (!progress_deadline_) {
         start_progress(facts.view, tick);
         return nullptr;
+    }
+    // Clients decide how long blocks take to execute, and the primary cannot propose far ahead of its executor.
+    if (facts.executing) {
+        start_progress(facts.view, tick);
     }
     if (tick >= *progress_deadline_ && setup_.rules.has("T1")) {
         return facts.may_ask_again ? "no progress" : nullptr;

@@ -45,6 +45,7 @@ class Pacemaker {
         std::optional<std::uint64_t> left_out_since;  // tick at which the leader had the oldest envelope of no block
         bool catches_up = false;                      // whatever the leader does, this replica has to catch up first
         bool may_ask_again = true;                    // crash mode: the last pre-vote had its time
+        bool executing = false;                       // committed blocks wait for this replica's executor
     };
 
     // ---- Views
@@ -102,6 +103,7 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t transfer_ms(std::uint64_t since, std::uint64_t latency_ms) const;
     void start_progress(View view, std::uint64_t tick);
     [[nodiscard]] bool silent_leader(View view, std::uint64_t tick) const;
+    [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick) const;
     [[nodiscard]] const char* slow_leader(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const;
@@ -131,6 +133,7 @@ class Pacemaker {
     WorkMeter work_;
     LatelyAdded committed_bytes_;
     LatelyAdded receiving_;  // ticks in which a long message of the leader was arriving
+    LatelyAdded executing_;  // ticks in which committed blocks waited for the executor
     std::uint64_t last_piece_ = 0;
     Suspects suspects_;                                        // L2
     std::vector<ReplicaId> left_by_time_out_;                  // since the last view was entered; at most n

@@ -185,13 +185,21 @@ std::vector<BlockPtr> Proposals::chain_on(const BlockRef& head) const {
 
 // ---- Envelopes: C2
 
-std::vector<Envelope> Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again) {
+EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again) {
     if (!setup_.rules.has("C2")) {
         pool_.pretend_relayed();
         return {};
     }
-    return pool_.to_relay(tick, patience, again, setup_.rules.has("C2-room"),
-                          limits::bytes_per_ms_min * setup_.options.tick_ms);
+    EnvelopePool::RelayPolicy policy{patience, again, limits::bytes_per_ms_min * setup_.options.tick_ms,
+                                     setup_.rules.has("C2-room")};
+    // The relays of all backups together should fit one block, or they would time a queue that a client has built.
+    policy.operations_max = std::max(limits::envelope_ops_max, limits::block_ops_target / (setup_.quorum.n - 1));
+    // Shorter than every timeout, and long enough that the tick after a verdict can relay the envelope.
+    if (setup_.rules.has("C2-readmit")) {
+        const std::uint64_t lasts_ms = std::min(setup_.options.order_latency_ms, setup_.options.heartbeat_ms) / 2;
+        policy.admission_lasts = std::max<std::uint64_t>(2, setup_.ticks_of(lasts_ms));
+    }
+    return pool_.to_relay(tick, policy);
 }
 
 // ---- What becomes of blocks and views

@@ -73,7 +73,10 @@ class Proposals {
     void submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<ReplicaId> relayed_by) {
         pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt);
     }
-    [[nodiscard]] std::vector<Envelope> to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again);
+    [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again);
+    void readmitted(const Readmitted& verdict, std::uint64_t tick) {
+        pool_.readmitted(verdict.envelope, verdict.accepted, tick);
+    }
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- What becomes of blocks and views

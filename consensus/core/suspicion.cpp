@@ -161,8 +161,7 @@ LeaderBook::Slow LeaderBook::check(std::uint64_t now_ms) {
     }
     const std::uint64_t rate = window_work_ * 1'000 / (now_ms - window_began_ms_);
     const bool backlog = ticks_ > 0 && backlog_ticks_ * 100 >= ticks_ * backlog_percent;
-    // A client can make envelopes look late by no more than L0 (C2): below that nothing is read into them.
-    const std::uint64_t normal_ms = std::max(limits_.order_latency_ms, expected_latency_ms(*leader_));
+    const std::uint64_t normal_ms = normal_latency_ms(*leader_);
     const bool judged = window_latencies_.size() >= window_samples_min;
     Slow slow = Slow::no;
     if (judged && *window_latencies_.percentile(50) > slow_factor * normal_ms) {
@@ -202,6 +201,10 @@ std::uint64_t LeaderBook::expected_latency_ms(ReplicaId leader) const {
         return record.latency_ms.value_or(limits.order_latency_ms);
     });
     return values.at(std::min(limits_.faults, values.size() - 1));
+}
+
+std::uint64_t LeaderBook::normal_latency_ms(ReplicaId leader) const {
+    return std::max(limits_.order_latency_ms, expected_latency_ms(leader));
 }
 
 std::uint64_t LeaderBook::expected_rate(ReplicaId leader) const {

@@ -94,6 +94,8 @@ class LeaderBook {
     // Lhat: the (f+1)-th smallest, over the other leaders, of the p90 order latency in their last tenures; who never
     // led stands for L0. At most f of these are lies, so it lies between honest ones.
     [[nodiscard]] std::uint64_t expected_latency_ms(ReplicaId leader) const;
+    // Lhat, but at least L0, by which a client can make its envelopes look late (C2).
+    [[nodiscard]] std::uint64_t normal_latency_ms(ReplicaId leader) const;
     // The (f+1)-th largest rate of the other leaders, in work a second.
     [[nodiscard]] std::uint64_t expected_rate(ReplicaId leader) const;
     [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaId leader) const;

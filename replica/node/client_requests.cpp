@@ -190,7 +190,7 @@ std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
     LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result) {
     if (const auto from = relayed_by(link)) {
         release(relays_admitting_, *from, *envelope);
-        if (result.verdict == kvstore::Admission::admit && wants_relayed(*envelope) && takes(result)) {
+        if (accepts(result) && wants_relayed(*envelope)) {
             return envelope;
         }
         return std::nullopt;

@@ -52,6 +52,10 @@ class ClientRequests final : private ReadView, private WatchPort {
     // The envelope when the core shall order it.
     [[nodiscard]] std::optional<crypto::Verified<consensus::Envelope>> admitted(
         LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
+    // Whether this replica, as the primary, would order a relayed envelope with this admission result.
+    [[nodiscard]] bool accepts(const kvstore::AdmissionResult& result) const {
+        return result.verdict == kvstore::Admission::admit && takes(result);
+    }
 
     // ---- Reads, receipts, proofs, watches
     void read(LinkId link, const consensus::ClientId& client, wire::Read request);

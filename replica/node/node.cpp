@@ -112,6 +112,11 @@ void Node::on(consensus::Send& effect) {
     peers_.submit(std::move(effect));
 }
 
+void Node::on(consensus::Readmit& effect) {
+    const auto own = verifier_.own(consensus::Relay{std::move(effect.envelope)});
+    port_.admit(from_pool, consensus::MessageVerifier::relayed(own).value());
+}
+
 void Node::on(consensus::ViewEntered& effect) {
     standing_.view = effect.view;
     standing_.primary = effect.leader;
@@ -312,6 +317,9 @@ bool Node::on_state_message(consensus::ReplicaId from, const consensus::PeerMess
 
 void Node::admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope,
                     const kvstore::AdmissionResult& result) {
+    if (link == from_pool) {
+        return step(consensus::Readmitted{envelope->digest, clients_.accepts(result)});
+    }
     if (auto wanted = clients_.admitted(link, std::move(envelope), result)) {
         const auto from = kvstore::ready_in(**wanted) ? std::nullopt : relayed_by(link);
         submit(std::move(*wanted), from);

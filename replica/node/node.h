@@ -172,6 +172,7 @@ class Node {
     void on(consensus::FetchState& effect) { port_.fetch_state(effect); }
     void on(consensus::Accuse& effect) { port_.accuse(effect); }
     void on(consensus::Rejected& effect) { rejected_.add(effect.why); }
+    void on(consensus::Readmit& effect);
     void on(consensus::ViewEntered& effect);
     void on(consensus::Trace& effect) { port_.log(effect.text); }
 

@@ -27,6 +27,9 @@ inline constexpr LinkId first_relay = LinkId{1} << 63U;
                               : std::optional(consensus::ReplicaId(static_cast<std::uint16_t>(link - first_relay)));
 }
 
+// Stands for the core's own pool, when an envelope in it passes admission again (consensus::Readmit).
+inline constexpr LinkId from_pool = first_relay - 1;
+
 class NodePort {
  public:
     virtual ~NodePort() = default;

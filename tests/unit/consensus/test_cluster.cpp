@@ -81,6 +81,8 @@ void TestCluster::apply(std::size_t replica, Effects effects) {
             self.gated.push_back(std::move(*send));
         } else if (auto* execute = std::get_if<Execute>(&effect)) {
             self.to_execute.push_back(execute->block);
+        } else if (auto* readmit = std::get_if<Readmit>(&effect)) {
+            self.to_readmit.push_back(std::move(readmit->envelope));
         } else if (auto* accuse = std::get_if<Accuse>(&effect)) {
             self.accusations.push_back(std::move(*accuse));
         } else if (auto* trace = std::get_if<Trace>(&effect)) {
@@ -140,8 +142,14 @@ void TestCluster::persist_one(std::size_t replica) {
 }
 
 void TestCluster::execute_all(std::size_t replica) {
+    while (!replicas[replica].to_execute.empty() || !replicas[replica].to_readmit.empty()) {
+        execute_one(replica);
+    }
+}
+
+void TestCluster::execute_one(std::size_t replica) {
     Replica& self = replicas[replica];
-    while (!self.to_execute.empty()) {
+    if (!self.to_execute.empty()) {
         const BlockPtr block = self.to_execute.front();
         self.to_execute.pop_front();
         self.executed.push_back(block);
@@ -153,6 +161,9 @@ void TestCluster::execute_all(std::size_t replica) {
         const std::optional<Hlc> due = shape.due ? shape.due(block->header) : std::nullopt;
         step(replica, Executed{block->header.height, self.digests.back(), due});
         note_executed(replica, *block);
+    }
+    for (const Envelope& envelope : std::exchange(self.to_readmit, {})) {
+        step(replica, Readmitted{envelope.digest, admits(replica, envelope)});
     }
 }
 
@@ -260,6 +271,7 @@ void TestCluster::crash(std::size_t replica) {
     self.unsynced.clear();
     self.gated.clear();
     self.to_execute.clear();
+    self.to_readmit.clear();
     self.roots_due.clear();
 }
 

@@ -50,6 +50,7 @@ class TestCluster {
         std::map<Height, BlockPtr> executed_ever;
         std::vector<crypto::Digest> digests{crypto::Digest{}};
         std::deque<BlockPtr> to_execute;
+        std::deque<Envelope> to_readmit;  // answered by the executor, like blocks
         std::vector<Accuse> accusations;
         std::vector<std::string> traces;
         std::vector<std::string> rejections;
@@ -88,6 +89,7 @@ class TestCluster {
     void tick_all(std::size_t times = 1);
     void end_batch(std::size_t replica);
     void persist_one(std::size_t replica);  // completes the oldest unsynced Persist
+    void execute_one(std::size_t replica);  // does nothing if no block waits
     void execute_all(std::size_t replica);
     void set_clock(std::size_t replica, std::uint64_t wall_ms);
     void root_all(std::size_t replica);       // computes the roots that are due
@@ -158,6 +160,10 @@ class TestCluster {
     sim::SimVerifier signatures;
     std::unique_ptr<MessageVerifier> verifier;
     std::vector<Replica> replicas;
+    // Stands in for admission when a core asks again about an envelope in its pool.
+    std::function<bool(std::size_t replica, const Envelope&)> admits = [](std::size_t, const Envelope&) {
+        return true;
+    };
     std::vector<Packet> bag;
     std::vector<Packet> history;        // everything that ever left a replica
     std::vector<PeerMessage> injected;  // and what traitors gave to one, also what was refused

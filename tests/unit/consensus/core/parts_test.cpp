@@ -226,7 +226,7 @@ TEST(Pool, no_more_is_handed_over_than_the_leader_has_room_for) {
     }
     std::size_t relayed = 0;
     for (std::uint64_t tick = 10; tick < 20; ++tick) {
-        relayed += pool.to_relay(tick, 5, 1'000).size();
+        relayed += pool.to_relay(tick, {5, 1'000}).relay.size();
     }
     EXPECT_EQ(relayed, EnvelopePool::relayed_envelopes_max);
     EXPECT_EQ(
@@ -234,7 +234,30 @@ TEST(Pool, no_more_is_handed_over_than_the_leader_has_room_for) {
         1U)
         << "the leader is not late with what it was not given";
     pool.executed(block_with({of_client(1, 1)}));
-    EXPECT_EQ(pool.to_relay(20, 5, 1'000).size(), 1U);
+    EXPECT_EQ(pool.to_relay(20, {5, 1'000}).relay.size(), 1U);
+}
+
+TEST(Pool, relays_are_bounded_in_operations_and_clients_take_turns) {
+    EnvelopePool pool;
+    for (std::uint64_t session = 1; session <= 10; ++session) {
+        pool.add(envelope_of(1, 200, 8, session), 0, false);
+    }
+    const Envelope other = of_client(2, 1);
+    pool.add(other, 0, false);
+    EnvelopePool::RelayPolicy policy{5, 1'000};
+    policy.operations_max = 500;
+    const std::vector<Envelope> relayed = pool.to_relay(10, policy).relay;
+    ASSERT_EQ(relayed.size(), 3U);
+    EXPECT_EQ(relayed[1].digest, other.digest);
+}
+
+// A backup waits longer before it relays a large envelope. A client can send it to the primary at the end of that time.
+TEST(Pool, the_time_before_a_relay_counts_against_the_primary_for_no_longer_than_the_patience) {
+    EnvelopePool pool;
+    const Envelope large = of_client(1, 1, 1'000'000);
+    pool.add(large, 0, false);
+    EXPECT_TRUE(pool.to_relay(50, {5, 1'000, 10'000}).relay.empty());
+    EXPECT_EQ(pool.given_ticks(block_with({large})), std::vector<std::uint64_t>{45});
 }
 
 TEST(Pool, what_is_relayed_passes_its_own_client_only) {
@@ -258,7 +281,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
     for (int i = 0; i < 14; ++i) {
         ASSERT_TRUE(short_one());
     }
-    std::size_t relayed = pool.to_relay(10, 5, 1'000).size();
+    std::size_t relayed = pool.to_relay(10, {5, 1'000}).relay.size();
     ASSERT_LT(relayed, 14U) << "there is no more room";
     const Envelope victim = of_client(2, 1, 1'000'000);
     pool.add(victim, 0, false);
@@ -266,7 +289,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
     for (std::uint64_t done = 1; done <= 20 && !handed_over; ++done) {
         pool.executed(block_with({of_client(1, done, 300'000)}));
         short_one();
-        (void)pool.to_relay(10 + done, 5, 1'000);
+        (void)pool.to_relay(10 + done, {5, 1'000});
         handed_over = pool.find(victim.digest)->at_leader_tick.has_value();
     }
     EXPECT_TRUE(handed_over);

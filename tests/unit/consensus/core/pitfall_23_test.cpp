@@ -116,6 +116,90 @@ TEST(Pitfall23, a_client_that_sends_something_else_to_the_backups) {
         {"T1-pending"});
 }
 
+// The backups hold envelopes that a later block makes inadmissible without executing their sequence numbers, as an
+// acknowledgement or the removal of their client does. The primary refuses the relays: here the network loses them.
+bool deposed_by_inadmissible(const std::vector<std::string>& off, std::uint64_t envelopes, std::uint64_t after_ms) {
+    TimedCluster timed(shape_of(off, {}));
+    timed.network = [](const Packet& packet) { return is<Relay>(packet) ? std::nullopt : std::optional(0UL); };
+    timed.cluster.admits = [&](std::size_t replica, const Envelope&) {
+        return !timed.cluster.executed_text(replica, "acknowledgement");
+    };
+    timed.run(500);
+    for (std::uint64_t session = 2; session < 2 + envelopes; ++session) {
+        const Envelope envelope = timed.cluster.envelope("doomed", 1, session);
+        timed.cluster.submit(1, envelope);
+        timed.cluster.submit(2, envelope);
+    }
+    timed.run(after_ms);
+    timed.cluster.submit(0, "acknowledgement");
+    timed.run(1'500);
+    EXPECT_TRUE(deposed(timed) || timed.cluster.status(1).pending_envelopes == 0);
+    return deposed(timed);
+}
+
+TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_before_they_are_relayed) {
+    expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 0); }, {"C2-readmit"});
+}
+
+TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_after_they_were_relayed) {
+    expect_rule_matters([](const auto& off) { return deposed_by_inadmissible(off, 1, 200); }, {"C2-readmit"});
+}
+
+// Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
+TEST(Pitfall23, a_client_that_fills_the_backups_with_envelopes_that_become_inadmissible) {
+    EXPECT_FALSE(deposed_by_inadmissible({}, limits::envelope_pool_of_client_max, 0));
+}
+
+// After three fast tenures, one envelope per tick goes to the backups only. Some relay is always on its way.
+TEST(Pitfall23, a_client_that_trickles_envelopes_to_the_backups) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            Shape shape = shape_of(off, {});
+            shape.tune = [](Options& options) { options.tenure_ms = 0; };
+            TimedCluster timed(shape);
+            std::uint64_t seq = 1;
+            for (const std::size_t primary : {0UL, 1UL, 2UL}) {
+                for (int i = 0; i < 25; ++i, seq += 200) {
+                    timed.cluster.submit(primary, timed.cluster.envelope("burst", seq, 1, 200));
+                    timed.run(100);
+                }
+                promise_alone(timed.cluster, everybody, View(primary + 1));
+                timed.run(100);
+            }
+            EXPECT_TRUE(timed.all_in(View(3)));
+            for (int i = 0; i < 900 && timed.all_in(View(3)); ++i, ++seq) {
+                timed.cluster.submit(1, "trickle", seq);
+                timed.cluster.submit(2, "trickle", seq);
+                timed.run(10);
+            }
+            return !timed.all_in(View(3));
+        },
+        {"T3-backlog"});
+}
+
+// Each block takes longer to execute than the progress timeout, and the primary may be only W blocks ahead.
+TEST(Pitfall23, a_client_whose_operations_keep_the_executors_busy) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            Shape shape = shape_of(off, {});
+            shape.window = 2;
+            TimedCluster timed(shape);
+            timed.load = {100, 0, {1, 2}};
+            for (auto& replica : timed.cluster.replicas) {
+                replica.auto_execute = false;
+            }
+            for (int block = 0; block < 20 && !deposed(timed); ++block) {
+                timed.run(500);
+                for (const std::size_t replica : everybody) {
+                    timed.cluster.execute_one(replica);
+                }
+            }
+            EXPECT_TRUE(deposed(timed) || timed.executed_envelopes(3) > 50);
+            return deposed(timed);
+        },
+        {"T1-executing"});
+}
+
 // What was handed over and lost with a connection is handed over again, before anybody blames the leader.
 TEST(Relay, one_that_was_lost_is_sent_again) {
     TimedCluster timed(shape_of({}, {}));
