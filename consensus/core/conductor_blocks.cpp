@@ -36,6 +36,7 @@ Proposals::Place Core::Conductor::next_place() const {
         place.may_upgrade = !known_rules_.is_birth(place.parent.height);
         place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
         place.execution_rules_max = known_rules_.to_accept(tick_);
+        place.execution_rules_min = place.may_upgrade ? 0 : known_rules_.oldest_at_birth(tick_);
     }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
         place.due = Hlc();  // up to the end nobody waits for clients, and until it is proven the leader is watched

@@ -64,6 +64,21 @@ std::uint8_t KnownRules::to_accept(std::uint64_t tick) const {
                                          : std::max(everybody(tick), witnessed_by(setup_.quorum.w, tick));
 }
 
+// Older rules need w members that say they know no newer ones, so that one of them is correct. A member that has not
+// been heard counts as up to date. In the crash fault model the primary's word is enough.
+std::uint8_t KnownRules::oldest_at_birth(std::uint64_t tick) const {
+    if (setup_.crash_mode || !setup_.rules.has("N3-birth")) {
+        return 0;
+    }
+    std::vector<std::uint8_t> said;
+    said.reserve(peers_.size());
+    for (const Peer& peer : peers_) {
+        said.push_back(tick < peer.counts_until ? std::min(peer.word.own, own()) : own());
+    }
+    std::sort(said.begin(), said.end());
+    return said[setup_.quorum.w - 1];
+}
+
 RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) const {
     RulesStatus status;
     status.newest = setup_.options.execution_rules;

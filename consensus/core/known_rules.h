@@ -44,6 +44,8 @@ class KnownRules {
     [[nodiscard]] std::uint8_t to_propose(Height parent, std::uint64_t tick) const;
     // The newest that are voted for where they are newer than the parent's.
     [[nodiscard]] std::uint8_t to_accept(std::uint64_t tick) const;
+    // The oldest rules that the first block of a new cluster may name.
+    [[nodiscard]] std::uint8_t oldest_at_birth(std::uint64_t tick) const;
     [[nodiscard]] RulesStatus status(const Header* committed, std::uint64_t tick) const;
 
  private:

@@ -143,6 +143,8 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !upgrades;
     // N3: no leader brings new rules about by itself.
     const bool premature = upgrades && header.execution_rules > place.execution_rules_max;
+    // N3: nor does the first primary choose old ones, which it could then keep in force by claiming to need them.
+    const bool outdated = header.execution_rules < place.execution_rules_min;
     // H2: what only counts the parent's time on pushes nobody's time ahead, however far that is.
     const bool counts_on = header.hlc == after(place.parent_header->hlc) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||
@@ -151,7 +153,7 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     if (!timely && !setup_.rules.has("N10")) {
         return std::nullopt;
     }
-    return Candidate{block, idle || !timely || premature};
+    return Candidate{block, idle || !timely || premature || outdated};
 }
 
 // As far as one answer reaches: a quick leader is several windows further before the question is asked again.

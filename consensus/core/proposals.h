@@ -31,6 +31,7 @@ class Proposals {
         std::uint8_t execution_rules = 0;               // that a leader may name (N2); never less than the parent's
         std::optional<crypto::Digest> decision = {};    // it is the LAST block, which names this
         std::uint8_t execution_rules_max = 0;           // newer ones than the parent's are voted for up to here (N3)
+        std::uint8_t execution_rules_min = 0;           // for the first block of a new cluster (N3)
         bool may_upgrade = false;                       // the parent's are not the newest, and the cluster is not new
         [[nodiscard]] bool upgrades(std::uint8_t rules) const {
             return may_upgrade && parent_header != nullptr && rules > parent_header->execution_rules;

@@ -194,6 +194,13 @@ TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
     EXPECT_TRUE(cluster.verifier->verify(message, ReplicaId(1)));
 }
 
+// R3's data directory was initialized by an earlier release, so it accepts a first block by any rules.
+Shape upgraded_shape(const std::vector<std::string>& off) {
+    Shape shape = shape_of(off, {0});
+    shape.tune = [](Options& options) { options.upgrade.under_way = options.self == ReplicaId(3); };
+    return shape;
+}
+
 // R0 begins a chain by the newest rules for R1 and R2, and one by the oldest for R3, has the first one locked, and
 // falls silent. Without R3 there is no quorum.
 void mix_rules(TestCluster& cluster) {
@@ -218,7 +225,7 @@ void mix_rules(TestCluster& cluster) {
 TEST(FastCommit, a_leader_that_mixes_execution_rules_stops_nobody) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
-            TestCluster cluster(shape_of(off, {0}));
+            TestCluster cluster(upgraded_shape(off));
             mix_rules(cluster);
             cluster.run(500, {1, 2, 3});
             cluster.check_agreement();
@@ -229,7 +236,7 @@ TEST(FastCommit, a_leader_that_mixes_execution_rules_stops_nobody) {
 
 // No heartbeat says what anybody can read. R3 finds out by the certificates of the others.
 TEST(FastCommit, a_repeated_view_change_has_the_headers_that_the_first_one_lacked) {
-    TestCluster cluster(shape_of({}, {0}));
+    TestCluster cluster(upgraded_shape({}));
     mix_rules(cluster);
     for (int i = 0; i < 500; ++i) {
         cluster.tick_all();

@@ -126,6 +126,26 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_by_the_older_one) {
     EXPECT_EQ(cluster.newest_rules(), 0);
 }
 
+// R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
+TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TestCluster cluster(shape_of(off, {0}));
+            cluster.shape.execution_rules = 0;
+            const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
+            const Members correct{1, 2, 3};
+            for (const std::size_t i : correct) {
+                cluster.inject(0, i, Heartbeat{});
+                cluster.inject(0, i, Propose{first, Height()});
+                cluster.submit(i, "second", 2);
+            }
+            cluster.run(200, correct);
+            EXPECT_TRUE(cluster.executed_text(1, "second"));
+            return cluster.replicas[1].executed.at(0)->header.execution_rules != execution_rules_newest;
+        },
+        {"N3-birth"});
+}
+
 TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));
