@@ -90,17 +90,13 @@ std::optional<View> Amnesia::answered(ReplicaId from, const RecoverAck& message)
 }
 
 // Its PREP certificate is the own lock, formed without this replica, which was silent; in the crash model its base or a
-// later block of it is accepted here, which is the same there (rule 8a). A base that is the genesis block says that
-// nothing was committed before u, and there is nothing to certify.
-std::optional<View> Amnesia::silent_view(const VotingState& decided, bool empty_before) const {
-    if (!highest_) {
+// later block of it is accepted here, which is the same there (rule 8a). The genesis lock is never enough, even if
+// nothing was committed: a VIEW-CHANGE with it would contradict a forgotten commit vote, which is evidence E4.
+std::optional<View> Amnesia::silent_view(const VotingState& decided) const {
+    if (!highest_ || decided.lock.view.before(forgotten_up_to(*highest_).next())) {
         return std::nullopt;
     }
-    const View forgotten = forgotten_up_to(*highest_);
-    if (!decided.lock.view.before(forgotten.next())) {
-        return View(static_cast<std::uint64_t>(decided.lock.view.value));
-    }
-    return empty_before && decided.entered > forgotten ? std::optional(decided.entered) : std::nullopt;
+    return View(static_cast<std::uint64_t>(decided.lock.view.value));
 }
 
 // ---- For others that are

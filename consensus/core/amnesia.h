@@ -31,8 +31,8 @@ class Amnesia {
     [[nodiscard]] std::optional<Recover> question(std::uint64_t tick, std::uint64_t wall_ms);
     // Nothing, or the view above which it may vote again, once there are enough answers.
     [[nodiscard]] std::optional<View> answered(ReplicaId from, const RecoverAck& message);
-    // The view u of A5, as far as the voting state has it. `empty_before`: its view starts from the genesis block.
-    [[nodiscard]] std::optional<View> silent_view(const VotingState& decided, bool empty_before) const;
+    // The view u of A5, as far as the voting state has it.
+    [[nodiscard]] std::optional<View> silent_view(const VotingState& decided) const;
 
     // ---- For others that are: A3, A4
     void asked(ReplicaId from, const Recover& message, std::uint64_t tick);

@@ -47,11 +47,14 @@ Proposals::Place Core::Conductor::next_place() const {
 }
 
 // L1: the last block of a tenure is an END block, if need be an empty one; so is the block that something waits for
-// which is due (B5), and the one that ends an upgrade (N2).
+// which is due (B5), and the one that ends an upgrade (N2). A5: an amnesiac needs a lock, so in an epoch that has no
+// block yet the primary ends its view with one.
 void Core::Conductor::propose() {
     while (may_propose()) {
         const Proposals::Place place = next_place();
-        const bool ends = !place.decision && pacemaker_.tenure_over(voter_.blocks_of_view(), tick_);
+        const bool needs_lock =
+            !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
+        const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
         const bool upgrades = place.upgrades(place.execution_rules);
         const bool wanted =
             proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);

@@ -307,7 +307,7 @@ std::optional<View> Core::Conductor::silent_view() const {
         setup_.rules.has("G8-end")) {
         return std::nullopt;
     }
-    return amnesia_.silent_view(voter_.decided(), voter_.base() == setup_.genesis && voter_.base_ready());
+    return amnesia_.silent_view(voter_.decided());
 }
 
 // True if this replica may promise or enter `view` as one that speaks.

@@ -80,7 +80,7 @@ TEST(Amnesia, two_of_five_in_crash_mode) {
     expect_recovery(5, FaultModel::crash, {0, 3});
 }
 
-// Nothing was ever written: there is no block to certify, and nothing to forget.
+// Nothing was ever written, so the primary proposes an empty block for the amnesiac to lock.
 TEST(Amnesia, a_disk_is_lost_before_the_first_write) {
     for (const FaultModel model : {FaultModel::byzantine, FaultModel::crash}) {
         TestCluster cluster(losing_shape(4, model));
@@ -89,6 +89,33 @@ TEST(Amnesia, a_disk_is_lost_before_the_first_write) {
         EXPECT_TRUE(remember(cluster, up_to(4), {3}));
         EXPECT_TRUE(works(cluster, up_to(4), "first", 1));
     }
+}
+
+// R1 alone locks the first block and votes to commit it. Then it loses its disk, the others restart, and no vote of
+// view 0 arrives any more but R1's late one. Later views begin from the genesis lock, which is lower than R1's
+// forgotten one.
+TEST(Amnesia, a_replica_that_forgot_the_only_lock_is_not_convicted) {
+    TestCluster cluster(losing_shape(4, FaultModel::byzantine));
+    cluster.submit(0, "first");
+    cluster.deliver(is<Propose>);
+    cluster.deliver([](const Packet& packet) { return packet.to == ReplicaId(1); });
+    const Vote forgotten = votes_of(cluster, 1, View(0)).back();
+    ASSERT_TRUE(forgotten.has_commit());
+    for (const std::size_t replica : {0UL, 2UL, 3UL}) {
+        cluster.restart(replica);
+    }
+    cluster.lose_disk(1);
+    cut(cluster);
+    cluster.inject(1, 2, forgotten);
+    for (int i = 0; i < 3'000 && cluster.status(1).amnesiac; ++i) {
+        cluster.tick_all();
+        cluster.deliver(
+            [](const Packet& packet) { return !is<Vote>(packet) || std::get<Vote>(packet.message).view > View(0); });
+        cut(cluster);
+    }
+    EXPECT_FALSE(cluster.status(1).amnesiac);
+    EXPECT_TRUE(cluster.replicas[2].accusations.empty());
+    EXPECT_EQ(contradiction_of(cluster, 1), std::nullopt);
 }
 
 TEST(Amnesia, a_restart_in_the_middle_begins_again) {
