@@ -89,6 +89,16 @@ std::optional<BlockRef> BlockTree::first_missing(const BlockRef& head, const Blo
     return std::nullopt;
 }
 
+std::vector<BlockRef> BlockTree::all_missing(const BlockRef& head, const BlockRef& above) const {
+    std::vector<BlockRef> missing;
+    for (auto at = first_missing(head, above); at;) {
+        missing.push_back(*at);
+        const Node* node = find(at->id);
+        at = node == nullptr ? std::nullopt : first_missing({at->height.minus(1), node->header.parent}, above);
+    }
+    return missing;
+}
+
 std::vector<Header> BlockTree::path(const BlockRef& from, const BlockRef& to) const {
     std::vector<Header> headers;
     BlockRef at = to;

@@ -45,6 +45,8 @@ class BlockTree {
     [[nodiscard]] Relation contains(const BlockRef& head, const BlockRef& x) const;
     // First block without a body on the way from `head` down to, and not including, `above`; nothing when all are here.
     [[nodiscard]] std::optional<BlockRef> first_missing(const BlockRef& head, const BlockRef& above) const;
+    // The blocks without a body on that way, from `head` downwards, as far as headers are known to follow it.
+    [[nodiscard]] std::vector<BlockRef> all_missing(const BlockRef& head, const BlockRef& above) const;
     // Headers above `from` up to `to`, in order; empty when `to` does not extend `from`, or is it.
     [[nodiscard]] std::vector<Header> path(const BlockRef& from, const BlockRef& to) const;
     // All zero for genesis, but for the time of a state that the cluster began with; null: not known. It stays until

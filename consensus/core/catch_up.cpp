@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 #include "base/limits.h"
 
@@ -115,12 +116,9 @@ std::vector<CatchUp::Question> CatchUp::questions(const Position& position) {
             last_fetch_ = tick;
             questions.push_back({*peer, {Fetch::What::new_view, Height(), {}}});
         }
-        if (position.missing) {
-            if (const auto peer = next_peer(body_turn_, anybody)) {
-                last_fetch_ = tick;
-                wanted_.emplace(position.missing->id, Wanted{position.missing->height, std::nullopt});
-                questions.push_back({*peer, {Fetch::What::by_id, Height(), {position.missing->id}}});
-            }
+        if (const auto peer = position.missing.empty() ? std::nullopt : next_body_source()) {
+            last_fetch_ = tick;
+            questions.push_back(ask_for_bodies(*peer, position.missing));
         }
     }
     const std::uint64_t last_move = std::max(position.last_commit, last_transfer_);
@@ -135,6 +133,44 @@ std::vector<CatchUp::Question> CatchUp::questions(const Position& position) {
         questions.push_back(std::move(*question));
     }
     return questions;
+}
+
+void CatchUp::entered(const NewView& message) {
+    wanted_.clear();
+    base_reporters_.clear();
+    for (const ViewChange& change : message.view_changes) {
+        if (!setup_.is_self(change.voter) && change.last_prep.block.height >= message.base.block.height) {
+            base_reporters_.push_back(change.voter);
+        }
+    }
+}
+
+std::optional<ReplicaId> CatchUp::next_body_source() {
+    if (base_reporters_.empty()) {
+        return next_peer(body_turn_, anybody);
+    }
+    const ReplicaId reporter = base_reporters_.back();
+    base_reporters_.pop_back();
+    return reporter;
+}
+
+// A raised base can have up to 2 W bodies that only one correct replica holds, and the view's timer is running.
+CatchUp::Question CatchUp::ask_for_bodies(ReplicaId peer, const std::vector<BlockRef>& missing) {
+    const std::size_t most = setup_.rules.has("N10-bodies") ? limits::fetch_ids_max : 1;
+    Fetch fetch{Fetch::What::by_id, Height(), {}};
+    for (std::size_t i = 0; i < std::min(missing.size(), most); ++i) {
+        wanted_.emplace(missing[i].id, Wanted{missing[i].height, std::nullopt});
+        fetch.ids.push_back(missing[i].id);
+    }
+    return {peer, std::move(fetch)};
+}
+
+std::optional<CatchUp::Question> CatchUp::follow_up_bodies(const Position& position) {
+    const auto source = std::exchange(body_source_, std::nullopt);
+    if (!source || position.missing.empty() || !setup_.rules.has("N10-bodies")) {
+        return std::nullopt;
+    }
+    return ask_for_bodies(*source, position.missing);
 }
 
 // Committed blocks, and the chain of the current view behind them.
@@ -201,7 +237,7 @@ std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) 
 }
 
 // A vote may name any id. A block of another view or height was never what it says, and nothing would ever drop it.
-bool CatchUp::take_wanted(const Block& block) {
+bool CatchUp::take_wanted(ReplicaId from, const Block& block) {
     const auto found = wanted_.find(block.id);
     if (found == wanted_.end()) {
         return false;
@@ -210,6 +246,9 @@ bool CatchUp::take_wanted(const Block& block) {
     wanted_.erase(found);
     const bool as_said =
         block.header.height == wanted.height && block.header.view == wanted.view.value_or(block.header.view);
+    if (as_said) {
+        body_source_ = from;
+    }
     return as_said || !setup_.rules.has("N10-wanted");
 }
 

@@ -27,9 +27,9 @@ class CatchUp {
         Height prepared;
         bool gap = false;  // the leader proposed blocks of this view that will not come by themselves any more
         bool state_lost = false;
-        std::size_t unsynced = 0;         // Persists under way
-        std::uint64_t last_commit = 0;    // tick
-        std::optional<BlockRef> missing;  // a block that it needs to vote or to commit, and has no body of
+        std::size_t unsynced = 0;       // Persists under way
+        std::uint64_t last_commit = 0;  // tick
+        std::vector<BlockRef> missing;  // blocks whose bodies it needs to vote or to commit
     };
     struct Question {
         ReplicaId to;
@@ -57,15 +57,18 @@ class CatchUp {
     // `from` sent committed blocks, or a chain of the view; `bytes` were committed thanks to it. If it was asked for
     // them: the next question, at once while that helps.
     void answered(ReplicaId from, std::size_t bytes);
-    [[nodiscard]] bool has_answer() const { return has_answer_; }
+    [[nodiscard]] bool has_answer() const { return has_answer_ || body_source_; }
     [[nodiscard]] std::optional<Question> follow_up(const Position& position);
+    // A peer that sent some of the missing bodies is asked for the others at once.
+    [[nodiscard]] std::optional<Question> follow_up_bodies(const Position& position);
     void answered_by_checkpoint(ReplicaId from);
     // Somebody voted for another block than the one that is here: it may hold the proof that the leader equivocates.
     // Once a view.
     [[nodiscard]] std::optional<Fetch> ask_for_sibling(View view, const BlockRef& block);
     // True if the block was asked for by its id and is where it was said to be; it is not wanted any more.
-    [[nodiscard]] bool take_wanted(const Block& block);
-    void forget_wanted() { wanted_.clear(); }
+    [[nodiscard]] bool take_wanted(ReplicaId from, const Block& block);
+    // Forgets what the previous view wanted. The peers whose view changes report the base are asked for it first.
+    void entered(const NewView& message);
     // The chain of a base, the own one if the log lost it, and a sibling.
     [[nodiscard]] bool within_bounds() const { return wanted_.size() <= 8 * setup_.window + 2; }
 
@@ -87,6 +90,8 @@ class CatchUp {
     [[nodiscard]] Height reported() const;
     [[nodiscard]] std::optional<Question> ask_for_committed(const Position& position);
     [[nodiscard]] Question ask(ReplicaId peer, const Position& position);
+    [[nodiscard]] std::optional<ReplicaId> next_body_source();
+    [[nodiscard]] Question ask_for_bodies(ReplicaId peer, const std::vector<BlockRef>& missing);
     [[nodiscard]] std::optional<Question> ask_for_damaged(std::uint64_t tick);
 
     const Setup& setup_;
@@ -96,6 +101,8 @@ class CatchUp {
         std::optional<View> view;  // none: any
     };
     std::map<crypto::Digest, Wanted> wanted_;  // asked for by id
+    std::vector<ReplicaId> base_reporters_;    // that have not been asked yet
+    std::optional<ReplicaId> body_source_;     // sent a wanted body in this batch
     std::uint64_t last_fetch_ = 0;
     std::uint64_t last_transfer_ = 0;
     // For the committed chain: who was asked last, and from where on. Only its answers are followed up.

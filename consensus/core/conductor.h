@@ -126,11 +126,11 @@ class Core::Conductor {
     [[nodiscard]] Blocks own_tail() const;
     void on_blocks(ReplicaId from, const Blocks& message);
     void take_committed(const Blocks& message);
-    void take_tail(const Blocks& message);
+    void take_tail(ReplicaId from, const Blocks& message);
     void follow_up();
     void follow_commit();
     [[nodiscard]] CatchUp::Position position() const;
-    [[nodiscard]] std::optional<BlockRef> missing_body() const;
+    [[nodiscard]] std::vector<BlockRef> missing_bodies() const;
     [[nodiscard]] bool is_near(Height height) const;
     void on_log_damaged(const std::vector<BlockRef>& blocks);
     void store_again(const BlockPtr& block);

@@ -24,12 +24,12 @@ CatchUp::Position Core::Conductor::position() const {
     position.state_lost = checkpoints_.state_lost();
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
-    position.missing = setup_.is_guest() ? std::nullopt : missing_body();
+    position.missing = setup_.is_guest() ? std::vector<BlockRef>() : missing_bodies();
     return position;
 }
 
 // Of a base, so that it can be voted for and committed; of the accepted chain, if the log lost some (A6).
-std::optional<BlockRef> Core::Conductor::missing_body() const {
+std::vector<BlockRef> Core::Conductor::missing_bodies() const {
     const BlockRef* head = nullptr;
     if (view_changes_.waiting()) {
         head = &view_changes_.waiting()->base.block;
@@ -38,8 +38,8 @@ std::optional<BlockRef> Core::Conductor::missing_body() const {
     } else if (voter_.head_damaged()) {
         head = &voter_.head();
     }
-    return head != nullptr && is_near(head->height) ? chain_.tree().first_missing(*head, chain_.committed())
-                                                    : std::nullopt;
+    return head != nullptr && is_near(head->height) ? chain_.tree().all_missing(*head, chain_.committed())
+                                                    : std::vector<BlockRef>();
 }
 
 // Blocks further ahead come as committed ones.
@@ -146,7 +146,7 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
         follow_commit();  // so that the chain behind is near the head, and is held
         accept_held();
     }
-    take_tail(message);
+    take_tail(from, message);
     catch_up_.answered(from, useful_bytes);
 }
 
@@ -155,7 +155,11 @@ void Core::Conductor::follow_up() {
     if (!catch_up_.has_answer()) {
         return;
     }
-    if (auto next = catch_up_.follow_up(position())) {
+    const CatchUp::Position here = position();
+    if (auto next = catch_up_.follow_up(here)) {
+        out_.send(next->to, std::move(next->what));
+    }
+    if (auto next = catch_up_.follow_up_bodies(here)) {
         out_.send(next->to, std::move(next->what));
     }
 }
@@ -193,9 +197,9 @@ void Core::Conductor::take_committed(const Blocks& message) {
     commit(reached, whole ? message.commit : std::nullopt);
 }
 
-void Core::Conductor::take_tail(const Blocks& message) {
+void Core::Conductor::take_tail(ReplicaId from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
-        if (catch_up_.take_wanted(*block)) {
+        if (catch_up_.take_wanted(from, *block)) {
             chain_.add(block);
         }
     }

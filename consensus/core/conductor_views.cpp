@@ -271,7 +271,7 @@ void Core::Conductor::enter_view(const NewView& message) {
         chain_.add_header(at.id, header->second);
         at = {at.height.minus(1), header->second.parent};
     }
-    catch_up_.forget_wanted();
+    catch_up_.entered(message);
     chain_.forget_forks({message.base.block, voter_.head(), voter_.decided().lock.block});
     proposals_.entered(message.base.block, tick_, setup_.leads(message.view));
     out_.emit(ViewEntered{message.view, voter_.leader()});
