@@ -10,6 +10,9 @@
 
 namespace loyal::consensus {
 
+// Every rule that can be switched off: in the core, the node, the state machine, the client or the simulator.
+[[nodiscard]] const std::vector<std::string>& rule_switches();
+
 class RuleSet {
  public:
     RuleSet() = default;

@@ -6,6 +6,7 @@
     script/structure.py circles     no two folders include each other, directly or by way of others
     script/structure.py folders     a folder holds at most 30 files of a kind; more need sub-folders
     script/structure.py names       paths in sources and scripts lead somewhere
+    script/structure.py switches    the rules that the sources can switch off are those listed in consensus/rules.cpp
 
 Prints what is wrong and ends with 1 then. docs/ARCHITECTURE.md says why the rooms are as they are.
 """
@@ -214,13 +215,24 @@ class Structure:
                         if not any(known.startswith(path) for known in self.files):
                             yield f"{name}:{number}: there is no {path}"
 
+    def check_switches(self) -> Iterator[str]:
+        tested = re.compile(r'(?:(?:rules_?|rules_off\))\.has|rule_off|has_rule|is_off)\((?:[\w.]+, )?"([^"]+)"\)')
+        used = set()
+        for name in self.sources:
+            with open(name, encoding="utf-8") as file:
+                used.update(() if is_below(name, "tests") else tested.findall(file.read()))
+        with open("consensus/rules.cpp", encoding="utf-8") as file:
+            listed = set(re.findall(r'"([\w-]+)"', file.read()))
+        yield from (f"the rule switch {rule} is missing from consensus/rules.cpp" for rule in used - listed)
+        yield from (f"consensus/rules.cpp lists {rule}, which no source tests" for rule in listed - used)
+
 
 def main() -> int:
     os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
     structure = Structure()
     checks: dict[str, Callable[[], Iterator[str]]] = {
         "rooms": structure.check_rooms, "libraries": structure.check_libraries, "circles": structure.check_circles,
-        "folders": structure.check_folders, "names": structure.check_names}
+        "folders": structure.check_folders, "names": structure.check_names, "switches": structure.check_switches}
     if len(sys.argv) != 2 or sys.argv[1] not in checks:
         print(__doc__, file=sys.stderr)
         return 2

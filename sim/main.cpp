@@ -8,6 +8,7 @@
 #include <map>
 #include <thread>
 
+#include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
@@ -156,7 +157,8 @@ void add_reduction(CLI::App& app, Arguments& arguments) {
 
 void add_without(CLI::App& app, Arguments& arguments) {
     app.add_option("--without", arguments.reduction.rules_off,
-                   "Leave out a rule of the protocol (to test the checkers)");
+                   "Leave out a rule of the protocol (to test the checkers)")
+        ->check(CLI::IsMember(consensus::rule_switches()).description(""));
 }
 
 void add_mix(CLI::App& app, Arguments& arguments) {

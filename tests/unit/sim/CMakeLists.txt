@@ -12,3 +12,6 @@ loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp LINK loyal_sim LABE
 loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp LINK loyal_sim LABELS unit)
 # Changes of members: schedules that break a careless version, and a swarm.
 loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
+add_test(NAME sim_refuses_an_unknown_rule
+    COMMAND sh -c "\"$0\" run --seed 1 --without no-such-rule; test $? = 2" $<TARGET_FILE:loyal-sim>)
+set_tests_properties(sim_refuses_an_unknown_rule PROPERTIES LABELS sim)
