@@ -101,13 +101,14 @@ void Accountability::accuse(const Evidence& evidence, Proofs& found) {
 }
 
 void Accountability::look_at(const Vote& vote, Proofs& found) {
-    if (setup_.crash_mode || setup_.is_self(vote.voter)) {
+    const auto voter = setup_.members.find(vote.voter);
+    if (setup_.crash_mode || !voter || setup_.is_self(*voter)) {
         return;
     }
-    if (const Vote* earlier = voter_.votes().of(vote.view, vote.voter)) {
+    if (const Vote* earlier = voter_.votes().of(vote.view, *voter)) {
         compare(*earlier, vote, found);
     }
-    if (const auto& change = view_changes_.latest(vote.voter)) {
+    if (const auto& change = view_changes_.latest(*voter)) {
         if (const auto hidden = evidence_of_hiding(*change, vote)) {
             accuse(*hidden, found);
         }
@@ -121,14 +122,15 @@ void Accountability::look_at(const Certificate& certificate, Proofs& found) {
 }
 
 void Accountability::look_at(const ViewChange& change, Proofs& found) {
-    if (setup_.crash_mode || setup_.is_self(change.voter)) {
+    const auto voter = setup_.members.find(change.voter);
+    if (setup_.crash_mode || !voter || setup_.is_self(*voter)) {
         return;
     }
-    if (const auto& known = view_changes_.latest(change.voter);
+    if (const auto& known = view_changes_.latest(*voter);
         known && known->new_view == change.new_view && view_change_content(*known) != view_change_content(change)) {
         accuse(evidence_of_view_changes(*known, change), found);
     }
-    for (const Vote& vote : voter_.votes().of(change.voter)) {
+    for (const Vote& vote : voter_.votes().of(*voter)) {
         if (const auto hidden = evidence_of_hiding(change, vote)) {
             accuse(*hidden, found);
         }

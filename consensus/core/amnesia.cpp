@@ -70,11 +70,11 @@ View Amnesia::forgotten_up_to(View highest) const {
 
 // The verifier checked that an honest replica promised the proven view. The first answers count: those that come later
 // know of the rotations that were made for this replica's sake.
-std::optional<View> Amnesia::answered(ReplicaId from, const RecoverAck& message) {
+std::optional<View> Amnesia::answered(MemberIndex from, const RecoverAck& message) {
     if (highest_ || nonce_ == 0 || message.nonce != nonce_) {
         return std::nullopt;
     }
-    auto& first = proven_[from.value];
+    auto& first = proven_[from];
     first = first.value_or(message.proven);
     View highest;
     std::size_t answers = 0;
@@ -101,22 +101,22 @@ std::optional<View> Amnesia::silent_view(const VotingState& decided) const {
 
 // ---- For others that are
 
-void Amnesia::asked(ReplicaId from, const Recover& message, std::uint64_t tick) {
-    Question& question = questions_[from.value];
+void Amnesia::asked(MemberIndex from, const Recover& message, std::uint64_t tick) {
+    Question& question = questions_[from];
     question.nonce = message.nonce;
     question.heard_tick = tick;
     question.open = true;
 }
 
-std::optional<std::uint64_t> Amnesia::open_question(ReplicaId from, std::uint64_t tick) const {
-    const Question& question = questions_[from.value];
+std::optional<std::uint64_t> Amnesia::open_question(MemberIndex from, std::uint64_t tick) const {
+    const Question& question = questions_[from];
     const bool too_soon = question.answered_tick && tick - *question.answered_tick < setup_.ticks_of(answer_ms);
     return question.open && !too_soon ? std::optional(question.nonce) : std::nullopt;
 }
 
-void Amnesia::answer_sent(ReplicaId to, std::uint64_t tick) {
-    questions_[to.value].open = false;
-    questions_[to.value].answered_tick = tick;
+void Amnesia::answer_sent(MemberIndex to, std::uint64_t tick) {
+    questions_[to].open = false;
+    questions_[to].answered_tick = tick;
 }
 
 bool Amnesia::recovers(const Question& question, std::uint64_t tick) const {
@@ -132,10 +132,10 @@ bool Amnesia::somebody_recovers(std::uint64_t tick) const {
 // A4: every correct replica heard the same question and entered this view at about the same time, so all ask for the
 // next view. Not more often than one view in so long, whoever asks and how often (pitfall: a flood of RECOVERs), unless
 // it is the leader itself who says that it cannot lead.
-bool Amnesia::wants_next_view(ReplicaId leader, std::uint64_t entered_tick, std::uint64_t tick) const {
+bool Amnesia::wants_next_view(MemberIndex leader, std::uint64_t entered_tick, std::uint64_t tick) const {
     const bool due =
         tick - entered_tick >= setup_.ticks_of(setup_.options.recovery_rotation_ms) || !setup_.rules.has("A4-rate");
-    return due ? somebody_recovers(tick) : recovers(questions_[leader.value], tick);
+    return due ? somebody_recovers(tick) : recovers(questions_[leader], tick);
 }
 
 }  // namespace loyal::consensus

@@ -18,7 +18,7 @@ namespace loyal::consensus {
 
 class Amnesia {
  public:
-    explicit Amnesia(const Setup& setup) : setup_(setup), proven_(setup.quorum.n), questions_(setup.quorum.n) {}
+    explicit Amnesia(const Setup& setup) : setup_(setup), proven_(setup.members), questions_(setup.members) {}
 
     // A1. Compared with what was decided, which is at least what is durable, which is at least what was ever sent: an
     // echo never makes an amnesiac of a replica whose disk kept everything (pitfall 27).
@@ -30,17 +30,17 @@ class Amnesia {
     void restart();
     [[nodiscard]] std::optional<Recover> question(std::uint64_t tick, std::uint64_t wall_ms);
     // Nothing, or the view above which it may vote again, once there are enough answers.
-    [[nodiscard]] std::optional<View> answered(ReplicaId from, const RecoverAck& message);
+    [[nodiscard]] std::optional<View> answered(MemberIndex from, const RecoverAck& message);
     // The view u of A5, as far as the voting state has it.
     [[nodiscard]] std::optional<View> silent_view(const VotingState& decided) const;
 
     // ---- For others that are: A3, A4
-    void asked(ReplicaId from, const Recover& message, std::uint64_t tick);
+    void asked(MemberIndex from, const Recover& message, std::uint64_t tick);
     // The nonce of a question that may be answered now; say so when it was.
-    [[nodiscard]] std::optional<std::uint64_t> open_question(ReplicaId from, std::uint64_t tick) const;
-    void answer_sent(ReplicaId to, std::uint64_t tick);
+    [[nodiscard]] std::optional<std::uint64_t> open_question(MemberIndex from, std::uint64_t tick) const;
+    void answer_sent(MemberIndex to, std::uint64_t tick);
     [[nodiscard]] bool somebody_recovers(std::uint64_t tick) const;
-    [[nodiscard]] bool wants_next_view(ReplicaId leader, std::uint64_t entered_tick, std::uint64_t tick) const;
+    [[nodiscard]] bool wants_next_view(MemberIndex leader, std::uint64_t entered_tick, std::uint64_t tick) const;
 
  private:
     struct Question {
@@ -53,11 +53,11 @@ class Amnesia {
     [[nodiscard]] bool recovers(const Question& question, std::uint64_t tick) const;
 
     const Setup& setup_;
-    std::uint64_t nonce_ = 0;                  // of the own question; 0: not asked yet
-    std::uint64_t asked_tick_ = 0;             // when it was sent last
-    std::vector<std::optional<View>> proven_;  // by each other replica's first answer
-    std::optional<View> highest_;              // M: of enough answers
-    std::vector<Question> questions_;          // newest of each peer
+    std::uint64_t nonce_ = 0;                // of the own question; 0: not asked yet
+    std::uint64_t asked_tick_ = 0;           // when it was sent last
+    PerMember<std::optional<View>> proven_;  // by each other replica's first answer
+    std::optional<View> highest_;            // M: of enough answers
+    PerMember<Question> questions_;          // newest of each peer
 };
 
 }  // namespace loyal::consensus

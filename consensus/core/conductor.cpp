@@ -99,20 +99,22 @@ void Core::Conductor::dispatch(const Input& input) {
                input);
 }
 
-void Core::Conductor::on_received(ReplicaId from, const PeerMessage& message) {
-    if (setup_.is_self(from)) {
-        out_.reject(from, "not a peer");
+void Core::Conductor::on_received(ReplicaId peer, const PeerMessage& message) {
+    if (setup_.is_self(peer)) {
+        out_.reject(peer, "not a peer");
         return;
     }
-    if (from.value >= setup_.quorum.n || setup_.is_guest()) {
-        return on_guest_message(from, message);
+    const auto sender = setup_.members.find(peer);
+    if (!sender || setup_.is_guest()) {
+        return on_guest_message(peer, message);
     }
+    const MemberIndex from = *sender;
     std::visit(Overloaded{
                    [&](const Propose& proposal) { on_propose(from, proposal); },
                    [&](const Vote& vote) { on_vote(from, vote); },
                    [&](const ViewChange& change) { on_view_change(from, change); },
                    [&](const NewView& new_view) { on_new_view(from, new_view); },
-                   [&](const Relay& relay) { on_submitted(relay.envelope, from); },
+                   [&](const Relay& relay) { on_submitted(relay.envelope, peer); },
                    [&](const Heartbeat& beat) { on_heartbeat(from, beat); },
                    [&](const Fetch& fetch) { on_fetch(from, fetch); },
                    [&](const Blocks& blocks) { on_blocks(from, blocks); },
@@ -229,7 +231,11 @@ bool Core::Conductor::is_executed(const BlockRef& block) const {
 }
 
 std::optional<Echo> Core::Conductor::echo_for(ReplicaId peer) const {
-    Echo echo{voter_.echo(peer), view_changes_.echo(peer)};
+    const auto member = setup_.members.find(peer);
+    if (!member) {
+        return std::nullopt;
+    }
+    Echo echo{voter_.echo(*member), view_changes_.echo(*member)};
     return echo.vote || echo.view_change ? std::optional(std::move(echo)) : std::nullopt;
 }
 

@@ -56,7 +56,7 @@ class Core::Conductor {
     // ---- conductor.cpp
     void begin();
     void dispatch(const Input& input);
-    void on_received(ReplicaId from, const PeerMessage& message);
+    void on_received(ReplicaId peer, const PeerMessage& message);
     void end_batch();
     void write_batch();
     void on_persisted(PersistId id);
@@ -73,8 +73,8 @@ class Core::Conductor {
     void accept_held();
     void accept(const BlockPtr& block);
     void write_block(const crypto::Digest& id);
-    void on_vote(ReplicaId from, const Vote& vote);
-    void take_vote(ReplicaId from, const Vote& vote, bool proven);
+    void on_vote(MemberIndex from, const Vote& vote);
+    void take_vote(MemberIndex from, const Vote& vote, bool proven);
     void check_exposed();
     void vote();
     void learn_prepared();
@@ -98,7 +98,7 @@ class Core::Conductor {
     [[nodiscard]] std::vector<Header> headers_to_report() const;
     void learn_rules();
     [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);
-    void on_view_change(ReplicaId from, const ViewChange& message);
+    void on_view_change(MemberIndex from, const ViewChange& message);
     void join_view_change();
     void try_new_view();
     [[nodiscard]] std::optional<NewView> compose_new_view(View view);
@@ -110,8 +110,8 @@ class Core::Conductor {
     void hand_over_lead();
     void time_out(const char* why);
     void withdraw_complaint();
-    void on_pre_vote(ReplicaId from, const PreVote& message);
-    void on_pre_vote_grant(ReplicaId from, const PreVoteGrant& message);
+    void on_pre_vote(MemberIndex from, const PreVote& message);
+    void on_pre_vote_grant(MemberIndex from, const PreVoteGrant& message);
     // Shown before anything of the message is kept.
     template <class Message>
     void examine(const Message& message) {
@@ -140,9 +140,9 @@ class Core::Conductor {
     [[nodiscard]] std::optional<View> silent_view() const;
     [[nodiscard]] bool may_speak_in(View view) const;
     void end_amnesia_if_proven(View view);
-    void on_recover(ReplicaId from, const Recover& message);
-    void on_recover_ack(ReplicaId from, const RecoverAck& message);
-    void answer_recover(ReplicaId to);
+    void on_recover(MemberIndex from, const Recover& message);
+    void on_recover_ack(MemberIndex from, const RecoverAck& message);
+    void answer_recover(MemberIndex to);
 
     // ---- conductor_epochs.cpp: G7 to G10
     void commit_handover();
@@ -158,7 +158,7 @@ class Core::Conductor {
     void help_amnesiacs();
     void resend();
     void heartbeat();
-    void on_heartbeat(ReplicaId from, const Heartbeat& message);
+    void on_heartbeat(MemberIndex from, const Heartbeat& message);
     void on_transfer(ReplicaId from);
     void heard_from_leader(View view);
 

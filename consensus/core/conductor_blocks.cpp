@@ -156,10 +156,10 @@ void Core::Conductor::vote() {
 }
 
 // N9: its link tells whose it is. That is enough for what is decided here.
-void Core::Conductor::on_vote(ReplicaId from, const Vote& vote) {
+void Core::Conductor::on_vote(MemberIndex from, const Vote& vote) {
     const bool proven = !setup_.rules.has("N9-late") || setup_.crash_mode;
-    if (!proven && voter_.is_exposed(vote.voter)) {
-        voter_.take(vote, false);
+    if (!proven && voter_.is_exposed(from)) {
+        voter_.take(from, vote, false);
         return;
     }
     take_vote(from, vote, proven);
@@ -167,27 +167,25 @@ void Core::Conductor::on_vote(ReplicaId from, const Vote& vote) {
 
 void Core::Conductor::check_exposed() {
     std::vector<ReplicaId> refused;
-    for (const Vote& vote : voter_.check_exposed(refused)) {
-        take_vote(vote.voter, vote, true);
+    for (const auto& [voter, vote] : voter_.check_exposed(refused)) {
+        take_vote(voter, vote, true);
     }
     for (const ReplicaId voter : refused) {
         out_.reject(voter, "bad signature on a vote");
     }
 }
 
-void Core::Conductor::take_vote(ReplicaId from, const Vote& vote, bool proven) {
+void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven) {
     const std::uint64_t unfounded = accountability_.unfounded();
     examine(vote);
     if (accountability_.unfounded() != unfounded && !proven) {
-        voter_.expose(vote.voter);  // it contradicts itself with a signature that does not convict it
+        voter_.expose(from);  // it contradicts itself with a signature that does not convict it
     }
-    voter_.take(vote, proven);
+    voter_.take(from, vote, proven);
     if (vote.view != voter_.entered() || !voter_.in_view() || setup_.crash_mode) {
         return;
     }
-    if (vote.voter == from) {
-        catch_up_.heard(from, vote);
-    }
+    catch_up_.heard(from, vote);
     // A vote for a sibling of a block that is here: its voter may hold the proof that the leader equivocates.
     const BlockPtr held = proposals_.held_at(vote.prep.height);
     const auto own = voter_.head_in_view() ? chain_.tree().ancestor(voter_.head(), vote.prep.height) : std::nullopt;

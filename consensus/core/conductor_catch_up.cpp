@@ -220,8 +220,8 @@ void Core::Conductor::take_tail(ReplicaId from, const Blocks& message) {
     }
     if (message.prepare && !setup_.crash_mode && message.prepare->view == voter_.entered()) {
         for (const Vote& vote : message.prepare->votes) {
-            if (!setup_.is_self(vote.voter)) {
-                voter_.take(vote, true);
+            if (const auto voter = setup_.members.find(vote.voter); voter && !setup_.is_self(*voter)) {
+                voter_.take(*voter, vote, true);
             }
         }
     }
@@ -338,7 +338,7 @@ void Core::Conductor::end_amnesia_if_proven(View view) {
 
 // ---- Questions of amnesiacs: A3
 
-void Core::Conductor::on_recover(ReplicaId from, const Recover& message) {
+void Core::Conductor::on_recover(MemberIndex from, const Recover& message) {
     if (voter_.decided().amnesiac) {
         return;  // what it promised it does not know itself
     }
@@ -346,7 +346,7 @@ void Core::Conductor::on_recover(ReplicaId from, const Recover& message) {
     answer_recover(from);
 }
 
-void Core::Conductor::answer_recover(ReplicaId to) {
+void Core::Conductor::answer_recover(MemberIndex to) {
     const auto nonce = amnesia_.open_question(to, tick_);
     if (!nonce) {
         return;
@@ -357,7 +357,7 @@ void Core::Conductor::answer_recover(ReplicaId to) {
     }
 }
 
-void Core::Conductor::on_recover_ack(ReplicaId from, const RecoverAck& message) {
+void Core::Conductor::on_recover_ack(MemberIndex from, const RecoverAck& message) {
     if (!voter_.decided().amnesiac) {
         return;
     }

@@ -113,10 +113,11 @@ void Core::Conductor::help_amnesiacs() {
             out_.send(std::nullopt, *question);
         }
     }
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        answer_recover(ReplicaId(static_cast<std::uint16_t>(i)));
+    for (const MemberIndex member : setup_.members) {
+        answer_recover(member);
     }
-    if (!silent && voter_.in_view() && amnesia_.wants_next_view(voter_.leader(), pacemaker_.entered_tick(), tick_)) {
+    const MemberIndex leader = setup_.leader_index(voter_.entered());
+    if (!silent && voter_.in_view() && amnesia_.wants_next_view(leader, pacemaker_.entered_tick(), tick_)) {
         start_view_change(voter_.entered().next(), ViewChangeReason::recovering);
     }
 }
@@ -154,7 +155,7 @@ void Core::Conductor::heartbeat() {
     out_.send(std::nullopt, beat);
 }
 
-void Core::Conductor::on_heartbeat(ReplicaId from, const Heartbeat& message) {
+void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.heard(from, message);
     known_rules_.told(from, message, tick_);
     const ReplicaId leader = voter_.leader();

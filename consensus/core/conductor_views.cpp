@@ -56,19 +56,23 @@ std::vector<Header> Core::Conductor::headers_to_report() const {
 // Who voted for a block knows the rules that it names, and who sends headers can read them. A liar that cannot harms
 // itself.
 void Core::Conductor::learn_rules() {
+    const auto showed = [&](const Vote& vote, const Header& header) {
+        if (const auto voter = setup_.members.find(vote.voter)) {
+            known_rules_.showed(*voter, header.execution_rules);
+        }
+    };
     const auto learn = [&](const std::optional<Certificate>& certificate) {
         for (std::size_t i = 0; certificate && i < certificate->votes.size(); ++i) {
-            known_rules_.showed(certificate->votes[i].voter, certificate->target.execution_rules);
+            showed(certificate->votes[i], certificate->target);
         }
     };
     learn(voter_.lock_certificate());
     for (const Vote& vote : voter_.votes().all()) {
         if (const auto header = chain_.tree().header(vote.prep)) {
-            known_rules_.showed(vote.voter, header->execution_rules);
+            showed(vote, *header);
         }
     }
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        const ReplicaId peer(static_cast<std::uint16_t>(i));
+    for (const MemberIndex peer : setup_.members) {
         if (const auto& change = view_changes_.latest(peer)) {
             learn(change->certificate);
             known_rules_.showed(peer, change->headers.empty() ? 0 : execution_rules_fast_commits);
@@ -86,8 +90,7 @@ std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistI
     ViewChange brief = message;
     brief.headers.clear();
     std::vector<Send> copies;
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        const ReplicaId peer(static_cast<std::uint16_t>(i));
+    for (const MemberIndex peer : setup_.members) {
         if (!setup_.is_self(peer)) {
             copies.push_back({peer, known_rules_.knows(peer, execution_rules_fast_commits) ? message : brief, after});
         }
@@ -95,7 +98,7 @@ std::vector<Send> Core::Conductor::copies_of(const ViewChange& message, PersistI
     return copies;
 }
 
-void Core::Conductor::on_view_change(ReplicaId from, const ViewChange& message) {
+void Core::Conductor::on_view_change(MemberIndex from, const ViewChange& message) {
     examine(message);
     if (view_changes_.take(from, message)) {
         join_view_change();
@@ -154,7 +157,7 @@ void Core::Conductor::withdraw_complaint() {
 
 // Granted by whoever misses the leader as well, or is already on its way to a new view; by a leader itself when nothing
 // that it proposes is committed (it may be the leader of a view that the others left).
-void Core::Conductor::on_pre_vote(ReplicaId from, const PreVote& message) {
+void Core::Conductor::on_pre_vote(MemberIndex from, const PreVote& message) {
     if (!setup_.crash_mode) {
         view_changes_.complained(from, message.new_view, tick_);
         return;
@@ -167,7 +170,7 @@ void Core::Conductor::on_pre_vote(ReplicaId from, const PreVote& message) {
     }
 }
 
-void Core::Conductor::on_pre_vote_grant(ReplicaId from, const PreVoteGrant& message) {
+void Core::Conductor::on_pre_vote_grant(MemberIndex from, const PreVoteGrant& message) {
     if (message.new_view > voter_.promised() && view_changes_.granted(from, message.new_view)) {
         start_view_change(message.new_view, ViewChangeReason::timed_out);
     }

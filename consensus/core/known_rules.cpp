@@ -9,8 +9,8 @@ constexpr std::uint64_t word_lasts_heartbeats = 40;
 
 }  // namespace
 
-void KnownRules::told(ReplicaId from, const Heartbeat& message, std::uint64_t tick) {
-    Peer& peer = peers_[from.value];
+void KnownRules::told(MemberIndex from, const Heartbeat& message, std::uint64_t tick) {
+    Peer& peer = peers_[from];
     peer.word = RulesWord::of(message.execution_rules);
     peer.counts_until = tick + setup_.ticks_of(word_lasts_heartbeats * setup_.options.heartbeat_ms);
 }
@@ -25,18 +25,18 @@ std::uint8_t KnownRules::own() const {
     return setup_.options.upgrade.held ? in_force_ : setup_.options.execution_rules;
 }
 
-RulesWord KnownRules::word_of(std::size_t peer, std::uint64_t tick) const {
+RulesWord KnownRules::word_of(MemberIndex peer, std::uint64_t tick) const {
     return tick < peers_[peer].counts_until ? peers_[peer].word : RulesWord();
 }
 
-bool KnownRules::is_waited_for(std::size_t member) const {
-    return member != setup_.options.self.value && (setup_.options.upgrade.without & bit_of(member)) == 0;
+bool KnownRules::is_waited_for(ReplicaId member) const {
+    return !setup_.is_self(member) && (setup_.options.upgrade.without & bit_of(member.value)) == 0;
 }
 
 std::uint8_t KnownRules::everybody(std::uint64_t tick) const {
     std::uint8_t rules = own();
-    for (std::size_t i = 0; i < peers_.size(); ++i) {
-        rules = is_waited_for(i) ? std::min(rules, word_of(i, tick).own) : rules;
+    for (const MemberIndex member : setup_.members) {
+        rules = is_waited_for(member) ? std::min(rules, word_of(member, tick).own) : rules;
     }
     return rules;
 }
@@ -44,8 +44,8 @@ std::uint8_t KnownRules::everybody(std::uint64_t tick) const {
 std::uint8_t KnownRules::witnessed_by(std::size_t count, std::uint64_t tick) const {
     std::vector<std::uint8_t> said;
     said.reserve(peers_.size());
-    for (std::size_t i = 0; i < peers_.size(); ++i) {
-        said.push_back(i == setup_.options.self.value ? everybody(tick) : word_of(i, tick).everybody);
+    for (const MemberIndex member : setup_.members) {
+        said.push_back(setup_.is_self(member) ? everybody(tick) : word_of(member, tick).everybody);
     }
     std::sort(said.begin(), said.end(), std::greater<>());
     return said[count - 1];
@@ -84,9 +84,14 @@ RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) cons
     status.newest = setup_.options.execution_rules;
     const std::uint8_t presumed = setup_.options.upgrade.under_way ? in_force_ : status.newest;
     status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : presumed;
-    for (std::size_t i = 0; status.in_force < status.newest && i < peers_.size(); ++i) {
-        const bool holds = i == setup_.options.self.value && own() < status.newest;
-        status.waits_for |= holds || (is_waited_for(i) && word_of(i, tick).own < status.newest) ? bit_of(i) : 0;
+    if (status.in_force >= status.newest) {
+        return status;
+    }
+    for (const MemberIndex member : setup_.members) {
+        const bool holds = setup_.is_self(member) && own() < status.newest;
+        status.waits_for |= holds || (is_waited_for(member) && word_of(member, tick).own < status.newest)
+                                ? bit_of(ReplicaId(member).value)
+                                : 0;
     }
     return status;
 }

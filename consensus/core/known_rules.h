@@ -24,19 +24,17 @@ struct RulesWord {
 
 class KnownRules {
  public:
-    explicit KnownRules(const Setup& setup) : setup_(setup), peers_(setup.quorum.n) {}
+    explicit KnownRules(const Setup& setup) : setup_(setup), peers_(setup.members) {}
 
-    void told(ReplicaId from, const Heartbeat& message, std::uint64_t tick);
+    void told(MemberIndex from, const Heartbeat& message, std::uint64_t tick);
     // It did what only who knows these rules does.
-    void showed(ReplicaId peer, std::uint8_t rules) {
-        peers_[peer.value].showed = std::max(peers_[peer.value].showed, rules);
-    }
+    void showed(MemberIndex peer, std::uint8_t rules) { peers_[peer].showed = std::max(peers_[peer].showed, rules); }
     // Null: the newest committed block is not known here.
     void committed(const Header* header);
 
     // Who has neither said nor shown it yet may be of an older release.
-    [[nodiscard]] bool knows(ReplicaId peer, std::uint8_t rules) const {
-        return std::max(peers_[peer.value].word.own, peers_[peer.value].showed) >= rules;
+    [[nodiscard]] bool knows(MemberIndex peer, std::uint8_t rules) const {
+        return std::max(peers_[peer].word.own, peers_[peer].showed) >= rules;
     }
     [[nodiscard]] RulesWord to_tell(std::uint64_t tick) const { return {own(), everybody(tick)}; }
     // A block on a parent at that height is the first of a cluster that no earlier release began.
@@ -55,14 +53,14 @@ class KnownRules {
         std::uint64_t counts_until = 0;  // tick: who is down may come back as an older release
     };
     [[nodiscard]] std::uint8_t own() const;
-    [[nodiscard]] RulesWord word_of(std::size_t peer, std::uint64_t tick) const;
-    [[nodiscard]] bool is_waited_for(std::size_t member) const;
+    [[nodiscard]] RulesWord word_of(MemberIndex peer, std::uint64_t tick) const;
+    [[nodiscard]] bool is_waited_for(ReplicaId member) const;
     [[nodiscard]] std::uint8_t everybody(std::uint64_t tick) const;
     // What so many replicas say that everybody knows.
     [[nodiscard]] std::uint8_t witnessed_by(std::size_t count, std::uint64_t tick) const;
 
     const Setup& setup_;
-    std::vector<Peer> peers_;
+    PerMember<Peer> peers_;
     std::uint8_t in_force_ = 0;  // at the last heartbeat
 };
 

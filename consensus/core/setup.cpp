@@ -10,6 +10,7 @@ Setup::Setup(const Options& core_options, const MessageVerifier& message_verifie
       verifier(message_verifier),
       signer(core_signer),
       quorum(message_verifier.membership().quorum()),
+      members(quorum.n),
       crash_mode(message_verifier.membership().fault_model == FaultModel::crash),
       window(message_verifier.membership().window),
       grid(message_verifier.membership().grid()),
@@ -21,6 +22,12 @@ Setup::Setup(const Options& core_options, const MessageVerifier& message_verifie
       handover(context.changes.value == 0 ? nullptr : message_verifier.membership().handovers.back().get()) {
     LOYAL_ASSERT(quorum.is_sound(), "two quorums must meet in a correct replica");
     LOYAL_ASSERT(window >= 1 && window <= limits::window_max, "the window is within its limits");
+}
+
+MemberIndex Setup::own_index() const {
+    const auto own = members.find(options.self);
+    LOYAL_ASSERT(own.has_value(), "only a member votes");
+    return *own;
 }
 
 }  // namespace loyal::consensus

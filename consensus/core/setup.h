@@ -3,6 +3,7 @@
 #pragma once
 
 #include "consensus/core.h"
+#include "consensus/core/member_index.h"
 #include "consensus/rules.h"
 
 namespace loyal::consensus {
@@ -14,6 +15,7 @@ struct Setup {
     const MessageVerifier& verifier;
     const crypto::Signer& signer;
     const Quorum quorum;
+    const MemberSet members;
     const bool crash_mode;
     const std::uint64_t window;  // W
     const CheckpointGrid grid;
@@ -26,10 +28,13 @@ struct Setup {
 
     // It follows what is committed, and has no voice (G9, G10).
     [[nodiscard]] bool is_guest() const { return options.self.value >= quorum.n; }
+    // This replica is not a guest (asserted).
+    [[nodiscard]] MemberIndex own_index() const;
     // Who can be asked for blocks: members, and those who just left.
     [[nodiscard]] std::size_t sources() const { return verifier.membership().first_newcomer(); }
 
     [[nodiscard]] ReplicaId leader_of(View view) const { return consensus::leader_of(view, quorum.n); }
+    [[nodiscard]] MemberIndex leader_index(View view) const { return *members.find(leader_of(view)); }
     [[nodiscard]] bool leads(View view) const { return is_self(leader_of(view)); }
     [[nodiscard]] bool is_self(ReplicaId replica) const { return replica == options.self; }
     // Rounded up: a time-out never ends early.

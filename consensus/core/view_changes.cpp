@@ -30,7 +30,7 @@ const ViewChange& ViewChanges::make(const VotingState& decided, const std::optio
         message.headers = std::move(headers);
     }
     own_ = std::move(message);
-    latest_[setup_.options.self.value] = own_;
+    latest_[setup_.own_index()] = own_;
     return *own_;
 }
 
@@ -56,7 +56,7 @@ const ViewChange* ViewChanges::restart(const VotingState& decided, const std::op
     if (own_->last_prep == decided.prep) {
         own_->headers = std::move(headers);
     }
-    latest_[setup_.options.self.value] = own_;
+    latest_[setup_.own_index()] = own_;
     return &*own_;
 }
 
@@ -68,8 +68,8 @@ const ViewChange* ViewChanges::resend(std::uint64_t tick) {
     return &*own_;
 }
 
-bool ViewChanges::take(ReplicaId from, const ViewChange& message) {
-    auto& known = latest_[from.value];
+bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
+    auto& known = latest_[from];
     if (known && known->new_view >= message.new_view) {
         if (message.headers.size() > known->headers.size() &&
             view_change_content(message) == view_change_content(*known)) {
@@ -90,9 +90,9 @@ std::size_t ViewChanges::count_wanting(View view) const {
 // correct replica reached (Bracha's amplification). View numbers move by nothing else that a peer says (pitfall 28).
 std::optional<View> ViewChanges::view_to_join(View promised) const {
     std::vector<View> ahead;
-    for (std::size_t i = 0; i < latest_.size(); ++i) {
-        if (latest_[i] && i != setup_.options.self.value && latest_[i]->new_view > promised) {
-            ahead.push_back(latest_[i]->new_view);
+    for (const MemberIndex member : setup_.members) {
+        if (latest_[member] && !setup_.is_self(member) && latest_[member]->new_view > promised) {
+            ahead.push_back(latest_[member]->new_view);
         }
     }
     if (ahead.size() < setup_.quorum.w) {
@@ -105,7 +105,7 @@ std::optional<View> ViewChanges::view_to_join(View promised) const {
 // ---- Complaints
 
 bool ViewChanges::complain(View view, std::uint64_t tick) {
-    auto& own = complaints_[setup_.options.self.value];
+    auto& own = complaints_[setup_.own_index()];
     if (own && own->view == view && tick - own->tick < setup_.resend_ticks()) {
         return false;
     }
@@ -115,11 +115,11 @@ bool ViewChanges::complain(View view, std::uint64_t tick) {
 
 bool ViewChanges::enough_complain(View view, std::uint64_t tick) const {
     std::size_t wanting = 0;
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        const auto& complaint = complaints_[i];
+    for (const MemberIndex member : setup_.members) {
+        const auto& complaint = complaints_[member];
         const bool complains = complaint && complaint->view >= view &&
                                tick - complaint->tick <= complaint_repetitions * setup_.resend_ticks();
-        wanting += complains || (latest_[i] && latest_[i]->new_view >= view) ? 1 : 0;
+        wanting += complains || (latest_[member] && latest_[member]->new_view >= view) ? 1 : 0;
     }
     return wanting >= setup_.quorum.w;
 }
@@ -202,15 +202,15 @@ PreVote ViewChanges::ask(View view, std::uint64_t tick) {
     pre_vote_for_ = view;
     pre_vote_sent_ = tick;
     std::fill(pre_vote_grants_.begin(), pre_vote_grants_.end(), false);
-    pre_vote_grants_[setup_.options.self.value] = true;
+    pre_vote_grants_[setup_.own_index()] = true;
     return PreVote{view};
 }
 
-bool ViewChanges::granted(ReplicaId from, View view) {
+bool ViewChanges::granted(MemberIndex from, View view) {
     if (pre_vote_for_ != view) {
         return false;
     }
-    pre_vote_grants_[from.value] = true;
+    pre_vote_grants_[from] = true;
     const auto grants = std::count(pre_vote_grants_.begin(), pre_vote_grants_.end(), true);
     return static_cast<std::size_t>(grants) >= setup_.quorum.q;
 }
@@ -221,11 +221,11 @@ bool ViewChanges::may_ask_again(std::uint64_t tick) const {
 
 // ---- For replicas that forgot votes
 
-std::optional<ViewChange> ViewChanges::echo(ReplicaId from) const {
-    std::optional<ViewChange> newest = latest_.at(from.value);
+std::optional<ViewChange> ViewChanges::echo(MemberIndex from) const {
+    std::optional<ViewChange> newest = latest_[from];
     if (new_view_) {
         for (const ViewChange& change : new_view_->view_changes) {
-            if (change.voter == from && (!newest || change.new_view > newest->new_view)) {
+            if (change.voter == ReplicaId(from) && (!newest || change.new_view > newest->new_view)) {
                 newest = change;
             }
         }

@@ -5,8 +5,8 @@
 
 namespace loyal::consensus {
 
-void VoteSet::add(const Vote& vote) {
-    std::vector<Vote>& kept = votes_.at(vote.voter.value);
+void VoteSet::add(MemberIndex voter, const Vote& vote) {
+    std::vector<Vote>& kept = votes_[voter];
     const auto same = std::find_if(kept.begin(), kept.end(), [&](const Vote& old) { return old.view == vote.view; });
     if (same != kept.end()) {
         if (std::tie(vote.prep.height, vote.com.height) >= std::tie(same->prep.height, same->com.height)) {
@@ -21,25 +21,25 @@ void VoteSet::add(const Vote& vote) {
     }
 }
 
-void VoteSet::drop(const Vote& vote) {
-    std::erase(votes_.at(vote.voter.value), vote);
+void VoteSet::drop(MemberIndex voter, const Vote& vote) {
+    std::erase(votes_[voter], vote);
 }
 
-void VoteSet::prove(const Vote& vote) {
-    if (is_proven(vote)) {
+void VoteSet::prove(MemberIndex voter, const Vote& vote) {
+    if (is_proven(voter, vote)) {
         return;
     }
-    std::vector<Vote>& known = proven_.at(vote.voter.value);
+    std::vector<Vote>& known = proven_[voter];
     known.insert(known.begin(), vote);
     known.resize(std::min(known.size(), views_kept));
 }
 
-bool VoteSet::is_proven(const Vote& vote) const {
-    const std::vector<Vote>& known = proven_.at(vote.voter.value);
+bool VoteSet::is_proven(MemberIndex voter, const Vote& vote) const {
+    const std::vector<Vote>& known = proven_[voter];
     return std::find(known.begin(), known.end(), vote) != known.end();
 }
 
-const Vote* VoteSet::of(View view, ReplicaId voter) const {
+const Vote* VoteSet::of(View view, MemberIndex voter) const {
     const std::vector<Vote>& kept = of(voter);
     const auto found = std::find_if(kept.begin(), kept.end(), [&](const Vote& vote) { return vote.view == view; });
     return found == kept.end() ? nullptr : &*found;
@@ -76,8 +76,8 @@ std::vector<Vote> VoteSet::all() const {
     return found;
 }
 
-std::optional<Vote> VoteSet::latest(ReplicaId voter) const {
-    const auto& kept = votes_.at(voter.value);
+std::optional<Vote> VoteSet::latest(MemberIndex voter) const {
+    const auto& kept = votes_[voter];
     return kept.empty() ? std::nullopt : std::optional(kept.front());
 }
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "consensus/core/member_index.h"
 #include "consensus/messages.h"
 
 namespace loyal::consensus {
@@ -17,14 +18,15 @@ class VoteSet {
  public:
     static constexpr std::size_t views_kept = 2;
 
-    explicit VoteSet(std::size_t replicas) : votes_(replicas), proven_(replicas) {}
+    explicit VoteSet(const MemberSet& members) : votes_(members), proven_(members) {}
 
-    void add(const Vote& vote);
+    // In each of these, `voter` is vote.voter.
+    void add(MemberIndex voter, const Vote& vote);
     // One that nobody else would accept.
-    void drop(const Vote& vote);
+    void drop(MemberIndex voter, const Vote& vote);
     // Its signature was checked (N9); the newest of each voter are remembered.
-    void prove(const Vote& vote);
-    [[nodiscard]] bool is_proven(const Vote& vote) const;
+    void prove(MemberIndex voter, const Vote& vote);
+    [[nodiscard]] bool is_proven(MemberIndex voter, const Vote& vote) const;
     [[nodiscard]] VoteRefs of(View view) const;
     // How many of them are like that.
     template <class Is>
@@ -51,15 +53,15 @@ class VoteSet {
         std::sort(found.begin(), found.end());
         return found;
     }
-    [[nodiscard]] const std::vector<Vote>& of(ReplicaId voter) const { return votes_.at(voter.value); }
-    [[nodiscard]] const Vote* of(View view, ReplicaId voter) const;  // null: none
+    [[nodiscard]] const std::vector<Vote>& of(MemberIndex voter) const { return votes_[voter]; }
+    [[nodiscard]] const Vote* of(View view, MemberIndex voter) const;  // null: none
     [[nodiscard]] VoteRefs of_all_views() const;
     [[nodiscard]] std::vector<Vote> all() const;
-    [[nodiscard]] std::optional<Vote> latest(ReplicaId voter) const;
+    [[nodiscard]] std::optional<Vote> latest(MemberIndex voter) const;
 
  private:
-    std::vector<std::vector<Vote>> votes_;   // by voter; descending views
-    std::vector<std::vector<Vote>> proven_;  // by voter; as many
+    PerMember<std::vector<Vote>> votes_;   // descending views
+    PerMember<std::vector<Vote>> proven_;  // as many
 };
 
 }  // namespace loyal::consensus

@@ -32,8 +32,8 @@ Voter::Voter(const Setup& setup, const Journal& journal, const Chain& chain, Vot
       base_(start.base),
       base_ready_(start.base_ready),
       lock_certificate_(std::move(start.lock_certificate)),
-      votes_(setup.quorum.n),
-      exposed_(setup.quorum.n),
+      votes_(setup.members),
+      exposed_(setup.members),
       head_damaged_(chain.tree().first_missing(vs_.prep.block, chain.committed()).has_value()) {}
 
 // ---- Where this replica stands
@@ -219,36 +219,36 @@ bool Voter::others_locked_more() const {
 
 // ---- Signatures: N9
 
-void Voter::take(const Vote& vote, bool proven) {
-    if (!proven && is_exposed(vote.voter)) {
-        exposed_[vote.voter.value].waits = vote;
+void Voter::take(MemberIndex voter, const Vote& vote, bool proven) {
+    if (!proven && is_exposed(voter)) {
+        exposed_[voter].waits = vote;
         return;
     }
-    if (proven && !setup_.is_self(vote.voter)) {
-        votes_.prove(vote);
+    if (proven && !setup_.is_self(voter)) {
+        votes_.prove(voter, vote);
     }
-    votes_.add(vote);
+    votes_.add(voter, vote);
 }
 
-std::vector<Vote> Voter::check_exposed(std::vector<ReplicaId>& refused) {
-    std::vector<Vote> good;
-    for (std::size_t i = 0; i < exposed_.size(); ++i) {
-        Exposed& voter = exposed_[i];
+std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<ReplicaId>& refused) {
+    std::vector<std::pair<MemberIndex, Vote>> good;
+    for (const MemberIndex member : setup_.members) {
+        Exposed& voter = exposed_[member];
         if (voter.waits) {
             const Vote vote = *std::exchange(voter.waits, std::nullopt);
             if (prove({vote})) {
-                good.push_back(vote);
+                good.emplace_back(member, vote);
             }
         }
         if (std::exchange(voter.is_news, false)) {
-            refused.emplace_back(static_cast<std::uint16_t>(i));
+            refused.push_back(member);
         }
     }
     return good;
 }
 
 bool Voter::costs_a_check(const Vote& vote) const {
-    return !setup_.is_self(vote.voter) && !votes_.is_proven(vote);
+    return !setup_.is_self(vote.voter) && !votes_.is_proven(voter_of(vote), vote);
 }
 
 bool Voter::holds(const Vote& vote) const {
@@ -264,12 +264,13 @@ bool Voter::prove(const std::vector<Vote>& votes) {
         if (!costs_a_check(vote)) {
             continue;
         }
+        const MemberIndex voter = voter_of(vote);
         if (holds(vote)) {
-            votes_.prove(vote);
+            votes_.prove(voter, vote);
             continue;
         }
-        votes_.drop(vote);
-        exposed_[vote.voter.value].is_exposed = exposed_[vote.voter.value].is_news = true;
+        votes_.drop(voter, vote);
+        exposed_[voter].is_exposed = exposed_[voter].is_news = true;
         all = false;
     }
     return all;
@@ -458,7 +459,7 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     }
     last_vote_ = vote;
     last_vote_sent_ = tick;
-    votes_.add(vote);
+    votes_.add(setup_.own_index(), vote);
     return vote;
 }
 
@@ -472,14 +473,14 @@ const Vote* Voter::resend(std::uint64_t tick) {
     return &*last_vote_;
 }
 
-std::optional<Vote> Voter::echo(ReplicaId voter) const {
+std::optional<Vote> Voter::echo(MemberIndex voter) const {
     std::optional<Vote> newest = votes_.latest(voter);
     if (newest && costs_a_check(*newest) && !holds(*newest)) {
         newest.reset();  // its own voter would refuse it
     }
     if (lock_certificate_) {  // durable here, and so known after a restart
         for (const Vote& vote : lock_certificate_->votes) {
-            if (vote.voter == voter && (!newest || rank_of(vote) > rank_of(*newest))) {
+            if (vote.voter == ReplicaId(voter) && (!newest || rank_of(vote) > rank_of(*newest))) {
                 newest = vote;
             }
         }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "consensus/core/chain.h"
@@ -63,12 +64,12 @@ class Voter {
     // ---- Votes: N5, N6. `proposals`: held ones that are a chain on the own head.
     // `proven`: its signature was checked. Otherwise that is done when others have to believe it, or at the end of the
     // batch if its voter was exposed before.
-    void take(const Vote& vote, bool proven);
-    [[nodiscard]] bool is_exposed(ReplicaId voter) const { return exposed_[voter.value].is_exposed; }
-    void expose(ReplicaId voter) { exposed_[voter.value].is_exposed = true; }
-    // Votes of exposed voters that are good after all; whoever else was found out since the last time is added to
-    // `refused`.
-    [[nodiscard]] std::vector<Vote> check_exposed(std::vector<ReplicaId>& refused);
+    void take(MemberIndex voter, const Vote& vote, bool proven);
+    [[nodiscard]] bool is_exposed(MemberIndex voter) const { return exposed_[voter].is_exposed; }
+    void expose(MemberIndex voter) { exposed_[voter].is_exposed = true; }
+    // Returns the waiting votes of exposed voters whose signatures are good. Voters that sent a bad signature since the
+    // last call are added to `refused`.
+    [[nodiscard]] std::vector<std::pair<MemberIndex, Vote>> check_exposed(std::vector<ReplicaId>& refused);
     [[nodiscard]] const VoteSet& votes() const { return votes_; }
     // True when a quorum prepared more than before.
     [[nodiscard]] bool learn_prepared(const std::vector<BlockPtr>& proposals);
@@ -100,7 +101,7 @@ class Voter {
     void become_amnesiac() { vs_.amnesiac = true; }
     void end_amnesia() { vs_.amnesiac = false; }
     // The newest vote of `voter` that is held here (A1).
-    [[nodiscard]] std::optional<Vote> echo(ReplicaId voter) const;
+    [[nodiscard]] std::optional<Vote> echo(MemberIndex voter) const;
     // The log lost blocks of the accepted chain (A6): no vote for it before they are durable again.
     [[nodiscard]] bool head_damaged() const { return head_damaged_; }
     void head_written() { head_damaged_ = !chain_.is_durable(vs_.prep.block); }
@@ -114,6 +115,8 @@ class Voter {
     [[nodiscard]] bool quorum_prepared_above(Height height) const;
     // Highest heads first, and among equal ones those last that cost no check.
     void sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const;
+    // For a vote that take() was given.
+    [[nodiscard]] MemberIndex voter_of(const Vote& vote) const { return setup_.members.find(vote.voter).value(); }
     // Own votes, and those that were checked already, cost nothing to prove.
     [[nodiscard]] bool costs_a_check(const Vote& vote) const;
     [[nodiscard]] bool holds(const Vote& vote) const;  // before others, by its signature
@@ -139,7 +142,7 @@ class Voter {
         bool is_news = false;       // since check_exposed()
         std::optional<Vote> waits;  // its newest one, not checked yet
     };
-    std::vector<Exposed> exposed_;   // by voter
+    PerMember<Exposed> exposed_;
     std::optional<Vote> last_vote_;  // last signed
     std::uint64_t last_vote_sent_ = 0;
     bool head_damaged_;

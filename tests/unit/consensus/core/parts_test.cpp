@@ -96,42 +96,58 @@ TEST_F(Tree, forgets_below_the_floor) {
 
 // ---- Vote set
 
+const MemberSet four_members(4);
+
+MemberIndex member_at(std::uint16_t index) {
+    return four_members.find(ReplicaId(index)).value();
+}
+void add_vote(VoteSet& votes, const Vote& vote) {
+    votes.add(member_at(vote.voter.value), vote);
+}
+
+TEST(MemberSet, has_an_index_for_members_only) {
+    EXPECT_EQ(ReplicaId(member_at(3)), ReplicaId(3));
+    EXPECT_FALSE(four_members.find(ReplicaId(4)));
+    static_assert(!std::is_constructible_v<MemberIndex, ReplicaId> &&
+                  !std::is_constructible_v<MemberIndex, std::size_t>);
+}
+
 TEST(Votes, the_newest_of_a_view_stands_for_all_before) {
-    VoteSet votes(4);
+    VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef two{Height(2), crypto::digest_of("test", view_of("2"))};
-    votes.add({View(0), one, {}, ReplicaId(1), {}});
-    votes.add({View(0), two, one, ReplicaId(1), {}});
-    votes.add({View(0), one, {}, ReplicaId(1), {}});  // late
+    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});
+    add_vote(votes, {View(0), two, one, ReplicaId(1), {}});
+    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});  // late
     ASSERT_EQ(votes.of(View(0)).size(), 1U);
     EXPECT_EQ(votes.of(View(0)).front()->prep, two);
     EXPECT_EQ(votes.of(View(0)).front()->com, one);
 }
 
 TEST(Votes, are_found_by_view_and_voter) {
-    VoteSet votes(4);
+    VoteSet votes(four_members);
     const BlockRef one{Height(1), crypto::digest_of("test", view_of("1"))};
     const BlockRef other{Height(1), crypto::digest_of("test", view_of("other"))};
-    votes.add({View(0), one, {}, ReplicaId(1), {}});
-    votes.add({View(1), other, {}, ReplicaId(1), {}});
-    votes.add({View(0), other, {}, ReplicaId(2), {}});
-    ASSERT_TRUE(votes.of(View(0), ReplicaId(1)));
-    EXPECT_EQ(votes.of(View(0), ReplicaId(1))->prep, one);
-    EXPECT_FALSE(votes.of(View(1), ReplicaId(2)));
-    EXPECT_EQ(votes.of(ReplicaId(1)).size(), 2U);
+    add_vote(votes, {View(0), one, {}, ReplicaId(1), {}});
+    add_vote(votes, {View(1), other, {}, ReplicaId(1), {}});
+    add_vote(votes, {View(0), other, {}, ReplicaId(2), {}});
+    ASSERT_TRUE(votes.of(View(0), member_at(1)));
+    EXPECT_EQ(votes.of(View(0), member_at(1))->prep, one);
+    EXPECT_FALSE(votes.of(View(1), member_at(2)));
+    EXPECT_EQ(votes.of(member_at(1)).size(), 2U);
 }
 
 TEST(Votes, of_two_views_at_most) {
-    VoteSet votes(4);
+    VoteSet votes(four_members);
     for (std::uint64_t view = 0; view < 100; ++view) {
-        votes.add({View(view), {Height(1), {}}, {}, ReplicaId(3), {}});
+        add_vote(votes, {View(view), {Height(1), {}}, {}, ReplicaId(3), {}});
     }
     const auto has_the_newest = [&] {
         return votes.all().size() == VoteSet::views_kept && votes.of(View(98)).size() == 1 &&
                votes.of(View(99)).size() == 1;
     };
     EXPECT_TRUE(has_the_newest());
-    votes.add({View(5), {Height(1), {}}, {}, ReplicaId(3), {}});
+    add_vote(votes, {View(5), {Height(1), {}}, {}, ReplicaId(3), {}});
     EXPECT_TRUE(has_the_newest()) << "an old view does not push out a new one";
 }
 

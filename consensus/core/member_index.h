@@ -1,0 +1,63 @@
+// A replica index that is in range by construction, and the tables that only such an index can address. A ReplicaId can
+// come from a message field and hold any value, so the core has to look it up in the MemberSet before it can use it.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "consensus/types.h"
+
+namespace loyal::consensus {
+
+// The index of a voting member of the current epoch.
+class MemberIndex {
+ public:
+    operator ReplicaId() const { return id_; }  // NOLINT(*-explicit-*): the safe direction
+
+ private:
+    friend class MemberSet;
+    explicit MemberIndex(std::size_t index) : id_(static_cast<std::uint16_t>(index)) {}
+
+    ReplicaId id_;
+};
+
+class MemberSet {
+ public:
+    explicit MemberSet(std::size_t n) {
+        for (std::size_t i = 0; i < n; ++i) {
+            all_.push_back(MemberIndex(i));  // NOLINT(modernize-use-emplace): the constructor is private
+        }
+    }
+
+    // Returns nullopt if `replica` is not a voting member.
+    [[nodiscard]] std::optional<MemberIndex> find(ReplicaId replica) const {
+        return replica.value < all_.size() ? std::optional(all_[replica.value]) : std::nullopt;
+    }
+    [[nodiscard]] std::size_t size() const { return all_.size(); }
+    [[nodiscard]] auto begin() const { return all_.begin(); }
+    [[nodiscard]] auto end() const { return all_.end(); }
+
+ private:
+    std::vector<MemberIndex> all_;
+};
+
+// One T for each member.
+template <class T>
+class PerMember {
+ public:
+    explicit PerMember(const MemberSet& members) : values_(members.size()) {}
+
+    [[nodiscard]] decltype(auto) operator[](MemberIndex member) { return values_[ReplicaId(member).value]; }
+    [[nodiscard]] decltype(auto) operator[](MemberIndex member) const { return values_[ReplicaId(member).value]; }
+    [[nodiscard]] std::size_t size() const { return values_.size(); }
+    [[nodiscard]] auto begin() { return values_.begin(); }
+    [[nodiscard]] auto end() { return values_.end(); }
+    [[nodiscard]] auto begin() const { return values_.begin(); }
+    [[nodiscard]] auto end() const { return values_.end(); }
+
+ private:
+    std::vector<T> values_;
+};
+
+}  // namespace loyal::consensus
