@@ -39,7 +39,7 @@ bool MessageVerifier::signature_ok(ReplicaId signer, SignDomain domain, ByteView
     if (guard("signer-known", signer.value >= membership_.replicas.size())) {
         return false;
     }
-    return signatures_.verify(membership_.replicas[signer.value], signed_bytes(membership_.context, domain, content),
+    return signatures_.verify(membership_.replicas.at(signer.value), signed_bytes(membership_.context, domain, content),
                               signature);
 }
 
@@ -217,7 +217,7 @@ Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) con
                    : Result<void>();
     }
     if (guard("checkpoint-without-certificate", !commit) ||
-        guard("checkpoint-certificate-kind", commit->kind != CertKind::commit) ||
+        guard("checkpoint-certificate-kind", commit.value().kind != CertKind::commit) ||
         guard("checkpoint-certificate-target", commit->target != headers.back())) {
         return reject("checkpoint without its commit certificate");
     }

@@ -73,8 +73,7 @@ Result<void> check_new_view_content(const Membership& membership, const NewView&
         return rejected("new view without a quorum of view changes");
     }
     const auto highest = select_base(message.view_changes, rules);
-    const bool raised = highest && !guard("raised-in-crash-model", membership.fault_model == FaultModel::crash) &&
-                        rules.has("V4-fast") &&
+    const bool raised = highest && rules.has("V4-fast") &&
                         may_be_raised(*highest, message.base, message.view_changes, quorum.fb, membership.window);
     if (guard("new-view-base", highest != message.base && !raised)) {
         return rejected("new view whose base is not the one highest lock of its view changes");
@@ -355,7 +354,7 @@ class MessageVerifier::Builder {
             return std::nullopt;
         }
         if (guard("lock-without-certificate", !certificate) ||
-            guard("lock-certificate-kind", certificate->kind != CertKind::prepare) ||
+            guard("lock-certificate-kind", certificate.value().kind != CertKind::prepare) ||
             guard("lock-certificate-view", !lock.view.is(certificate->view)) ||
             guard("lock-certificate-height", certificate->target.height != lock.block.height) ||
             guard("lock-certificate-block", header_id(membership_.context, certificate->target) != lock.block.id)) {
@@ -428,7 +427,7 @@ class MessageVerifier::Builder {
             return std::nullopt;
         }
         if (guard("fetched-without-certificate", !commit) ||
-            guard("fetched-certificate-kind", commit->kind != CertKind::commit) ||
+            guard("fetched-certificate-kind", commit.value().kind != CertKind::commit) ||
             guard("fetched-certificate-target", commit->target != headers.back())) {
             return rejected("fetched headers without their commit certificate");
         }

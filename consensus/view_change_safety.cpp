@@ -4,6 +4,8 @@
 #include <map>
 #include <set>
 
+#include "consensus/guard.h"
+
 namespace loyal::consensus {
 
 std::optional<Lock> select_base(const std::vector<ViewChange>& view_changes, const RuleSet& rules) {
@@ -22,7 +24,7 @@ std::optional<Lock> select_base(const std::vector<ViewChange>& view_changes, con
             tie = true;
         }
     }
-    return tie && rules.has("V4") ? std::nullopt : best;
+    return guard("highest-lock-tie", tie) && rules.has("V4") ? std::nullopt : best;
 }
 
 void add_headers(const ClusterContext& context, const std::vector<Header>& from, Headers& to) {
@@ -32,13 +34,14 @@ void add_headers(const ClusterContext& context, const std::vector<Header>& from,
 }
 
 bool may_hide_fast_commits(const Header& highest, const RuleSet& rules) {
-    return highest.execution_rules >= execution_rules_fast_commits && rules.has("V4-fast");
+    return !guard("raise-lock-rules", highest.execution_rules < execution_rules_fast_commits) && rules.has("V4-fast");
 }
 
 bool may_report_above(const Lock& highest, const ViewChange& change, std::uint64_t window) {
     const Height height = change.last_prep.block.height;
-    return LockView(change.last_prep.view) >= highest.view && height > highest.block.height &&
-           height <= highest.block.height.plus(votes_above_lock_max(window));
+    return !guard("report-view", LockView(change.last_prep.view) < highest.view) &&
+           !guard("report-above-lock", height <= highest.block.height) &&
+           !guard("report-near-lock", height > highest.block.height.plus(votes_above_lock_max(window)));
 }
 
 std::optional<std::vector<BlockRef>> reported_above(const Lock& highest, const ViewChange& change,
@@ -50,13 +53,14 @@ std::optional<std::vector<BlockRef>> reported_above(const Lock& highest, const V
     BlockRef at = change.last_prep.block;
     while (at.height > highest.block.height) {
         const auto known = headers.find(at.id);
-        if (known == headers.end() || known->second.height != at.height) {
+        if (guard("report-header-known", known == headers.end()) ||
+            guard("report-header-height", known->second.height != at.height)) {
             return std::nullopt;
         }
         blocks.push_back(at);
         at = {at.height.minus(1), known->second.parent};
     }
-    if (at != highest.block) {
+    if (guard("report-extends-lock", at != highest.block)) {
         blocks.clear();
     }
     return blocks;
@@ -69,16 +73,16 @@ std::optional<Lock> raise_base(const Lock& highest, const std::vector<ViewChange
     std::map<BlockRef, std::size_t> reports;
     for (const ViewChange& change : view_changes) {
         const auto blocks = reported_above(highest, change, headers, window);
-        if (!blocks) {
+        if (guard("raise-with-all-headers", !blocks)) {
             return std::nullopt;
         }
-        for (const BlockRef& block : *blocks) {
+        for (const BlockRef& block : blocks.value()) {
             ++reports[block];
         }
     }
     Lock base = highest;
     for (const auto& [block, count] : reports) {  // by height
-        if (count + liars >= view_changes.size()) {
+        if (!guard("raise-enough-reports", count + liars < view_changes.size())) {
             base.block = block;
         }
     }
@@ -112,8 +116,10 @@ bool may_be_raised(const Lock& highest, const Lock& base, const std::vector<View
         return may_report_above(highest, change, window) && change.last_prep.block.height >= base.block.height;
     });
     // A fast commit needs locks of its own view, so there is none above the genesis lock.
-    return !highest.view.is_genesis() && base.view == highest.view && base.block.height > highest.block.height &&
-           static_cast<std::size_t>(reports) + liars >= view_changes.size();
+    return !guard("raised-above-genesis-lock", highest.view.is_genesis()) &&
+           !guard("raised-keeps-view", base.view != highest.view) &&
+           !guard("raised-is-higher", base.block.height <= highest.block.height) &&
+           !guard("raised-enough-reports", static_cast<std::size_t>(reports) + liars < view_changes.size());
 }
 
 }  // namespace loyal::consensus

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "consensus/guard.h"
 
 namespace loyal::consensus {
 namespace {
@@ -92,8 +93,9 @@ void Voter::enter(const NewView& message) {
 // whether the base is on the committed chain, this replica has no vote here until a committed block of the view tells
 // (follow_commit): its votes of one view are on one chain.
 bool Voter::accept_base() {
-    if (base_ready_ || !in_view() || chain_.tree().first_missing(base(), chain_.committed()) ||
-        chain_.relation(base()) != Relation::yes) {
+    if (guard("base-accepted-once", base_ready_) || guard("base-in-view", !in_view()) ||
+        guard("base-bodies", chain_.tree().first_missing(base(), chain_.committed()).has_value()) ||
+        guard("base-on-committed-chain", chain_.relation(base()) != Relation::yes)) {
         return false;
     }
     base_ready_ = true;
@@ -114,12 +116,14 @@ void Voter::accept(const BlockPtr& block) {
 
 bool Voter::follow_commit() {
     const BlockRef& committed = chain_.committed();
-    if (!in_view() || committed.height.value == 0 || committed.height < base().height) {
+    if (guard("follow-in-view", !in_view()) || guard("follow-above-genesis", committed.height.value == 0) ||
+        guard("follow-above-base", committed.height < base().height)) {
         return false;
     }
     const BlockTree::Node* node = chain_.tree().find(committed.id);
     const bool of_view = committed == base() || (node != nullptr && node->header.view == vs_.entered);
-    if (!of_view || (head_in_view() && head().height >= committed.height)) {
+    if (guard("follow-own-view", !of_view) ||
+        guard("follow-forwards", head_in_view() && head().height >= committed.height)) {
         return false;
     }
     // A voter for the losing side of an equivocation stays silent in this view; it still executes. So does one that
@@ -129,7 +133,7 @@ bool Voter::follow_commit() {
     if (head_in_view() && base_ready_ && !is_handed_over) {
         const auto on_chain = chain_.committed_at(head().height);
         const bool cannot_tell = setup_.crash_mode && !on_chain;
-        if (!cannot_tell && on_chain != head().id) {
+        if (guard("follow-own-chain", !cannot_tell && on_chain != head().id)) {
             return false;
         }
     }
@@ -152,7 +156,7 @@ std::vector<crypto::Digest> Voter::ids_from(Height lower, const std::vector<Bloc
             break;
         }
         const BlockTree::Node* node = chain_.tree().find(at.id);
-        if (node == nullptr) {
+        if (guard("chain-header-known", node == nullptr)) {
             return {};
         }
         at = {at.height.minus(1), node->header.parent};
@@ -170,8 +174,8 @@ VoteRefs Voter::votes_on(const std::vector<crypto::Digest>& ids, Height lower, b
     VoteRefs found = votes_.of(vs_.entered);
     const auto is_elsewhere = [&](const Vote* vote) {
         const Height height = vote->prep.height;
-        return height < lower || height.value - lower.value >= ids.size() ||
-               (by_id && ids[height.value - lower.value] != vote->prep.id);
+        return guard("support-in-range", height < lower || height.value - lower.value >= ids.size()) ||
+               guard("support-on-chain", by_id && ids.at(height.value - lower.value) != vote->prep.id);
     };
     found.erase(std::remove_if(found.begin(), found.end(), is_elsewhere), found.end());
     return found;
@@ -195,16 +199,17 @@ void Voter::sort_by_head(VoteRefs& votes, BlockRef Vote::*head) const {
 Height Voter::certified_height(const std::vector<BlockPtr>& proposals) const {
     const Height lower = std::max(base().height, std::min(chain_.committed().height, head().height));
     VoteRefs support = votes_on(ids_from(lower, proposals), lower, true);
-    if (support.size() < setup_.quorum.q) {
+    if (guard("prepared-quorum", support.size() < setup_.quorum.q)) {
         return Height(0);
     }
     std::sort(support.begin(), support.end(),
               [](const Vote* a, const Vote* b) { return a->prep.height > b->prep.height; });
-    return support[setup_.quorum.q - 1]->prep.height;
+    return support.at(setup_.quorum.q - 1)->prep.height;
 }
 
 bool Voter::learn_prepared(const std::vector<BlockPtr>& proposals) {
-    if (setup_.crash_mode || !in_view() || !base_ready_ || !quorum_prepared_above(prepared_)) {
+    if (setup_.crash_mode || guard("prepared-in-view", !in_view()) || guard("prepared-after-base", !base_ready_) ||
+        !quorum_prepared_above(prepared_)) {
         return false;
     }
     const Height reached = std::min(certified_height(proposals), head().height);
@@ -220,7 +225,7 @@ bool Voter::others_locked_more() const {
 // ---- Signatures: N9
 
 void Voter::take(MemberIndex voter, const Vote& vote, bool proven) {
-    if (!proven && is_exposed(voter)) {
+    if (guard("exposed-voter-waits", !proven && is_exposed(voter))) {
         exposed_[voter].waits = vote;
         return;
     }
@@ -236,7 +241,7 @@ std::vector<std::pair<MemberIndex, Vote>> Voter::check_exposed(std::vector<Repli
         Exposed& voter = exposed_[member];
         if (voter.waits) {
             const Vote vote = *std::exchange(voter.waits, std::nullopt);
-            if (prove({vote})) {
+            if (!guard("exposed-vote-signature", !prove({vote}))) {
                 good.emplace_back(member, vote);
             }
         }
@@ -265,7 +270,7 @@ bool Voter::prove(const std::vector<Vote>& votes) {
             continue;
         }
         const MemberIndex voter = voter_of(vote);
-        if (holds(vote)) {
+        if (!guard("certified-vote-signature", !holds(vote))) {
             votes_.prove(voter, vote);
             continue;
         }
@@ -284,11 +289,11 @@ bool Voter::may_lock_more() const {
 
 bool Voter::learn_lock(const std::vector<BlockPtr>& proposals) {
     const bool frozen = !in_view() && setup_.rules.has("V2-frozen");
-    if (setup_.crash_mode || frozen || !base_ready_) {
+    if (setup_.crash_mode || guard("lock-frozen", frozen) || guard("lock-after-base", !base_ready_)) {
         return false;
     }
     auto next = next_lock(proposals);
-    while (next && !prove(next->certificate.votes)) {
+    while (next && guard("lock-signatures", !prove(next->certificate.votes))) {
         next = next_lock(proposals);
     }
     if (!next) {
@@ -307,18 +312,18 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     const Height lower = std::max(locked_in_view(), std::min(chain_.committed().height, head().height));
     const std::vector<crypto::Digest> ids = ids_from(lower, proposals);
     VoteRefs support = votes_on(ids, lower, setup_.rules.has("cert-path"));
-    if (support.size() < setup_.quorum.q) {
+    if (guard("lock-quorum", support.size() < setup_.quorum.q)) {
         return std::nullopt;
     }
     sort_by_head(support, &Vote::prep);
-    const Height reached = std::min(support[setup_.quorum.q - 1]->prep.height, head().height);
+    const Height reached = std::min(support.at(setup_.quorum.q - 1)->prep.height, head().height);
     const bool higher = LockView(vs_.entered) > vs_.lock.view || reached > vs_.lock.block.height;
-    if (!higher || reached <= setup_.genesis.height) {
+    if (guard("lock-rises", !higher) || guard("lock-above-genesis", reached <= setup_.genesis.height)) {
         return std::nullopt;
     }
     const crypto::Digest id = ids[reached.value - lower.value];
     const BlockTree::Node* target = chain_.tree().find(id);
-    if (target == nullptr) {
+    if (guard("lock-header-known", target == nullptr)) {
         return std::nullopt;
     }
     Certificate certificate{CertKind::prepare, vs_.entered, target->header, {}, {}};
@@ -333,7 +338,7 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
         certificate.path.push_back(node != nullptr ? node->header
                                                    : proposals[height.value - head().height.value - 1]->header);
     }
-    if (certificate.path.size() > setup_.window) {
+    if (guard("lock-path-length", certificate.path.size() > setup_.window)) {
         return std::nullopt;
     }
     return NextLock{{reached, id}, std::move(certificate)};
@@ -361,7 +366,8 @@ bool Voter::everybody_prepared(const BlockRef& block) const {
 std::optional<BlockRef> Voter::learn_unanimous_commit() const {
     const Height committed = chain_.committed().height;
     const auto is_news = [&](const Vote& vote) { return vote.prep.height > committed; };
-    if (setup_.crash_mode || votes_.count(vs_.entered, is_news) < setup_.quorum.n || !setup_.rules.has("N6-fast")) {
+    if (setup_.crash_mode || guard("fast-everybody-voted", votes_.count(vs_.entered, is_news) < setup_.quorum.n) ||
+        !setup_.rules.has("N6-fast")) {
         return std::nullopt;
     }
     const VoteRefs votes = votes_.of(vs_.entered);
@@ -373,20 +379,25 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         const BlockTree::Node* node = tree.find(at.id);
         return node != nullptr && node->header.execution_rules >= execution_rules_fast_commits;
     };
-    if (!knows_fast_commits(block) || (tree.find(block.id)->header.flags & (flag_end | flag_last)) != 0) {
+    if (guard("fast-block-rules", !knows_fast_commits(block)) ||
+        guard("fast-not-end", (tree.find(block.id)->header.flags & flag_end) != 0) ||
+        guard("fast-not-last", (tree.find(block.id)->header.flags & flag_last) != 0)) {
         return std::nullopt;
     }
     const auto locked = std::count_if(votes.begin(), votes.end(), [&](const Vote* vote) {
-        return vote->has_commit() && vote->com.height.plus(setup_.window) >= block.height &&
-               knows_fast_commits(vote->com);
+        return vote->has_commit() && !guard("fast-lock-near", vote->com.height.plus(setup_.window) < block.height) &&
+               !guard("fast-lock-rules", !knows_fast_commits(vote->com));
     });
     const bool is_held = static_cast<std::size_t>(locked) >= setup_.quorum.q || !setup_.rules.has("N6-locked");
-    return is_held && everybody_prepared(block) ? std::optional(block) : std::nullopt;
+    if (guard("fast-quorum-locked", !is_held) || guard("fast-one-chain", !everybody_prepared(block))) {
+        return std::nullopt;
+    }
+    return block;
 }
 
 std::optional<Voter::Committed> Voter::learn_commit(View view) {
     auto next = next_commit(view);
-    while (next && next->certificate && !prove(next->certificate->votes)) {
+    while (next && next->certificate && guard("commit-signatures", !prove(next->certificate->votes))) {
         next = next_commit(view);
     }
     return next;
@@ -396,7 +407,7 @@ std::optional<Voter::Committed> Voter::learn_commit(View view) {
 std::optional<Voter::Committed> Voter::next_commit(View view) const {
     VoteRefs support = setup_.rules.has("N6") ? votes_.of(view) : votes_.of_all_views();
     const auto says_nothing_new = [&](const Vote* vote) {
-        return !vote->has_commit() || vote->com.height <= chain_.certified().height;
+        return guard("commit-is-new", vote->com.height <= chain_.certified().height);
     };
     support.erase(std::remove_if(support.begin(), support.end(), says_nothing_new), support.end());
     if (support.size() < setup_.quorum.q) {
@@ -410,7 +421,8 @@ std::optional<Voter::Committed> Voter::next_commit(View view) const {
         std::copy_if(support.begin(), support.end(), std::back_inserter(agreeing),
                      [&](const Vote* vote) { return tree.contains(vote->com, candidate) == Relation::yes; });
         const BlockTree::Node* node = tree.find(candidate.id);
-        if (agreeing.size() < setup_.quorum.q || node == nullptr) {
+        if (guard("commit-quorum", agreeing.size() < setup_.quorum.q) ||
+            guard("commit-header-known", node == nullptr)) {
             continue;
         }
         if (setup_.crash_mode) {
@@ -422,8 +434,7 @@ std::optional<Voter::Committed> Voter::next_commit(View view) const {
                        [](const Vote* vote) { return *vote; });
         // Heads of equivocators on side branches need no common path: such a set proves the commit, but not to somebody
         // else, so the next certificate has to.
-        const bool provable =
-            certificate.path.size() <= setup_.window && setup_.verifier.check_own_certificate(certificate);
+        const bool provable = !guard("commit-provable", !setup_.verifier.check_own_certificate(certificate));
         return Committed{candidate, provable ? std::optional(std::move(certificate)) : std::nullopt};
     }
     return std::nullopt;
@@ -434,12 +445,14 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     const VotingState& durable = journal_.durable();
     const VotingState& said = setup_.rules.has("D1") ? durable : vs_;
     const bool promise_stands = (in_view() && durable.promised == durable.entered) || !setup_.rules.has("N8");
-    if (chain_.halted() || must_stay_silent() || (said.amnesiac && setup_.rules.has("A2")) || !promise_stands ||
-        said.entered != vs_.entered || said.prep.view != said.entered) {
+    if (guard("vote-not-halted", chain_.halted()) || guard("vote-not-amnesiac", must_stay_silent()) ||
+        guard("vote-amnesia-ended-durably", said.amnesiac && setup_.rules.has("A2")) ||
+        guard("vote-promise-stands", !promise_stands) || guard("vote-view-durable", said.entered != vs_.entered) ||
+        guard("vote-head-in-view", said.prep.view != said.entered)) {
         return std::nullopt;
     }
-    const bool nothing_but_genesis = said.prep.block.height <= setup_.genesis.height;
-    if (nothing_but_genesis || (head_damaged_ && !chain_.is_durable(said.prep.block))) {
+    if (guard("vote-above-genesis", said.prep.block.height <= setup_.genesis.height) ||
+        guard("vote-blocks-durable", head_damaged_ && !chain_.is_durable(said.prep.block))) {
         return std::nullopt;
     }
     Vote vote;
@@ -447,11 +460,13 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     vote.prep = said.prep.block;
     if (setup_.crash_mode) {
         vote.com = vote.prep;  // rule 8a: one vote round
-    } else if (said.lock.view.is(said.entered) && said.lock.block.height.value != 0) {
+    } else if (!guard("commit-vote-lock-of-view", !said.lock.view.is(said.entered)) &&
+               said.lock.block.height.value != 0) {
         vote.com = said.lock.block;
     }
     vote.voter = setup_.options.self;
-    if (last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep && last_vote_->com == vote.com) {
+    if (guard("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
+                                 last_vote_->com == vote.com)) {
         return std::nullopt;
     }
     if (!setup_.crash_mode) {
@@ -465,8 +480,9 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
 
 const Vote* Voter::resend(std::uint64_t tick) {
     const bool uncommitted = head().height > std::min(chain_.certified(), chain_.committed()).height;
-    if (!in_view() || !uncommitted || !last_vote_ || last_vote_->view != vs_.entered ||
-        tick - last_vote_sent_ < setup_.resend_ticks()) {
+    if (!last_vote_ || guard("resend-in-view", !in_view()) || guard("resend-uncommitted", !uncommitted) ||
+        guard("resend-own-view", last_vote_->view != vs_.entered) ||
+        guard("resend-interval", tick - last_vote_sent_ < setup_.resend_ticks())) {
         return nullptr;
     }
     last_vote_sent_ = tick;
@@ -475,7 +491,7 @@ const Vote* Voter::resend(std::uint64_t tick) {
 
 std::optional<Vote> Voter::echo(MemberIndex voter) const {
     std::optional<Vote> newest = votes_.latest(voter);
-    if (newest && costs_a_check(*newest) && !holds(*newest)) {
+    if (newest && costs_a_check(*newest) && guard("echo-signature", !holds(*newest))) {
         newest.reset();  // its own voter would refuse it
     }
     if (lock_certificate_) {  // durable here, and so known after a restart

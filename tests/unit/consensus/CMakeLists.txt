@@ -12,6 +12,7 @@ loyal_test(consensus_test
         encoding_test.cpp
         evidence_test.cpp
         hlc_test.cpp
+        skipped_guard.cpp
         core/liveness_test.cpp
         core/normal_case_test.cpp
         core/parts_alone_test.cpp
@@ -33,6 +34,8 @@ loyal_test(consensus_test
         core/upgrade_test.cpp
         verifier_recovery_test.cpp
         verifier_test.cpp
+        view_change_safety_test.cpp
+        core/voter_test.cpp
         working_quorum_test.cpp
     LINK consensus_test_support rapidcheck rapidcheck_gtest
     LABELS unit
@@ -40,6 +43,6 @@ loyal_test(consensus_test
          Accountability.no_prosecutor_*)
 # Rosters, handovers, and what the verifier makes of other epochs.
 loyal_test(epochs_test
-    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
+    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_guard.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
     LINK loyal_consensus
     LABELS unit memory)

@@ -196,6 +196,26 @@ TEST_F(Schedule4, a_certificate_of_the_epoch_before_proves_no_base_below_its_end
     EXPECT_LT(message.base.block.height, membership.first_block().height);
 }
 
+TEST_F(NextEpoch, no_view_change_asks_for_its_first_view) {
+    ViewChange change = view_change(membership, 1);
+    change.new_view = first;
+    change.last_prep.view = View();
+    change.signature = sign(membership, change.voter, SignDomain::view_change, view_change_content(change));
+    EXPECT_THAT(refusal(change), HasSubstr("not of an earlier view"));
+}
+
+TEST_F(NextEpoch, a_new_view_on_the_genesis_lock_begins_from_the_handover) {
+    const BlockRef invented{Height(101), crypto::digest_of("test", view_of("invented"))};
+    NewView message = new_view_on({});
+    for (ViewChange& change : message.view_changes) {
+        change.last_prep.block = invented;
+        change.signature = sign(membership, change.voter, SignDomain::view_change, view_change_content(change));
+    }
+    message.base.block = invented;
+    message.signature = sign(membership, message.leader, SignDomain::new_view, new_view_content(message));
+    EXPECT_THAT(refusal(message), HasSubstr("not the one highest lock"));
+}
+
 using Schedule15 = NextEpoch;
 
 TEST_F(Schedule15, votes_of_the_new_epoch_make_no_lock_on_the_block_that_it_began_with) {

@@ -84,6 +84,17 @@ TEST_F(VerifyingRecovery, checkpoints_of_another_step_or_height) {
     const BlockPtr far = cluster.block(0, View(0), {Height(3 * step - 1), {}}, Hlc(), "far", {},
                                        {Height(step), crypto::digest_of("root", {})});
     EXPECT_EQ(why_not(CheckpointProof{at->header, {far->header}, commit_of(far)}), not_carried);
+    // A certified carrier at the right distance that names genesis, a height between checkpoints, or another one.
+    const auto carried = [&](std::uint64_t block, std::uint64_t named, std::uint64_t height) {
+        const BlockPtr made = cluster.block(0, View(0), {Height(height - 1), {}}, Hlc(), "", {}, {Height(named), {}});
+        Header header = at->header;
+        header.height = Height(block);
+        return CheckpointProof{header, {made->header}, commit_of(made)};
+    };
+    EXPECT_EQ(why_not(carried(step, step, 2 * step)), "");
+    EXPECT_EQ(why_not(carried(0, 0, step)), not_carried);
+    EXPECT_EQ(why_not(carried(step + 1, step + 1, 2 * step)), not_carried);
+    EXPECT_EQ(why_not(carried(step, 0, 2 * step)), not_carried);
     // A certified header that carries nothing.
     EXPECT_EQ(why_not(CheckpointProof{at->header, {top->header}, commit_of(top)}), not_carried);
 }
@@ -110,6 +121,8 @@ TEST_F(VerifyingRecovery, checkpoints_with_unlinked_headers) {
     const BlockPtr stranger = cluster.block(0, View(0), top->ref(), top->header.hlc, "stranger");
     EXPECT_EQ(why_not(CheckpointProof{at->header, {carrier->header, stranger->header}, commit_of(stranger)}),
               not_linked);
+    const BlockPtr higher = cluster.block(0, View(0), {top->header.height, carrier->id}, Hlc(), "skips a height");
+    EXPECT_EQ(why_not(CheckpointProof{at->header, {carrier->header, higher->header}, commit_of(higher)}), not_linked);
 }
 
 TEST_F(VerifyingRecovery, checkpoints_without_their_certificate) {
@@ -151,6 +164,17 @@ TEST_F(VerifyingRecoveryInCrashMode, checkpoints_carry_no_certificate) {
     EXPECT_EQ(why_not(word), "");
     word.block.height = Height(step + 1);
     EXPECT_EQ(why_not(word), not_carried);
+}
+
+// Nothing verifies signatures in this fault model, so a certificate would reach the core and the log unchecked.
+TEST_F(VerifyingRecoveryInCrashMode, fetched_blocks_carry_no_certificate) {
+    Blocks answer{{top->header}, {}, {top}, {}, {}};
+    EXPECT_EQ(why_not(answer), "");
+    answer.commit = commit_of(top);
+    EXPECT_EQ(why_not(answer), "commit certificate that no fetched header needs");
+    answer.prepare = std::exchange(answer.commit, std::nullopt);
+    answer.prepare->kind = CertKind::prepare;
+    EXPECT_EQ(why_not(answer), "fetched blocks with a bad prepare certificate");
 }
 
 TEST_F(VerifyingRecovery, echoes) {

@@ -168,6 +168,27 @@ TEST_F(Verifying, certificates) {
     EXPECT_EQ(why_not(broken), "certificate out of bounds");
 }
 
+TEST_F(Verifying, certificates_whose_headers_are_wrong_although_a_quorum_signed_them) {
+    const auto of = [&](const Header& target, std::vector<Header> path) {
+        Certificate made{CertKind::prepare, View(0), target, std::move(path), {}};
+        for (std::size_t voter = 0; voter < 3; ++voter) {
+            made.votes.push_back(
+                cluster.vote(voter, View(0), {target.height, header_id(cluster.membership.context, target)}));
+        }
+        return made;
+    };
+    Header edited = chain[1]->header;
+    EXPECT_EQ(why_not(of(chain[0]->header, {edited})), "");
+    edited.height = Height(7);
+    EXPECT_EQ(why_not(of(chain[0]->header, {edited})), "certificate path is not hash-linked");
+    edited.view = View(1);
+    EXPECT_EQ(why_not(of(edited, {})), "certificate out of bounds");
+}
+
+TEST_F(Verifying, a_signature_of_an_unknown_replica_is_bad) {
+    EXPECT_FALSE(cluster.verifier->signature_ok(ReplicaId(4), SignDomain::vote, {}, {}));
+}
+
 // Votes of view 1 for block 3, a block of view 0 that is the base of view 1, certify block 3 and nothing below.
 TEST_F(Verifying, prepare_certificates_stop_at_the_base) {
     std::vector<Vote> votes;
@@ -227,6 +248,38 @@ TEST_F(Verifying, view_changes) {
         why_not(cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), chain[2]->ref()}, certificate()),
                 1),
         "certificate for a lock that needs none");
+}
+
+TEST_F(Verifying, a_lock_of_a_later_view_than_its_certificate) {
+    const Lock inflated{LockView(View(1)), chain[0]->ref()};
+    EXPECT_EQ(why_not(cluster.view_change(1, View(2), inflated, {View(1), chain[2]->ref()}, certificate()), 1),
+              "certificate that does not prove its lock");
+}
+
+TEST_F(Verifying, the_headers_of_a_view_change) {
+    const std::string elsewhere = "view change with headers that do not lead to its last vote";
+    const auto reporting = [&](const BlockRef& vote, std::vector<Header> headers) {
+        ViewChange made = cluster.view_change(1, View(1), genesis_lock_of(cluster), {View(0), vote});
+        made.headers = std::move(headers);
+        return made;
+    };
+    EXPECT_EQ(why_not(reporting(chain[1]->ref(), {chain[1]->header, chain[0]->header}), 1), "");
+    EXPECT_EQ(why_not(reporting({Height(7), chain[1]->id}, {chain[1]->header}), 1), elsewhere);
+    EXPECT_EQ(why_not(reporting({Height(2), chain[0]->id}, {chain[1]->header}), 1), elsewhere);
+    EXPECT_EQ(why_not(reporting(chain[1]->ref(), std::vector<Header>(2 * cluster.shape.window + 1)), 1),
+              "view change with too many headers");
+}
+
+TEST_F(Verifying, a_base_is_not_raised_above_a_lock_of_rules_without_fast_commits) {
+    cluster.shape.execution_rules = execution_rules_fast_commits - 1;
+    chain[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "old");
+    for (const std::size_t i : {1UL, 2UL}) {
+        chain[i] = cluster.block(0, View(0), chain[i - 1]->ref(), chain[i - 1]->header.hlc, "old");
+    }
+    NewView message = new_view();
+    EXPECT_EQ(why_not(message, 1), "new view whose base no certificate proves");
+    message.base.block = chain[0]->ref();
+    EXPECT_EQ(why_not(signed_again(message), 1), "");
 }
 
 TEST_F(Verifying, new_views) {
@@ -363,6 +416,24 @@ TEST_F(Verifying, fetched_blocks) {
     broken = answer();
     broken.headers.resize(limits::fetch_blocks_max + 1);
     EXPECT_EQ(why_not(broken, 2), "too many blocks");
+    broken = answer();
+    broken.blocks.resize(2 * limits::fetch_blocks_max + 1, chain[0]);
+    EXPECT_EQ(why_not(broken, 2), "too many blocks");
+    broken = answer();
+    broken.prepare = certificate();
+    broken.prepare->votes.pop_back();
+    EXPECT_EQ(why_not(broken, 2), "fetched blocks with a bad prepare certificate");
+    broken = answer();
+    broken.headers = {chain[0]->header, chain[1]->header};
+    EXPECT_EQ(why_not(broken, 2), "fetched headers without their commit certificate");
+    broken.headers[0] = cluster.block(0, View(0), cluster.genesis(), Hlc(), "sibling")->header;
+    EXPECT_EQ(why_not(broken, 2), "fetched headers are not hash-linked");
+    broken.headers[0] = chain[0]->header;
+    broken.headers[1].height = Height(7);
+    EXPECT_EQ(why_not(broken, 2), "fetched headers are not hash-linked");
+    StateRequest records;
+    records.names.resize(limits::state_names_max + 1);
+    EXPECT_EQ(why_not(records, 2), "request for too many records");
     Fetch greedy{Fetch::What::by_id, Height(), {}};
     greedy.ids.resize(2 * limits::window_max);
     EXPECT_EQ(why_not(greedy, 2), "");

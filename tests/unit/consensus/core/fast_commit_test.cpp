@@ -166,6 +166,29 @@ TEST(FastCommit, votes_of_different_views_lead_to_the_same_block) {
     cluster.check_agreement();
 }
 
+// R1 alone locks "a" in view 0. Everybody votes for "b" in view 2, and only R0 sees the votes. No quorum has a lock of
+// view 2, so view 3 begins from R1's older one.
+TEST(FastCommit, needs_locks_of_its_view_at_a_quorum) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TestCluster cluster(shape_of(off));
+            const BlockRef a = propose_to(cluster, 0, {1}, "a");
+            cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && from_to(packet, 0, 1); });
+            cluster.inject(3, 1, cluster.vote(3, View(0), a));
+            EXPECT_EQ(cluster.status(1).lock.block, a);
+            cut(cluster);
+            promise(cluster, {0, 2}, View(2));
+            cluster.deliver(is<NewView>);
+            const BlockRef b = propose_to(cluster, 2, {0, 1}, "b", 2);
+            cluster.deliver([](const Packet& packet) { return is<Vote>(packet) && packet.to == ReplicaId(0); });
+            cluster.inject(3, 0, cluster.vote(3, View(2), b));
+            go_on_without(cluster, {1, 2}, View(3), "c");
+            EXPECT_TRUE(cluster.executed_text(2, "a"));
+            return false;
+        },
+        {"N6-locked"});
+}
+
 // A leader that begins from the highest certificate, as if nothing could be above it.
 TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
     Settled cluster({});

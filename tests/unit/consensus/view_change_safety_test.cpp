@@ -1,0 +1,77 @@
+// Which reported votes raise the base of a new view (rule V4), for n = 4 and a window of 1.
+#include "consensus/view_change_safety.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/consensus/schedules.h"
+
+namespace loyal::consensus::test::base_selection {
+namespace {
+
+class RaisingTheBase : public testing::Test {
+ protected:
+    static constexpr std::uint64_t window = 1;
+    static constexpr std::size_t liars = 1;
+
+    BlockRef block_on(const BlockRef& parent, const std::string& text = "block") {
+        const BlockPtr block = keys.block(0, View(0), parent, Hlc(), text);
+        headers.emplace(block->id, block->header);
+        return block->ref();
+    }
+    // Three view changes, of which `count` report a vote for `block` in `view`, and the others for the locked block.
+    [[nodiscard]] std::vector<ViewChange> reports(const BlockRef& block, std::size_t count = 2,
+                                                  View view = View(1)) const {
+        std::vector<ViewChange> changes;
+        for (std::size_t voter = 0; voter < 3; ++voter) {
+            changes.push_back(keys.view_change(voter, View(2), highest, {view, voter < count ? block : highest.block}));
+        }
+        return changes;
+    }
+    [[nodiscard]] std::optional<Lock> base_of(const std::vector<ViewChange>& changes) const {
+        return raise_base(highest, changes, headers, liars, window);
+    }
+
+    TestCluster keys{Shape{4, FaultModel::byzantine, window, {}, {0, 1, 2, 3}}};
+    Headers headers;
+    const Lock highest{LockView(View(1)), block_on(keys.genesis())};
+    const Lock raised{highest.view, block_on(highest.block)};
+};
+
+TEST_F(RaisingTheBase, needs_the_reports_of_all_but_f) {
+    EXPECT_EQ(base_of(reports(raised.block)), raised);
+    EXPECT_EQ(base_of(reports(raised.block, 1)), highest);
+}
+
+TEST_F(RaisingTheBase, ignores_votes_of_a_view_before_the_lock) {
+    EXPECT_EQ(base_of(reports(raised.block, 2, View(0))), highest);
+}
+
+TEST_F(RaisingTheBase, ignores_votes_more_than_two_windows_above_the_lock) {
+    const BlockRef at_the_limit = block_on(raised.block);
+    EXPECT_EQ(base_of(reports(at_the_limit))->block, at_the_limit);
+    EXPECT_EQ(base_of(reports(block_on(at_the_limit))), highest);
+    EXPECT_FALSE(may_report_above(highest, reports(highest.block).front(), window));
+}
+
+TEST_F(RaisingTheBase, ignores_votes_on_another_chain) {
+    EXPECT_EQ(base_of(reports(block_on(block_on(keys.genesis(), "sibling")))), highest);
+}
+
+TEST_F(RaisingTheBase, fails_for_a_header_of_another_height_than_the_report_says) {
+    const BlockRef skips_heights = block_on({Height(7), highest.block.id});
+    EXPECT_EQ(base_of(reports({raised.block.height, skips_heights.id})), std::nullopt);
+}
+
+// This much is decided by what the primary signed, so a NEWVIEW that fails it is evidence E6.
+TEST_F(RaisingTheBase, is_implausible_without_a_higher_block_of_the_same_view_and_enough_reports) {
+    const auto plausible = [&](const Lock& base, std::size_t count) {
+        return may_be_raised(highest, base, reports(raised.block, count), liars, window);
+    };
+    EXPECT_TRUE(plausible(raised, 2));
+    EXPECT_FALSE(plausible(raised, 1));
+    EXPECT_FALSE(plausible({LockView(View(0)), raised.block}, 2));
+    EXPECT_FALSE(plausible({highest.view, block_on(keys.genesis(), "sibling")}, 2));
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test::base_selection
