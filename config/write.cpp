@@ -26,7 +26,8 @@ void write_cluster_table(Out out, const Cluster& cluster) {
 
 [cluster]
 # The id is a hash of the instance, the rules, the fault model and everybody's keys and rights: none of these can be
-# edited. Addresses, ports, limits and timers can, while the cluster is down and alike on every machine.
+# edited. Addresses, ports, timers and the log quota can, while the cluster is down and alike on every machine.
+# After the first start, change the other limits with `loyal members set`.
 id = "{}"
 instance = "{}"
 protocol_version = {}
