@@ -1,6 +1,8 @@
 /*
- * The rules of the byzantine fault model that keep two blocks from being committed at one height: docs/PROTOCOL.md,
- * sections 3 to 7, and the read rule R2. Safety only; rule names are those of the protocol.
+ * The safety rules of the byzantine fault model: docs/PROTOCOL.md, sections 3 to 7, and the read rule R2. Rule names
+ * are those of the protocol. The main properties (see check()):
+ *  - Agreement: no two blocks are committed at one height.
+ *  - Validity: every committed block was accepted as a proposal (N3) by a correct replica.
  *
  *   tests/model/check               every run with the result that it must have
  *   spin -a [-DNAME ...] byzantine.pml
@@ -12,8 +14,9 @@
  * Mutants: -DANY_ANCESTOR (pitfall 16, see covers())
  *          -DCOMMIT_ACROSS_VIEWS -DSELECT_BY_HEIGHT -DDUPLICATE_VC -DLOCK_VOLATILE -DPROMISE_VOLATILE
  *          -DVOTE_BELOW_PROMISE -DNEWVIEW_BELOW_PROMISE -DNO_PATH_CHECK -DLOCK_DROPPED
+ *          -DGENESIS_ANY_BASE (a NEWVIEW on the genesis lock may name any base)
  * Safe variant: -DLOCK_REPLACED (a NEWVIEW with a lower base replaces the lock)
- * -DONLY_AGREEMENT checks no other invariant (to see a mutant commit two blocks).
+ * -DONLY_AGREEMENT and -DONLY_VALIDITY check no other invariant, so that a mutant must break that very property.
  * Fast commits (N6, V4): -DFAST; with it also
  *          -DLATE_BASE         a view may be entered without the base's body: the last vote is then an older view's
  *          -DAFTER_FAST        the search begins behind a fast commit (for larger bounds)
@@ -21,15 +24,16 @@
  *                              rules for the base are in force
  * Mutants of it: -DFAST_CERTS_ONLY       a new view looks at certificates only
  *          -DFAST_NEWEST_ONLY      ... counts no last vote of an older view than the newest among them
+ *          -DFAST_ONE_REPORT       ... raises its base to a block that a single VC reports
  *          -DFAST_ANY_LOCK         a fast commit needs no quorum that locked in its view
  *          -DFAST_OLD_LOCK         (MIXED) ... of blocks by whatever rules
  *          -DREAD_AT_LOCK          reads wait for the lock, not for the last vote
  *
  * n = 4, q = 3. What is left out, and why nothing is lost by it:
- *  - Leaders. Each view behaves as if its leader lied: a correct replica may be offered any block on its own prep head
- *    and any NEWVIEW that V5 accepts, two replicas different ones. So correct replicas are interchangeable.
- *  - The liar's messages. It can sign every vote, so it is counted in every quorum; its VC carries any lock for which
- *    a certificate can be put together from votes that were really sent.
+ *  - Primaries. Each view behaves as if its primary were faulty: a correct replica may be offered any block on its own
+ *    prep head and a NEWVIEW with any base, two replicas different ones. So correct replicas are interchangeable.
+ *  - The Byzantine replica's messages. It can sign every vote, so it is counted in every quorum. Its VC reports any
+ *    block as its last vote, and any lock for which a certificate can be built from votes that were really sent.
  *  - Delivery. Votes and VCs stay for ever, and anyone may use any of them at any time or never.
  *  - Knowledge of commits. A block counts as committed as soon as somebody could learn it; no rule depends on it.
  *  - Restarts lose nothing, so they are no steps; the mutants *_VOLATILE add restarts that do lose something.
@@ -73,7 +77,8 @@ number vc[HONEST * VIEWS];       /* V2: lock in its VC for a view */
 #ifdef LATE_BASE
 number late[HONEST];             /* base of the entered view whose body is still missing, or NOTHING */
 #endif
-byte   broken;                     /* number of the first invariant that fails, see check() */
+number unchecked;                /* history: a block that was voted for, but never accepted by N3; or NOTHING */
+byte   broken;                   /* number of the first invariant that fails, see check() */
 
 c_code {
   enum { NOTHING = -1 };
@@ -152,7 +157,11 @@ c_code {
     b = child(r, k);
     return height(b) <= HEIGHT && in_view(b, v) <= PERVIEW && fresh(r, k);
   }
-  static void accept_block(int r, int k) { now.prep[AT(r, now.entered[r])] = child(r, k); }
+  static void accept_block(int r, int k) {
+    int b = child(r, k);
+    now.prep[AT(r, now.entered[r])] = b;
+    if (now.unchecked == b) now.unchecked = NOTHING;
+  }
 
   /* ---- N5: lock the block `back` below the own prep head; VOTE carries com */
   static int can_lock(int r, int back) {
@@ -170,116 +179,140 @@ c_code {
   static int  can_vc(int r, int w)  { return w > now.promised[r]; }
   static void send_vc(int r, int w) { now.promised[r] = w; now.vc[AT(r, w)] = now.lock[r]; }
 
-  /* ---- V5: the i-th base that some valid NEWVIEW(w) may have.  The Byzantine
-   * replica's VC carries any certified lock of a lower view (or the genesis
-   * lock); the honest VCs of the set must not outrank it, and be enough.  A set
-   * whose maximum is an honest lock is included: that lock is certified too. */
+  /* ---- V4, V5. The primary builds a NEWVIEW from any VCs that exist and names any base. Only accepts_base(), the
+   * receiver's check, stands between that choice and a correct replica's vote. */
   #ifdef DUPLICATE_VC
   enum { NEEDED = 1 };                                      /* wrong: the Byzantine VC counted twice */
   #else
   enum { NEEDED = 2 };                                      /* honest VCs in a set of q */
   #endif
-  static int base_at(int w, int i) {
-    int found[64], n = 0, u, s, r, x, c, votes, j;
-    for (u = -1; u < w; u++)
-      for (s = 0; s < HONEST; s++) {
-        if (u < 0 && s > 0) continue;
-        if (u >= 0 && now.prep[AT(s, u)] == NOTHING) continue;
-        x = u < 0 ? 0 : now.prep[AT(s, u)];
-        for (;; x >>= 4) {
-          if (u < 0 || cert(u, x)) {
-            c = lock_of(u, x);
-            for (votes = 0, r = 0; r < HONEST; r++)
-              votes += now.vc[AT(r, w)] != NOTHING && !outranks(now.vc[AT(r, w)], c);
-            for (j = 0; j < n && found[j] != c; j++) ;
-            if (j == n && votes >= NEEDED) found[n++] = c;
-          }
-          if (x == 0) break;
-        }
-      }
-    if (n > CANDIDATES) { printf("CANDIDATES is too small\n"); exit(1); }
-    return i < n ? found[i] : NOTHING;
+  typedef struct {
+    int view;
+    int set;                                                /* the honest VCs in it, one bit each */
+    int byzantine;                                          /* 1 if it has the Byzantine VC too */
+    int report;                                             /* the last vote in the Byzantine VC, or NOTHING */
+    int highest;                                            /* the highest lock, proved by a certificate */
+  } NewView;
+
+  /* Every chain within the bounds, whether or not anybody has proposed it. */
+  enum { BLOCKS_MAX = 4096 };
+  static int blocks[BLOCKS_MAX], block_count;
+  static void list_blocks(int b) {
+    int v, k;
+    if (block_count == BLOCKS_MAX) { printf("BLOCKS_MAX is too small\n"); exit(1); }
+    blocks[block_count++] = b;
+    if (height(b) < HEIGHT) for (v = 0; v < VIEWS; v++) for (k = 1; k <= VALUES; k++) list_blocks(b << 4 | v << 2 | k);
   }
+
   #ifdef FAST
-  /* V4 with fast commits.  S: the honest VCs `set` (bits) and perhaps the Byzantine one; `lock` is its highest lock.
-   * The base is the highest block above the lock that |S|-f of the last votes contain.  A vote of a view before the
-   * lock's does not count.  The Byzantine replica reports what it likes; only what an honest one reports as well can
-   * matter. */
   static int new_rules(int b) { for (; b; b >>= 4) if ((b & 3) == 2) return 1; return 0; }
-  static int add_base(int *found, int n, int lock, int b) {
-    int c = ((lock_view(lock) + 1) << SHIFT) | b, j;
-    for (j = 0; j < n && found[j] != c; j++) ;
-    if (j == n) found[n++] = c;
-    return n;
-  }
   static int last_vote_view(int r, int w) {
     int u;
     for (u = w - 1; u > 0 && now.prep[AT(r, u)] == NOTHING; u--) ;
     return u;
   }
-  static int bases_of(int w, int set, int liar, int lock, int *found, int n) {
-    int l = lock_block(lock), size = liar, r, s, x, k, votes, least, newest = -1;
-    int view[HONEST], head[HONEST];
-    for (r = 0; r < HONEST; r++) {
-      view[r] = -2;
-      if (!(set >> r & 1)) continue;
-      size++;
-      view[r] = last_vote_view(r, w); head[r] = now.prep[AT(r, view[r])];
-      if (view[r] > newest) newest = view[r];
-    }
-    least = size - 1;                                        /* |S| - f */
+  /* V4 with fast commits (raise_base in the code): the highest block above the highest lock that the last votes of all
+   * VCs but f contain. A vote of a view before the lock's does not count. */
+  static int raised(const NewView *m) {
+    int heads[HONEST + 1], n = 0, least = m->byzantine - 1, oldest = lock_view(m->highest);
+    int l = lock_block(m->highest), base = l, r, i, j, x, votes;
   #ifdef FAST_CERTS_ONLY
-    return add_base(found, n, lock, l);
+    return l;
   #endif
   #ifdef MIXED
-    if (!new_rules(l)) return add_base(found, n, lock, l);
+    if (!new_rules(l)) return l;
   #endif
-    /* honest votes alone; then everything above that which the Byzantine one can lift */
-    int floor = l;
-    for (k = 0; k <= liar; k++) {
-      for (r = 0; r < HONEST; r++) {
-        if (view[r] < lock_view(lock) || !anc(l, head[r])) continue;
-        for (x = head[r]; height(x) > height(l); x >>= 4) {
-          for (votes = k, s = 0; s < HONEST; s++)
-            votes += view[s] >= lock_view(lock) && anc(x, head[s])
   #ifdef FAST_NEWEST_ONLY
-              && view[s] == newest
+    for (r = 0; r < HONEST; r++)
+      if (m->set >> r & 1 && last_vote_view(r, m->view) > oldest) oldest = last_vote_view(r, m->view);
   #endif
-              ;
-          if (votes < least) continue;
-          if (k == 0) { if (height(x) > height(floor)) floor = x; }
-          else if (anc(floor, x)) n = add_base(found, n, lock, x);
-        }
-      }
-      if (k == 0) n = add_base(found, n, lock, floor);
+    for (r = 0; r < HONEST; r++) if (m->set >> r & 1) {
+      least++;
+      if (last_vote_view(r, m->view) >= oldest) heads[n++] = now.prep[AT(r, last_vote_view(r, m->view))];
     }
-    return n;
+    if (m->report != NOTHING) heads[n++] = m->report;
+  #ifdef FAST_ONE_REPORT
+    least = 1;
+  #endif
+    for (i = 0; i < n; i++) if (anc(l, heads[i]))
+      for (x = heads[i]; height(x) > height(base); x >>= 4) {
+        for (votes = 0, j = 0; j < n; j++) votes += anc(x, heads[j]);
+        if (votes >= least) base = x;
+      }
+    return base;
   }
-  static int fast_base_at(int w, int i) {
-    int found[256], n = 0, u, s, r, x, set, size, ok, max, c;
-    for (set = 0; set < 1 << HONEST; set++) {
-      for (size = 0, ok = 1, max = 0, r = 0; r < HONEST; r++) if (set >> r & 1) {
+  #else
+  static int raised(const NewView *m) { return lock_block(m->highest); }
+  #endif
+
+  /* V5. `derived` is raised(m). No fast commit can hide above the genesis lock, so that base is never raised. */
+  static int accepts_base(const NewView *m, int derived, int base) {
+    if (m->highest != 0) return base == derived;
+  #ifdef GENESIS_ANY_BASE
+    return 1;
+  #else
+    return base == 0;
+  #endif
+  }
+
+  /* The bases that a correct replica accepts for one view, each with the view of the highest lock. */
+  typedef struct { int count, base[CANDIDATES]; } Bases;
+  static void offer_every_base(const NewView *m, Bases *accepted) {
+    int derived = raised(m), i, j, c;
+    for (i = 0; i < block_count; i++) if (accepts_base(m, derived, blocks[i])) {
+      c = lock_of(lock_view(m->highest), blocks[i]);
+      for (j = 0; j < accepted->count && accepted->base[j] != c; j++) ;
+      if (j == CANDIDATES) { printf("CANDIDATES is too small\n"); exit(1); }
+      if (j == accepted->count) accepted->base[accepted->count++] = c;
+    }
+  }
+  /* Every set of VCs whose highest lock can be `highest`: the Byzantine VC carries it, or an honest one does. */
+  static void offer_every_set(int w, int highest, Bases *accepted) {
+    NewView m = { w, 0, 0, NOTHING, highest };
+    int r, i, size, usable, shown;
+    for (m.set = 1; m.set < 1 << HONEST; m.set++) {
+      for (size = shown = 0, usable = 1, r = 0; r < HONEST; r++) if (m.set >> r & 1) {
         size++;
-        if (now.vc[AT(r, w)] == NOTHING) ok = 0;
-        else if (outranks(now.vc[AT(r, w)], max)) max = now.vc[AT(r, w)];
+        usable &= now.vc[AT(r, w)] != NOTHING && !outranks(now.vc[AT(r, w)], highest);
+        shown |= now.vc[AT(r, w)] == highest;
       }
-      if (!ok || size < 2) continue;
-      if (size == 3) n = bases_of(w, set, 0, max, found, n);
-      n = bases_of(w, set, 1, max, found, n);
-      for (u = 0; u < w; u++) for (s = 0; s < HONEST; s++) {  /* a higher lock that the Byzantine replica shows */
-        if (now.prep[AT(s, u)] == NOTHING) continue;
-        for (x = now.prep[AT(s, u)]; ; x >>= 4) {
-          c = lock_of(u, x);
-          if (cert(u, x) && outranks(c, max)) n = bases_of(w, set, 1, c, found, n);
-          if (x == 0) break;
-        }
-      }
-    }
-    if (n > CANDIDATES) { printf("CANDIDATES is too small\n"); exit(1); }
-    return i < n ? found[i] : NOTHING;
-  }
-  #define base_at fast_base_at
+      if (!usable || size < NEEDED) continue;
+      m.report = NOTHING;
+      m.byzantine = 0;
+      if (size == HONEST && shown) offer_every_base(&m, accepted);
+      m.byzantine = 1;
+      offer_every_base(&m, accepted);
+  #ifdef FAST
+      for (i = 0; i < block_count; i++) { m.report = blocks[i]; offer_every_base(&m, accepted); }
   #endif
+    }
+  }
+  static void offer_every_new_view(int w, Bases *accepted) {
+    int u, s, x;
+    accepted->count = 0;
+    offer_every_set(w, 0, accepted);
+    for (u = 0; u < w; u++) for (s = 0; s < HONEST; s++)
+      for (x = now.prep[AT(s, u)]; x != NOTHING; x = x ? x >> 4 : NOTHING)
+        if (cert(u, x)) offer_every_set(w, lock_of(u, x), accepted);
+  }
+  /* The i-th accepted base of view w, or NOTHING. It depends only on the VCs for w and on the prepare votes of earlier
+   * views, which many states share, so results are cached under these. */
+  static int base_at(int w, int i) {
+    enum { SLOTS = 1 << 16 };
+    static struct { number key[HONEST * VIEWS + 1]; Bases accepted; } cache[SLOTS], *slot;
+    number key[HONEST * VIEWS + 1] = { w };
+    unsigned hash = 0, n = 1, r, u;
+    for (r = 0; r < HONEST; r++) for (u = 0; u <= w; u++, n++) {
+      key[n] = u < w ? now.prep[AT(r, u)] : now.vc[AT(r, w)];
+      hash = (hash + key[n]) * 2654435761u;
+    }
+    slot = &cache[hash >> 16];
+    if (memcmp(slot->key, key, sizeof key)) {
+      memcpy(slot->key, key, sizeof key);
+      offer_every_new_view(w, &slot->accepted);
+    }
+    return i < slot->accepted.count ? slot->accepted.base[i] : NOTHING;
+  }
   static int can_enter(int r, int w, int i) {
     int s, sent = 0;
     if (w <= now.entered[r]) return 0;
@@ -290,8 +323,16 @@ c_code {
     if (sent < NEEDED) return 0;
     return base_at(w, i) != NOTHING;
   }
+  /* A block gets into a prep head by N3 or as part of a base. So the first time that a base brings a block which is in
+   * no correct replica's prep head, N3 has never accepted that block. */
+  static int was_voted_for(int b) {
+    int i;
+    for (i = 0; i < HONEST * VIEWS; i++) if (now.prep[i] != NOTHING && anc(b, now.prep[i])) return 1;
+    return b == 0;
+  }
   static void enter(int r, int w, int i) {
     int base = base_at(w, i);
+    if (now.unchecked == NOTHING && !was_voted_for(lock_block(base))) now.unchecked = lock_block(base);
     now.promised[r] = now.entered[r] = w;
   #ifdef LATE_BASE
     now.late[r] = lock_block(base);
@@ -385,6 +426,20 @@ c_code {
   /* ---- invariants; returns the number of the first that fails */
   static int check(void) {
     int r, s, u, v, b, c, x;
+  #ifndef ONLY_AGREEMENT
+    if (now.unchecked != NOTHING) {
+      /* 5 Validity */
+      for (v = 0; v < VIEWS; v++) for (r = 0; r < HONEST; r++)
+        if ((b = commit_of(r, v)) != NOTHING && anc(now.unchecked, b)) return 5;
+    #ifndef ONLY_VALIDITY
+      /* 6 No correct replica even votes for such a block. This implies 5, and is why one `unchecked` is enough. */
+      return 6;
+    #endif
+    }
+  #endif
+  #ifdef ONLY_VALIDITY
+    return 0;
+  #endif
     for (v = 0; v < VIEWS; v++) for (r = 0; r < HONEST; r++) {
       if ((b = commit_of(r, v)) == NOTHING) continue;
       /* 1 Agreement */
@@ -433,7 +488,8 @@ c_code {
   }
 
   /* ---- state reduction (-DREDUCE; not for the mutants *_VOLATILE and *_BELOW_PROMISE,
-   * which reopen views, nor for ANY_ANCESTOR and NO_PATH_CHECK).
+   * which reopen views, nor for ANY_ANCESTOR and NO_PATH_CHECK, nor for ONLY_VALIDITY,
+   * which needs every vote to tell that a block was never accepted).
    * Forgets what can never again make a difference, so that states which behave
    * alike become equal:
    *  - VCs for a view that nobody can enter any more, because all have passed it
@@ -555,6 +611,7 @@ c_code {
           if (now.vc[AT(s, v)] != NOTHING) { printf(" VC%d", v); show(now.vc[AT(s, v)]); }
         }
       }
+      if (now.unchecked != NOTHING) printf("  unchecked=%x", now.unchecked);
       printf("\n");
     }
   #ifdef REDUCE
@@ -614,6 +671,8 @@ c_code {
 init {
   c_code {
     int i;
+    list_blocks(0);
+    now.unchecked = NOTHING;
     for (i = 0; i < HONEST * VIEWS; i++) now.prep[i] = now.com[i] = now.vc[i] = NOTHING;
     for (i = 0; i < HONEST; i++) now.prep[AT(i, 0)] = 0;      /* view 0 starts from genesis */
   #ifdef LATE_BASE

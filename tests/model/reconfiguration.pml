@@ -19,8 +19,9 @@
  *          -DNO_EPOCH          votes and VCs of epoch 0 count in epoch 1 (G2)
  *          -DREBORN            the newcomer loses its disk in epoch 1 and starts as new (G8, folder)
  *          -DSTALE_OLD         who has entered epoch 1 may, after a crash, be back in epoch 0 (G8, echo)
- * -DONLY_AGREEMENT checks no other invariant. -DREACHED must "fail": it shows that the last view of epoch 1 can commit
- * a block of its own.
+ *          -DGENESIS_ANY_BASE  a NEWVIEW on an epoch's genesis lock may name another base (V5, G7)
+ * -DONLY_AGREEMENT and -DONLY_VALIDITY check no other invariant. -DREACHED must "fail": it shows that the last view of
+ * epoch 1 can commit a block of its own.
  *
  * Abstractions as in byzantine.pml: no leaders; votes and VCs are never lost and may be used by anyone, at any time or
  * never; a commit counts as soon as someone could learn it. Not modelled: execution, state transfer, approvals, fast
@@ -66,6 +67,7 @@ number lock[MACHINES];
 number prep[MACHINES * VIEWS];
 number com[MACHINES * VIEWS];
 number vc[MACHINES * VIEWS];
+number unchecked;
 byte   broken;
 
 c_code {
@@ -150,7 +152,11 @@ c_code {
     return 1;
   #endif
   }
-  static void accept_block(int r, int k) { now.prep[AT(r, now.entered[r])] = child(r, k); }
+  static void accept_block(int r, int k) {
+    int b = child(r, k);
+    now.prep[AT(r, now.entered[r])] = b;
+    if (now.unchecked == b) now.unchecked = NOTHING;
+  }
 
   /* ---- N5 */
   static int can_lock(int r, int back) {
@@ -180,6 +186,24 @@ c_code {
   #endif
     return 0;
   }
+  static int accepts_base(int highest, int begin, int base) {
+  #ifdef GENESIS_ANY_BASE
+    if (highest == begin) return 1;
+  #endif
+    return base == lock_block(highest);
+  }
+  /* The primary names the highest lock's block, its parent, or a child of any view. (byzantine.pml tries every chain.) */
+  static int offer_bases(int highest, int begin, int *found, int n) {
+    int l = lock_block(highest), k, j, base, c;
+    for (k = -2; k < (height(l) < HEIGHT ? VIEWS : 0); k++) {
+      base = k == -2 ? l : k == -1 ? l >> 4 : l << 4 | k << 2 | 1;
+      if (!accepts_base(highest, begin, base)) continue;
+      c = lock_of(lock_view(highest), base);
+      for (j = 0; j < n && found[j] != c; j++) ;
+      if (j == n) found[n++] = c;
+    }
+    return n;
+  }
   static int base_at(int r, int w, int i) {
     int found[64], n = 0, u, s, x, c, j, votes, begin;
     begin = epoch(w) ? lock_of(VIEWS0 - 1, origin(now.prep[AT(r, now.entered[r])])) : 0;
@@ -191,8 +215,7 @@ c_code {
           c = u < first(w) ? begin : lock_of(u, x);
           if (u < first(w) || cert(u, x)) {
             for (votes = 0, j = 0; j < MACHINES; j++) votes += supports(j, w, c);
-            for (j = 0; j < n && found[j] != c; j++) ;
-            if (j == n && votes >= 2) found[n++] = c;
+            if (votes >= 2) n = offer_bases(c, begin, found, n);
           }
           if (x == 0) break;
         }
@@ -202,8 +225,7 @@ c_code {
       for (x = now.prep[AT(s, u)]; x > 0; x >>= 4) if (cert(u, x)) {
         c = lock_of(u + VIEWS0, x);
         for (votes = 0, j = 0; j < MACHINES; j++) votes += supports(j, w, c);
-        for (j = 0; j < n && found[j] != c; j++) ;
-        if (j == n && votes >= 2) found[n++] = c;
+        if (votes >= 2) n = offer_bases(c, begin, found, n);
       }
   #endif
     if (n > CANDIDATES) { printf("CANDIDATES is too small\n"); exit(1); }
@@ -214,8 +236,15 @@ c_code {
     if (w <= now.entered[r] || w < now.promised[r]) return 0;
     return base_at(r, w, i) != NOTHING;
   }
+  /* For validity, as in byzantine.pml: called before a replica takes b as its prep head without N3. */
+  static void note_if_unchecked(int b) {
+    int i;
+    for (i = 0; i < MACHINES * VIEWS; i++) if (now.prep[i] != NOTHING && anc(b, now.prep[i])) return;
+    if (b != 0 && now.unchecked == NOTHING) now.unchecked = b;
+  }
   static void enter(int r, int w, int i) {
     int base = base_at(r, w, i);
+    note_if_unchecked(lock_block(base));
     now.promised[r] = now.entered[r] = w;
     now.prep[AT(r, w)] = lock_block(base);
   }
@@ -250,6 +279,7 @@ c_code {
   static int can_join(int r, int i) { return member(r, VIEWS0) && !epoch(now.entered[r]) && end_at(i) != NOTHING; }
   static void join(int r, int i) {
     int e = end_at(i);
+    note_if_unchecked(e);
     now.promised[r] = now.entered[r] = VIEWS0;
     now.lock[r] = lock_of(VIEWS0 - 1, e);
     now.prep[AT(r, VIEWS0)] = e;
@@ -287,6 +317,20 @@ c_code {
   }
   static int check(void) {
     int r, s, u, v, b, c, x;
+  #ifndef ONLY_AGREEMENT
+    if (now.unchecked != NOTHING) {
+      /* 5 Validity: every committed block was accepted as a proposal (N3) by a correct replica */
+      for (v = 0; v < VIEWS; v++) for (r = 0; r < MACHINES; r++)
+        if ((b = commit_of(r, v)) != NOTHING && anc(now.unchecked, b)) return 5;
+    #ifndef ONLY_VALIDITY
+      /* 6 No correct replica even votes for another block */
+      return 6;
+    #endif
+    }
+  #endif
+  #ifdef ONLY_VALIDITY
+    return 0;
+  #endif
     /* 1 Agreement, within and across the epochs */
     for (v = 0; v < VIEWS; v++) for (r = 0; r < MACHINES; r++) {
       if ((b = commit_of(r, v)) == NOTHING) continue;
@@ -316,7 +360,7 @@ c_code {
   }
 
   /* -DREDUCE, as in byzantine.pml: forgets votes and VCs that can never again
-   * make a difference.  Not for the mutants that reopen views or epochs. */
+   * make a difference.  Not for the mutants that reopen views or epochs, nor for ONLY_VALIDITY. */
   static int may_still(int s, int v) {            /* s may yet vote in v */
     if (!member(s, v)) return 0;
     return epoch(now.entered[s]) == epoch(v) && member(s, now.entered[s]) ? now.promised[s] <= v
@@ -409,6 +453,7 @@ c_code {
           if (now.vc[AT(s, v)] != NOTHING) { printf(" VC%d", v); show(now.vc[AT(s, v)]); }
         }
       }
+      if (now.unchecked != NOTHING) printf("  unchecked=%x", now.unchecked);
       printf("%s\n", now.broken ? "  BROKEN" : "");
     }
   #ifdef REDUCE
@@ -445,6 +490,7 @@ c_code {
 init {
   c_code {
     int i;
+    now.unchecked = NOTHING;
     for (i = 0; i < MACHINES * VIEWS; i++) now.prep[i] = now.com[i] = now.vc[i] = NOTHING;
     for (i = 0; i < 3; i++) now.prep[AT(i, 0)] = 0;         /* epoch 0, view 0 starts from genesis */
   #ifdef VALIDATE_REDUCTION
