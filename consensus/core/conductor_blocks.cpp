@@ -381,6 +381,7 @@ void Core::Conductor::execute_committed() {
 
 void Core::Conductor::on_executed(const Executed& result) {
     chain_.executed(result);
+    pacemaker_.executed(tick_);
     const BlockTree::Node* node = chain_.committed_node(result.height);
     if (node != nullptr && node->block != nullptr) {
         proposals_.executed(*node->block);

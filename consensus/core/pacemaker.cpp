@@ -14,6 +14,7 @@ constexpr std::uint64_t order_latencies = 8;         // T1
 constexpr std::uint64_t former_leader_ms = 1'000;    // C2: clients go on sending to the last leader for so long
 constexpr std::uint64_t tenure_grace_percent = 10;   // L1
 constexpr std::uint64_t backup_heartbeats = 4;       // a backup sends one where a leader sends four
+constexpr std::uint64_t queued_blocks = 6;  // T2: beyond W, for the relays of up to 30 backups and the block itself
 constexpr std::uint64_t backoff_max = 16;
 constexpr std::size_t piece_bytes = 64U << 10;  // T1: of a long message, as links tell of them
 constexpr std::uint64_t slow_lasts_ms = LeaderBook::window_ms * 11 / 10;  // T3: until the next window was judged
@@ -199,6 +200,15 @@ std::uint64_t Pacemaker::transfer_ms(std::uint64_t since, std::uint64_t latency_
     return std::min({latency_ms, at_most_ms, committed_bytes_.since(since) / limits::bytes_per_ms_min});
 }
 
+// T2, T3, T5: how long an envelope has waited for the primary. Clients decide how long blocks take to execute, and even
+// a correct primary has to execute the blocks in flight first, so that time does not count. It does count once more
+// blocks have been executed than can have been ahead of the envelope, or a faulty primary could hide behind expensive
+// ones.
+std::uint64_t Pacemaker::ticks_waited(std::uint64_t since, std::uint64_t tick) const {
+    const std::uint64_t excused_until = executed_blocks_.reached(since, setup_.window + queued_blocks).value_or(tick);
+    return tick - since - (executing_.since(since + 1) - executing_.since(excused_until + 1));
+}
+
 // T2: from the moment when the leader had to have it (C2) to commit; execution is not the leader's fault.
 void Pacemaker::ordered(const Block& block, View view, const std::vector<std::uint64_t>& given, std::uint64_t tick) {
     std::uint64_t done = 0;
@@ -210,7 +220,7 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
         return;
     }
     for (const std::uint64_t since : given) {
-        const std::uint64_t latency_ms = setup_.ms_of(tick - since - executing_.since(since + 1));
+        const std::uint64_t latency_ms = setup_.ms_of(ticks_waited(since, tick));
         leaders_.ordered(latency_ms - transfer_ms(since, latency_ms));
     }
     leaders_.committed(done);
@@ -280,14 +290,13 @@ bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
 }
 
 // T3. A backlog is an envelope that the primary was handed (C2) and has left out for longer than ordering normally
-// takes. A steady stream of relays is not one, and neither is a queue in front of a busy executor: a client can cause
-// both.
+// takes. A steady stream of relays, which any client can cause, is not one.
 bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
-    if (!facts.left_out_since || facts.executing) {
+    if (!facts.left_out_since) {
         return false;
     }
     const std::uint64_t normal_ms = leaders_.normal_latency_ms(setup_.leader_of(facts.view));
-    return setup_.ms_of(tick - *facts.left_out_since) > normal_ms || !setup_.rules.has("T3-backlog");
+    return setup_.ms_of(ticks_waited(*facts.left_out_since, tick)) > normal_ms || !setup_.rules.has("T3-backlog");
 }
 
 const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
@@ -337,8 +346,8 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     if (tick >= *progress_deadline_ && setup_.rules.has("T1")) {
         return facts.may_ask_again ? "no progress" : nullptr;
     }
-    const bool unfair =
-        facts.left_out_since && tick - *facts.left_out_since >= fairness_progress * progress_ticks(facts.view);
+    const bool unfair = facts.left_out_since &&
+                        ticks_waited(*facts.left_out_since, tick) >= fairness_progress * progress_ticks(facts.view);
     return unfair && !setup_.leads(facts.view) && facts.may_ask_again && setup_.rules.has("T5")
                ? "the primary leaves an envelope out"
                : nullptr;

@@ -63,6 +63,7 @@ class Pacemaker {
     // A committed block. `given`: ticks since which the leader had those of its envelopes that this replica was given.
     void ordered(const Block& block, View view, const std::vector<std::uint64_t>& given, std::uint64_t tick);
     void prepared(std::uint64_t appended_tick, std::uint64_t tick);  // 0: it did not arrive as a proposal
+    void executed(std::uint64_t tick) { executed_blocks_.add(tick, 1); }
     void persisting(PersistId id, std::uint64_t tick) { syncing_.emplace_back(id, tick); }
     void persisted(PersistId id, std::uint64_t tick);
     void heartbeat_sent(Height committed, std::uint64_t tick);  // or something else that tells as much
@@ -103,6 +104,7 @@ class Pacemaker {
     [[nodiscard]] std::uint64_t transfer_ms(std::uint64_t since, std::uint64_t latency_ms) const;
     void start_progress(View view, std::uint64_t tick);
     [[nodiscard]] bool silent_leader(View view, std::uint64_t tick) const;
+    [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
     [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick) const;
     [[nodiscard]] const char* slow_leader(const ViewFacts& facts, std::uint64_t tick);
     [[nodiscard]] const char* no_progress(const ViewFacts& facts, std::uint64_t tick);
@@ -134,6 +136,7 @@ class Pacemaker {
     LatelyAdded committed_bytes_;
     LatelyAdded receiving_;  // ticks in which a long message of the leader was arriving
     LatelyAdded executing_;  // ticks in which committed blocks waited for the executor
+    LatelyAdded executed_blocks_;
     std::uint64_t last_piece_ = 0;
     Suspects suspects_;                                        // L2
     std::vector<ReplicaId> left_by_time_out_;                  // since the last view was entered; at most n

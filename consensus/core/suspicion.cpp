@@ -257,6 +257,16 @@ std::uint64_t LatelyAdded::since(std::uint64_t tick) const {
     return first == before_.end() ? 0 : total_ - first->second;
 }
 
+std::optional<std::uint64_t> LatelyAdded::reached(std::uint64_t tick, std::uint64_t amount) const {
+    const std::uint64_t goal = total_ - since(tick) + amount;
+    if (goal > total_) {
+        return std::nullopt;
+    }
+    const auto after =
+        std::partition_point(before_.begin(), before_.end(), [goal](const auto& entry) { return entry.second < goal; });
+    return std::prev(after)->first;
+}
+
 // ---- Suspects
 
 void Suspects::deposed(ReplicaId leader) {

@@ -151,6 +151,8 @@ class LatelyAdded {
     void add(std::uint64_t tick, std::uint64_t amount);
     // From that tick on.
     [[nodiscard]] std::uint64_t since(std::uint64_t tick) const;
+    // The tick by which `amount` (at least 1) had been added from `tick` on; nullopt if less has been added so far.
+    [[nodiscard]] std::optional<std::uint64_t> reached(std::uint64_t tick, std::uint64_t amount) const;
 
  private:
     static constexpr std::size_t ticks_max = 4096;  // at which something was added

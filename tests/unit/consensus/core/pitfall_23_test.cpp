@@ -200,6 +200,39 @@ TEST(Pitfall23, a_client_whose_operations_keep_the_executors_busy) {
         {"T1-executing"});
 }
 
+// Each block takes 300 ms to execute. R1 and R2 relay an envelope, which reaches the primary's pool only after
+// `blocks_ahead` blocks.
+bool deposed_behind_slow_blocks(const std::vector<std::string>& off, int blocks_ahead) {
+    TimedCluster timed(shape_of(off, {}));
+    int executed = 0;
+    timed.network = [&](const Packet& packet) {
+        return is<Relay>(packet) && executed < blocks_ahead ? std::nullopt : std::optional(0UL);
+    };
+    timed.load = {100, 0, {0}};
+    for (auto& replica : timed.cluster.replicas) {
+        replica.auto_execute = false;
+    }
+    timed.run(200);
+    timed.cluster.submit(1, "waiting", 1, 9'999);
+    timed.cluster.submit(2, "waiting", 1, 9'999);
+    for (; executed < 30 && !deposed(timed); ++executed) {
+        timed.run(300);
+        for (const std::size_t replica : everybody) {
+            timed.cluster.execute_one(replica);
+        }
+    }
+    return deposed(timed);
+}
+
+// The primary's admission of a relay waits behind the W blocks that it has yet to execute.
+TEST(Pitfall23, a_client_whose_slow_blocks_delay_a_relay) {
+    expect_rule_matters([](const auto& off) { return deposed_behind_slow_blocks(off, 8); }, {"T1-executing"});
+}
+
+TEST(Pitfall23, slow_blocks_do_not_excuse_a_primary_that_censors) {
+    EXPECT_TRUE(deposed_behind_slow_blocks({}, 30));
+}
+
 // What was handed over and lost with a connection is handed over again, before anybody blames the leader.
 TEST(Relay, one_that_was_lost_is_sent_again) {
     TimedCluster timed(shape_of({}, {}));
