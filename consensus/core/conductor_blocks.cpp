@@ -73,6 +73,9 @@ void Core::Conductor::propose() {
         if (block->header.execution_rules >= setup_.options.execution_rules) {
             pacemaker_.heartbeat_sent(chain_.committed().height, tick_);
         }
+        if (known_rules_.is_birth(place.parent.height)) {
+            known_rules_.proposed_first_block();
+        }
         accept(block);
         // Behind a NEWVIEW of the same batch, without which nobody would take it.
         journal_.send_behind({std::nullopt, Propose{block, committed_to_tell()}, proposals_.leading_persist()});

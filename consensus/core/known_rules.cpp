@@ -65,9 +65,10 @@ std::uint8_t KnownRules::to_accept(std::uint64_t tick) const {
 }
 
 // Older rules need w members that say they know no newer ones, so that one of them is correct. A member that has not
-// been heard counts as up to date. In the crash fault model the primary's word is enough.
+// been heard counts as up to date. In the crash fault model the primary's word is enough. A replica whose own first
+// block has failed accepts any rules: there may be no quorum without a member of an older release.
 std::uint8_t KnownRules::oldest_at_birth(std::uint64_t tick) const {
-    if (setup_.crash_mode || !setup_.rules.has("N3-birth")) {
+    if (setup_.crash_mode || proposed_first_block_ || !setup_.rules.has("N3-birth")) {
         return 0;
     }
     std::vector<std::uint8_t> said;

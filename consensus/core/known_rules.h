@@ -42,6 +42,7 @@ class KnownRules {
     [[nodiscard]] std::uint8_t to_propose(Height parent, std::uint64_t tick) const;
     // The newest that are voted for where they are newer than the parent's.
     [[nodiscard]] std::uint8_t to_accept(std::uint64_t tick) const;
+    void proposed_first_block() { proposed_first_block_ = true; }
     // The oldest rules that the first block of a new cluster may name.
     [[nodiscard]] std::uint8_t oldest_at_birth(std::uint64_t tick) const;
     [[nodiscard]] RulesStatus status(const Header* committed, std::uint64_t tick) const;
@@ -61,6 +62,7 @@ class KnownRules {
 
     const Setup& setup_;
     PerMember<Peer> peers_;
+    bool proposed_first_block_ = false;
     std::uint8_t in_force_ = 0;  // at the last heartbeat
 };
 

@@ -126,6 +126,15 @@ TEST(Upgrade, a_new_cluster_of_two_releases_begins_by_the_older_one) {
     EXPECT_EQ(cluster.newest_rules(), 0);
 }
 
+// R0 alone says that it is old, which could be a lie, but there is no quorum without it.
+TEST(Upgrade, a_new_cluster_of_two_releases_begins_although_a_member_is_down) {
+    Upgrade cluster({}, {0, 3});
+    cluster.timed.down = {3};
+    cluster.write("first");
+    ASSERT_TRUE(cluster.timed.run_until([&] { return cluster.timed.cluster.executed_text(1, "first"); }, 60'000));
+    EXPECT_EQ(cluster.newest_rules(), 0);
+}
+
 // R0 proposes a first block by the oldest rules, and from then on claims that it knows no others.
 TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
     expect_rule_matters(
