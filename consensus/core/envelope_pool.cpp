@@ -60,7 +60,7 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
         relayed_[*relayed_by].add(envelope);
     }
     all_.add(envelope);
-    shares_[envelope.client].add(envelope);
+    shares_.try_emplace(envelope.client, ClientShare{{}, ++relay_turns_}).first->second.add(envelope);
     entries_.push_back(std::move(entry));
     const Place place = std::prev(entries_.end());
     by_digest_.emplace(envelope.digest, place);
@@ -146,9 +146,9 @@ void EnvelopePool::expire(Hlc committed) {
     }
 }
 
-// What no block holds yet: the first of each client, then the second of each, and so on; clients in the order of their
-// first. Stops at the end of the turn in which `most` is reached.
-std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most) const {
+// Returns the entries that no block holds yet: the first of each client, then the second of each, and so on. Stops at
+// the end of the turn in which `most` is reached.
+std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most, Order order) const {
     std::vector<std::vector<const Entry*>> queues;
     std::map<ClientId, std::size_t> places;
     std::size_t found = 0;
@@ -165,23 +165,27 @@ std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most)
             break;
         }
     }
-    std::vector<const Entry*> order;
-    order.reserve(std::min(found, most));
-    for (std::size_t turn = 0; order.size() < std::min(found, most); ++turn) {
+    if (order == Order::by_relay_turn) {
+        const auto turn_of = [&](const auto& queue) { return shares_.at(queue.front()->envelope.client).relay_turn; };
+        std::sort(queues.begin(), queues.end(), [&](const auto& a, const auto& b) { return turn_of(a) < turn_of(b); });
+    }
+    std::vector<const Entry*> ordered;
+    ordered.reserve(std::min(found, most));
+    for (std::size_t turn = 0; ordered.size() < std::min(found, most); ++turn) {
         for (const auto& queue : queues) {
             if (turn < queue.size()) {
-                order.push_back(queue[turn]);
+                ordered.push_back(queue[turn]);
             }
         }
     }
-    return order;
+    return ordered;
 }
 
 std::vector<Envelope> EnvelopePool::next_batch() const {
     std::vector<Envelope> batch;
     std::size_t bytes = 0;
     std::size_t operations = 0;
-    for (const Entry* entry : in_turns(limits::block_envelopes_max)) {
+    for (const Entry* entry : in_turns(limits::block_envelopes_max, Order::by_arrival)) {
         const std::size_t size = 4 + entry->envelope.bytes.size();
         if (!batch.empty() && bytes + size > limits::body_bytes_target) {
             break;
@@ -219,7 +223,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
     }
     Due due;
     bool full = false;
-    for (const Entry* next : in_turns(entries_.size())) {
+    for (const Entry* next : in_turns(entries_.size(), Order::by_relay_turn)) {
         Entry& entry = *by_digest_.at(next->envelope.digest);
         const Envelope& envelope = entry.envelope;
         const std::uint64_t transfer = envelope.bytes.size() / policy.bytes_per_tick;
@@ -247,7 +251,10 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
             }
         }
         if (due.relay.size() < relays_at_once_max && (is_new || tick - entry.relayed_tick >= policy.again + transfer)) {
-            entry.at_leader_tick = entry.at_leader_tick.value_or(tick);
+            if (is_new) {
+                entry.at_leader_tick = tick;
+                shares_.at(envelope.client).relay_turn = ++relay_turns_;
+            }
             entry.held_back = false;
             entry.relayed_tick = tick;
             due.relay.push_back(envelope);

@@ -113,20 +113,25 @@ class EnvelopePool {
             bytes -= envelope.bytes.size();
         }
     };
+    struct ClientShare : Share {
+        std::uint64_t relay_turn = 0;  // rises with each new relay; the client with the lowest one is next
+    };
+    enum class Order : std::uint8_t { by_arrival, by_relay_turn };  // of the clients within a turn
     [[nodiscard]] bool has_room(const Envelope& envelope) const;
     void put_first(Place place);
     void remove(Place place);
-    [[nodiscard]] std::vector<const Entry*> in_turns(std::size_t most) const;
+    [[nodiscard]] std::vector<const Entry*> in_turns(std::size_t most, Order order) const;
     [[nodiscard]] bool needs_readmission(const Entry& entry, std::uint64_t tick, const RelayPolicy& policy) const;
 
     std::size_t bytes_of_client_max_;
     std::list<Entry> entries_;
     std::unordered_map<crypto::Digest, Place> by_digest_;
     std::map<std::pair<ClientId, SessionId>, std::vector<Place>> by_session_;
-    std::map<ClientId, Share> shares_;
+    std::map<ClientId, ClientShare> shares_;
     std::map<ReplicaId, Share> relayed_;  // beyond the clients' shares
     Share all_;
     std::uint64_t blocks_executed_ = 0;
+    std::uint64_t relay_turns_ = 0;
 };
 
 }  // namespace loyal::consensus

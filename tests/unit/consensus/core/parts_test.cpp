@@ -267,6 +267,19 @@ TEST(Pool, relays_are_bounded_in_operations_and_clients_take_turns) {
     EXPECT_EQ(relayed[1].digest, other.digest);
 }
 
+TEST(Pool, a_client_whose_every_envelope_fills_the_relays_does_not_keep_them) {
+    EnvelopePool pool;
+    for (std::uint64_t session = 1; session <= 10; ++session) {
+        pool.add(envelope_of(1, 256, 8, session), 0, false);
+    }
+    const Envelope other = of_client(2, 1);
+    pool.add(other, 0, false);
+    EnvelopePool::RelayPolicy policy{5, 1'000};
+    policy.operations_max = 256;
+    pool.executed(block_with(pool.to_relay(10, policy).relay));
+    EXPECT_EQ(pool.to_relay(11, policy).relay.at(0).digest, other.digest);
+}
+
 // A backup waits longer before it relays a large envelope. A client can send it to the primary at the end of that time.
 TEST(Pool, the_time_before_a_relay_counts_against_the_primary_for_no_longer_than_the_patience) {
     EnvelopePool pool;
