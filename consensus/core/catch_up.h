@@ -38,7 +38,7 @@ class CatchUp {
 
     // ---- Peers
     void heard(ReplicaId from, const Heartbeat& message) { peers_[from.value] = message; }
-    // A leader that proposes sends no heartbeats.
+    // A primary that proposes sends fewer heartbeats.
     void heard(ReplicaId from, const Propose& message);
     void heard(ReplicaId from, const Vote& vote);  // its own, of the view that was entered here
     // A long message of the leader is on its way: what is missing may be in it, and would hold everybody up if it came

@@ -71,7 +71,7 @@ void Core::Conductor::propose() {
                      "I9: a leader stays within the window");
         // A proposal does for a heartbeat, unless that has to tell of newer rules.
         if (block->header.execution_rules >= setup_.options.execution_rules) {
-            pacemaker_.heartbeat_sent(chain_.committed().height, tick_);
+            pacemaker_.proposal_sent(chain_.committed().height, tick_);
         }
         if (known_rules_.is_birth(place.parent.height)) {
             known_rules_.proposed_first_block();

@@ -242,6 +242,11 @@ void Pacemaker::persisted(PersistId id, std::uint64_t tick) {
 
 void Pacemaker::heartbeat_sent(Height committed, std::uint64_t tick) {
     last_heartbeat_sent_ = tick;
+    proposal_sent(committed, tick);
+}
+
+void Pacemaker::proposal_sent(Height committed, std::uint64_t tick) {
+    last_sign_sent_ = tick;
     announced_ = committed;
 }
 
@@ -369,8 +374,10 @@ bool Pacemaker::new_view_may_wait(View promised, std::uint64_t tick) const {
 bool Pacemaker::heartbeat_due(bool leading, Height committed, std::uint64_t tick) const {
     // In crash mode backups learn of commits only from the leader: it tells them soon.
     const bool news = setup_.crash_mode && leading && committed > announced_;
-    const std::uint64_t interval_ms = (leading ? 1 : backup_heartbeats) * setup_.options.heartbeat_ms;
-    return news || tick - last_heartbeat_sent_ >= setup_.ticks_of(interval_ms);
+    const std::uint64_t heartbeat_ms = setup_.options.heartbeat_ms;
+    // Even a busy primary sends one as often as a backup: peers judge its health by fields that proposals lack.
+    return news || (leading && tick - last_sign_sent_ >= setup_.ticks_of(heartbeat_ms)) ||
+           tick - last_heartbeat_sent_ >= setup_.ticks_of(backup_heartbeats * heartbeat_ms);
 }
 
 // ---- What follows for others

@@ -66,7 +66,8 @@ class Pacemaker {
     void executed(std::uint64_t tick) { executed_blocks_.add(tick, 1); }
     void persisting(PersistId id, std::uint64_t tick) { syncing_.emplace_back(id, tick); }
     void persisted(PersistId id, std::uint64_t tick);
-    void heartbeat_sent(Height committed, std::uint64_t tick);  // or something else that tells as much
+    void heartbeat_sent(Height committed, std::uint64_t tick);
+    void proposal_sent(Height committed, std::uint64_t tick);  // it stands in for the primary's frequent heartbeats
 
     // ---- Once a tick
     // Why the leader of the entered view should go; null: it should not.
@@ -122,7 +123,8 @@ class Pacemaker {
     bool committed_in_view_ = true;                      // since it was entered
     std::uint64_t last_commit_ = 0;
     std::uint64_t last_heartbeat_sent_ = 0;
-    Height announced_;  // committed height in it
+    std::uint64_t last_sign_sent_ = 0;  // a heartbeat or a proposal
+    Height announced_;                  // committed height in it
     // The doubling of time-outs (T6).
     std::uint64_t backoff_ = 0;    // k: Tp doubles with it
     bool backoff_raised_ = false;  // by leaving the view that is entered

@@ -252,6 +252,19 @@ TEST(Relay, one_that_was_lost_is_sent_again) {
     EXPECT_FALSE(deposed(timed));
 }
 
+TEST(Heartbeats, a_busy_primary_sends_them_as_often_as_a_backup) {
+    TimedCluster timed(shape_of({}, {}));
+    timed.load = {10, 0, {0}};
+    timed.run(1'000);
+    const auto sent_by = [&](std::size_t replica) {
+        return std::ranges::count_if(timed.cluster.history, [&](const Packet& packet) {
+            return is<Heartbeat>(packet) && from_to(packet, replica, 3);
+        });
+    };
+    EXPECT_GT(sent_by(1), 0);
+    EXPECT_EQ(sent_by(0), sent_by(1));
+}
+
 // A replica that is far behind what the others committed blames nobody; it catches up.
 TEST(CatchUp, a_replica_that_lags_behind_suspects_no_leader) {
     expect_rule_matters(
