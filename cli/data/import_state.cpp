@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <vector>
 
@@ -114,16 +115,21 @@ Answer<void> write_import_state(const std::filesystem::path& path, const ImportS
         return refuse(Exit::internal, error == ENOSPC ? "disk_full" : "io",
                       fmt::format("the state file {} cannot be written: {}", path.string(), std::strerror(error)));
     };
-    std::filesystem::path fresh = path;
-    fresh += ".new";
-    FileHandle file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600));
-    const int error = file.valid() ? write_all(file.get(), view_of(encode(state))) : errno;
-    if (error != 0) {
-        return failed(error);
-    }
-    TRY(sync_file(file.get(), fresh).map_error(failure_of));
-    if (::rename(fresh.c_str(), path.c_str()) != 0) {
+    std::string fresh = path.string() + ".new-XXXXXX";
+    const FileHandle file(::mkostemp(fresh.data(), O_CLOEXEC));
+    if (!file.valid()) {
         return failed(errno);
+    }
+    const auto publish = [&]() -> Answer<void> {
+        if (const int error = write_all(file.get(), view_of(encode(state))); error != 0) {
+            return failed(error);
+        }
+        TRY(sync_file(file.get(), fresh).map_error(failure_of));
+        return ::rename(fresh.c_str(), path.c_str()) == 0 ? Answer<void>() : failed(errno);
+    };
+    if (Answer<void> published = publish(); !published) {
+        (void)::unlink(fresh.c_str());
+        return published;
     }
     return sync_folder_of(path).map_error(failure_of);
 }

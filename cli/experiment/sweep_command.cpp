@@ -33,7 +33,7 @@ std::string command_of(const SweepArguments& arguments) {
 // Before the runs, which may take long; what is there stays until they are done.
 Answer<void> check_writable(const char* option, const std::string& path) {
     std::error_code ignored;
-    const bool is_new = !std::filesystem::exists(path, ignored);
+    const bool is_new = !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
     if (!path.empty() && !std::ofstream(path, std::ios::app)) {
         return refuse_input(fmt::format("{} {}: cannot be written; give a file in a folder that exists", option, path));
     }

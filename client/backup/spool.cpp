@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <numeric>
 #include <utility>
 
@@ -27,16 +28,10 @@ constexpr std::size_t record_overhead_bytes = 16;
 Spool::Spool(std::filesystem::path path, FileHandle file, const kvstore::Salt& salt)
     : path_(std::move(path)), file_(std::move(file)), salt_(salt), places_(kvstore::buckets) {}
 
-Spool::~Spool() {
-    std::error_code ignored;
-    std::filesystem::remove(path_, ignored);
-}
-
 Result<std::unique_ptr<Spool>> Spool::create(const std::filesystem::path& path, const kvstore::Salt& salt) {
-    std::error_code ignored;
-    std::filesystem::remove(path, ignored);
-    FileHandle file(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
-    if (!file.valid()) {
+    std::string name = path.string() + "-XXXXXX";
+    FileHandle file(::mkostemp(name.data(), O_CLOEXEC));
+    if (!file.valid() || ::unlink(name.c_str()) != 0) {
         return fail_errno("cannot create", path, errno);
     }
     return std::unique_ptr<Spool>(new Spool(path, std::move(file), salt));

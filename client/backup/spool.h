@@ -19,10 +19,9 @@ namespace loyal::backup {
 
 class Spool final : public kvstore::StateBuilder {
  public:
-    // Makes the file, in the place of one that an interrupted backup left.
+    // Creates an unnamed file in the directory of `path`, which only names it in errors.
     [[nodiscard]] static Result<std::unique_ptr<Spool>> create(const std::filesystem::path& path,
                                                                const kvstore::Salt& salt);
-    ~Spool() override;  // removes the file
 
     [[nodiscard]] std::optional<crypto::Digest> done(kvstore::Bucket bucket) const override;
     // None: a bucket that changed is fetched anew, whole.

@@ -1,8 +1,10 @@
 #include "client/backup/take.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
@@ -18,6 +20,7 @@
 #include "base/rename.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/check_snapshot.h"
+#include "client/backup/file_io.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/spool.h"
 #include "consensus/verifier.h"
@@ -518,6 +521,21 @@ Result<void> Taking::publish(const std::filesystem::path& partial) const {
     return sync_folder(folder.empty() ? "." : folder);
 }
 
+// Deletes what an interrupted backup left under this name. Any other file is an error.
+Result<void> remove_interrupted_backup(const std::filesystem::path& partial) {
+    const FileHandle file(::open(partial.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+    if (!file.valid() && errno == ENOENT) {
+        return {};
+    }
+    std::array<std::uint8_t, file_magic.size()> head{};
+    const auto size = read_some(file.get(), head, partial);
+    if (!size || !file_magic.starts_with(text_of(ByteView(head).first(*size)))) {
+        return fail(Errc::conflict,
+                    partial.string() + " exists and is not an interrupted backup; move it, or name another file");
+    }
+    return ::unlink(partial.c_str()) == 0 ? Result<void>() : fail_errno("cannot remove", partial, errno);
+}
+
 Result<TakeReport> Taking::run() {
     std::error_code ignored;
     if (!options_.force && std::filesystem::exists(std::filesystem::symlink_status(options_.path, ignored))) {
@@ -526,7 +544,7 @@ Result<TakeReport> Taking::run() {
     proof_ = TRY(prove_state());
     spool_ = TRY(Spool::create(options_.path.string() + ".spool", salt_));
     const std::filesystem::path partial = options_.path.string() + ".partial";
-    std::filesystem::remove(partial, ignored);
+    TRY(remove_interrupted_backup(partial));
     auto done = fetch_all().and_then([&] { return write_file(partial); }).and_then([&] { return publish(partial); });
     if (!done) {
         std::filesystem::remove(partial, ignored);

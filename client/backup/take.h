@@ -58,7 +58,7 @@ struct TakeProgress {
 struct TakeOptions {
     config::Cluster cluster;
     std::string cluster_text;            // of cluster.toml, as it goes into the file
-    std::filesystem::path path;          // of the backup; beside it a .partial and a .spool while it is being made
+    std::filesystem::path path;          // of the backup; beside it a .partial while it is being made
     bool force = false;                  // replace what is there
     bool checkpoint = false;             // the newest stable one will do: nothing is written, no quorum needed
     std::uint64_t patience_ms = 30'000;  // without any progress

@@ -318,6 +318,20 @@ TEST_F(Backup, replaces_a_file_only_when_told) {
     expect_backup_of(interval, 10);
 }
 
+TEST_F(Backup, deletes_only_its_own_leftovers) {
+    everybody_has(interval, 10);
+    write_text(folder / "backup.spool", "mine");
+    write_text(folder / "backup.partial", "mine");
+    const auto refused = take_backup(options(), source);
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().code, Errc::conflict);
+    EXPECT_EQ(read_text(folder / "backup.partial"), "mine");
+    write_text(folder / "backup.partial", "LKVBACK1 of a backup that was killed");
+    ASSERT_TRUE(take_backup(options(), source));
+    EXPECT_EQ(read_text(folder / "backup.spool"), "mine");
+    EXPECT_EQ(entries_in(folder.path()), 2U);
+}
+
 TEST_F(Backup, of_the_crash_model_is_whole_but_not_proved) {
     cluster = sample_cluster(consensus::FaultModel::crash);
     everybody_has(interval, 10);
