@@ -1,7 +1,7 @@
 # loyal_config: the cluster file. Above crypto and consensus, whose types it fills in.
 loyal_library(loyal_config
     SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
-        description.cpp assemble.cpp
+        description.cpp assemble.cpp data_directory.cpp
     PUBLIC loyal_consensus loyal_crypto
     PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
 

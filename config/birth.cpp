@@ -13,6 +13,7 @@
 
 #include "base/files.h"
 #include "config/cluster.h"
+#include "config/data_directory.h"
 #include "config/folder_rules.h"
 #include "crypto/identity.h"
 
@@ -84,10 +85,13 @@ Result<void> write_birth(const std::filesystem::path& data, const Birth& birth) 
     if (!std::filesystem::exists(std::filesystem::symlink_status(data, error))) {
         TRY(make_folder(data, 0700));
         TRY(sync_folder_of(data));
-    } else if (!std::filesystem::is_empty(data, error) || error) {
-        return fail(Errc::conflict, data.string() + (error ? " is not a folder" : " is not empty") +
-                                        "; a replica is born into an empty folder");
+    } else if (!is_unused_directory(data)) {
+        return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
     }
+    return write_birth_file(data, birth);
+}
+
+Result<void> write_birth_file(const std::filesystem::path& data, const Birth& birth) {
     return write_new_file(data / birth_name, view_of(render_birth(birth)), 0600);
 }
 

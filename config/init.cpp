@@ -12,6 +12,7 @@
 #include "base/files.h"
 #include "base/limits.h"
 #include "config/cluster.h"
+#include "config/data_directory.h"
 #include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
@@ -286,7 +287,7 @@ class Initializer {
             auto filled = options_.fill_data(cluster_, replica.id);
             std::error_code ignored;
             for (const auto& entry : std::filesystem::directory_iterator(path, ignored)) {
-                if (entry.path().filename() != "birth") {
+                if (entry.path().filename() != "birth" && entry.path().filename() != lost_and_found) {
                     undo_.add_tree(entry.path());
                 }
             }

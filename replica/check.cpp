@@ -12,6 +12,7 @@
 #include "config/epoch_scout.h"
 #include "config/epochs.h"
 #include "config/validate.h"
+#include "replica/disk/data_folder.h"
 #include "replica/disk/fatal_of.h"
 
 namespace loyal::replica {
@@ -145,7 +146,9 @@ class StartCheck {
 
     void judge_missing_data() {
         const std::string none = data_.string() + " is no data folder yet";
-        if (!host_.join.empty()) {
+        if (const StartResult<void> usable = check_may_reinitialize(data_); !usable) {
+            error(usable.error());
+        } else if (!host_.join.empty()) {
             ok(none + "; --join makes it");
         } else if (cluster_.crash_mode == config::CrashMode::stop) {
             error({FatalCode::data_missing, none + "; make it with --init if this replica has never run"});

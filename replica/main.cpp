@@ -15,6 +15,7 @@
 
 #include "base/daemon.h"
 #include "base/fast_paths.h"
+#include "config/data_directory.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
@@ -213,9 +214,7 @@ int run(const Arguments& arguments) {
         fatal(FatalCode::config, sound.error().message);
     }
     stay_down(arguments);
-    std::error_code error;
-    const bool is_new = !std::filesystem::exists(host.data(), error) || std::filesystem::is_empty(host.data(), error);
-    if (arguments.init || (host.joins() && is_new)) {
+    if (arguments.init || (host.joins() && loyal::config::is_unused_directory(host.data()))) {
         or_fatal(loyal::replica::create_data_folder(host.birth(), host.data()));
     }
     if (arguments.init) {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/assemble_command.h"
+#include "cli/cluster/cluster_removal.h"
 #include "cli/cluster/gateway_control.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/log_view.h"
@@ -212,34 +213,6 @@ bool confirmed(const fs::path& directory) {
     return std::getline(std::cin, typed) && typed == "wipe";
 }
 
-// Only what init, up and loyald made is removed; a folder that holds anything else stays.
-Answer<void> remove_cluster(const config::Cluster& cluster, bool keep_keys) {
-    // The public description goes last, so that a wipe that was cut short can be repeated.
-    std::vector<fs::path> doomed = {cluster.directory / "data", cluster.directory / "run"};
-    if (!keep_keys) {
-        doomed.push_back(cluster.directory / "keys");
-    }
-    for (const config::FolderReplica& replica : config::replicas_of_folder(cluster)) {
-        // No new cluster can use an erased key.
-        if (replica.standing != config::FolderReplica::Standing::member &&
-            replica.key.parent_path() != cluster.directory) {
-            doomed.push_back(replica.key);
-        }
-    }
-    doomed.insert(doomed.end(), {cluster.directory / "cluster.epochs", cluster.directory / "cluster.toml"});
-    for (const fs::path& path : doomed) {
-        std::error_code error;
-        fs::remove_all(path, error);
-        if (error) {
-            return refuse(Exit::internal, "io",
-                          fmt::format("{} cannot be removed: {}", path.string(), error.message()));
-        }
-    }
-    std::error_code ignored;
-    fs::remove(cluster.directory, ignored);  // if nothing else is in it
-    return {};
-}
-
 Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
     const config::Cluster cluster = TRY(load_cluster_of(folder_of(globals, arguments.directory)));
     if (!arguments.yes && !(input_is_terminal() && confirmed(cluster.directory))) {
@@ -260,7 +233,14 @@ Answer<Exit> wipe(const Globals& globals, const ClusterArguments& arguments) {
         }
     }
     TRY(bring_gateway_down(cluster));
-    TRY(remove_cluster(cluster, arguments.keep_keys));
+    const auto kept = remove_cluster_files(cluster, arguments.keep_keys);
+    if (!kept) {
+        return refuse(Exit::internal, "io", kept.error().message);
+    }
+    for (const fs::path& path : *kept) {
+        print_error(fmt::format("note: kept {}: it is, or contains, something that this cluster did not create\n",
+                                path.string()));
+    }
     if (globals.format == OutputFormat::json) {
         print_json(Json{{"wiped", cluster.directory.string()}, {"keys_kept", arguments.keep_keys}});
     } else {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cli/members/own_keys.h"
+#include "config/data_directory.h"
 #include "config/processes.h"
 
 namespace loyal::cli {
@@ -106,9 +107,10 @@ void remove_local_newcomers(const config::Cluster& cluster, const std::set<crypt
         if (process && process->signal(SIGKILL) && !process->wait_for_end(newcomer_end_ms)) {
             continue;
         }
+        (void)config::remove_data_directory(newcomer.data);
         std::error_code ignored;
-        for (const auto& path : {newcomer.data, newcomer.pid_file, newcomer.log, newcomer.description, newcomer.key}) {
-            std::filesystem::remove_all(path, ignored);
+        for (const auto& path : {newcomer.pid_file, newcomer.log, newcomer.description, newcomer.key}) {
+            std::filesystem::remove(path, ignored);
         }
     }
 }

@@ -7,6 +7,7 @@
 
 #include "base/fast_paths.h"
 #include "base/files.h"
+#include "config/data_directory.h"
 #include "crypto/random.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
@@ -33,7 +34,7 @@ std::uint64_t ms_after(std::chrono::steady_clock::time_point begun) {
     return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(took).count());
 }
 
-// So that the folder has one above it, and what is put beside it does not land in it: "data", "data/".
+// Returns an absolute path without a trailing slash, so that parent_path() is the directory above: "data", "data/".
 fs::path whole_path(const fs::path& given) {
     std::error_code error;
     const fs::path path = fs::absolute(given, error).lexically_normal();
@@ -55,51 +56,46 @@ StartResult<void> set_mark(const fs::path& path, const char* name) {
     return {};
 }
 
-// The folder of this name with `suffix` is made to hold what is there now.
-StartResult<void> move_aside(const fs::path& path, const char* suffix) {
-    fs::path aside = path;
-    aside += suffix;
-    std::error_code error;
-    fs::remove_all(aside, error);
-    fs::rename(path, aside, error);
-    if (error) {
-        return refuse(fail_errno("cannot move aside", path, error.value()).value());
-    }
-    if (const Result<void> synced = sync_folder_of(path); !synced) {
-        return refuse(synced.error());
-    }
-    return {};
+template <class T>
+StartResult<T> or_refuse(Result<T> result) {
+    return std::move(result).map_error([](const Error& error) { return refuse(error).value(); });
 }
 
-// A folder for a replica that has been before. It appears whole, with the mark that says so: a crash on the way leaves
-// no folder, and never one that looks like a new replica's.
-StartResult<void> make_anew(const config::Birth& birth, const fs::path& path) {
-    fs::path fresh = path;
-    fresh += ".new";
+StartResult<kvstore::DataLock> lock_directory(const fs::path& path) {
+    auto lock = kvstore::DataLock::acquire(path);
+    if (!lock) {
+        return refuse(lock.error().code == Errc::conflict ? FatalCode::data_in_use : fatal_code_of(lock.error().code),
+                      lock.error().message);
+    }
+    return std::move(*lock);
+}
+
+StartResult<void> make_directory_if_missing(const fs::path& path) {
     std::error_code error;
-    fs::remove_all(fresh, error);
-    if (const Result<void> made = make_folders(path.parent_path()); !made) {
-        return refuse(made.error());
+    if (fs::exists(path, error)) {
+        return {};
     }
-    if (const Result<void> born = config::write_birth(fresh, birth); !born) {
-        return refuse(born.error());
+    TRY(or_refuse(make_folders(path.parent_path())));
+    TRY(or_refuse(make_folder(path, 0700)));
+    return or_refuse(sync_folder_of(path));
+}
+
+enum class PriorVotes : std::uint8_t { possible, none };
+
+// Sets loyald's files aside and writes a new identity file. The directory itself stays where it is: it may be a mount
+// point or a symbolic link. Returns a clause for the log that says where the old files are, if there were any.
+//
+// The identity file is written last. After a crash on the way there is none, so the directory of a replica that may
+// have voted never looks like a new replica's.
+StartResult<std::string> reinitialize(const config::Birth& birth, const fs::path& path, PriorVotes votes) {
+    TRY(make_directory_if_missing(path));
+    const kvstore::DataLock lock = TRY(lock_directory(path));
+    const fs::path aside = TRY(or_refuse(config::set_data_aside(path)));
+    if (votes == PriorVotes::possible) {
+        TRY(set_mark(path, "opened"));
     }
-    if (auto marked = set_mark(fresh, "opened"); !marked) {
-        return marked;
-    }
-    if (fs::exists(path, error) && !fs::is_empty(path, error)) {
-        if (auto moved = move_aside(path, ".damaged"); !moved) {
-            return moved;
-        }
-    }
-    fs::rename(fresh, path, error);
-    if (error) {
-        return refuse(fail_errno("cannot create", path, error.value()).value());
-    }
-    if (const Result<void> synced = sync_folder(path.parent_path()); !synced) {
-        return refuse(synced.error());
-    }
-    return {};
+    TRY(or_refuse(config::write_birth_file(path, birth)));
+    return aside.empty() ? std::string() : "; its old files were moved to " + aside.string();
 }
 
 StartResult<void> check_identity(const config::Cluster& cluster, const config::Birth& expected, const fs::path& path,
@@ -113,16 +109,18 @@ StartResult<void> check_identity(const config::Cluster& cluster, const config::B
         case Errc::conflict: return refuse(FatalCode::data_foreign, birth.error().message);
         default: return refuse(birth.error());
     }
+    TRY(check_may_reinitialize(path));
     if (may_not_return(cluster)) {
         return refuse(FatalCode::data_missing,
                       birth.error().message +
                           "; if this replica never ran on this machine, create the folder once with --init; if it "
                           "did, its disk was lost, and under crash_mode = \"stop\" it may not return");
     }
-    warnings.push_back(birth.error().message +
+    const std::string moved = TRY(reinitialize(expected, path, PriorVotes::possible));
+    warnings.push_back(birth.error().message + moved +
                        "; the folder is made anew, and the replica recovers from its peers: until then it takes no "
                        "part (a replica that never ran anywhere is begun with --init instead)");
-    return make_anew(expected, path);
+    return {};
 }
 
 // One that is lost or damaged costs no more than a recovery, so a disk without room for it stops nothing.
@@ -276,9 +274,8 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
     if (may_not_return(cluster)) {
         return refuse(FatalCode::corrupted, "the consensus log is damaged: " + damage);
     }
-    data.warnings.push_back("the consensus log is damaged and moved to " + (data.path / "log.damaged").string() + ": " +
-                            damage);
-    TRY(move_aside(folder, ".damaged"));
+    const fs::path aside = TRY(or_refuse(config::set_data_aside(data.path, "log")));
+    data.warnings.push_back("the consensus log is damaged and moved to " + aside.string() + ": " + damage);
     return true;
 }
 
@@ -442,26 +439,23 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
 
 }  // namespace
 
+StartResult<void> check_may_reinitialize(const fs::path& path) {
+    const Result<void> own = config::check_no_foreign_content(path);
+    if (!own && own.error().code == Errc::conflict) {
+        return refuse(FatalCode::data_foreign, own.error().message);
+    }
+    return or_refuse(own);
+}
+
 StartResult<void> create_data_folder(const config::Birth& birth, const fs::path& given) {
     const fs::path path = whole_path(given);
-    std::error_code error;
-    if (fs::exists(path, error) && !fs::is_empty(path, error)) {
+    if (!config::is_unused_directory(path)) {
         return refuse(FatalCode::data_foreign, "the data folder " + path.string() +
                                                    " exists and is not empty; --init creates a new one only (start "
                                                    "without --init to use what is there)");
     }
-    if (const Result<void> made = make_folders(path.parent_path()); !made) {
-        return refuse(made.error());
-    }
-    if (!fs::exists(path, error)) {
-        if (const Result<void> made = make_folder(path, 0700); !made) {
-            return refuse(made.error());
-        }
-    }
-    if (const Result<void> born = config::write_birth(path, birth); !born) {
-        return refuse(born.error());
-    }
-    return {};
+    TRY(make_directory_if_missing(path));
+    return or_refuse(config::write_birth(path, birth));
 }
 
 StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
@@ -470,12 +464,8 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
     const auto begun = std::chrono::steady_clock::now();
     std::vector<std::string> warnings;
     TRY(check_identity(cluster, birth, path, warnings));
-    auto lock = kvstore::DataLock::acquire(path);
-    if (!lock) {
-        return refuse(lock.error().code == Errc::conflict ? FatalCode::data_in_use : fatal_code_of(lock.error().code),
-                      lock.error().message);
-    }
-    OpenedData data{path, std::move(*lock)};
+    kvstore::DataLock lock = TRY(lock_directory(path));
+    OpenedData data{path, std::move(lock)};
     data.witness = witness;
     data.warnings = std::move(warnings);
     TRY(check_marks(cluster, path, data.crashed_before));
@@ -499,11 +489,12 @@ StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, co
             return data;
         }
         why = "its log cannot be trusted";
+    } else {
+        TRY(check_may_reinitialize(path));
     }
-    TRY(move_aside(path, ".damaged"));
-    TRY(create_data_folder(birth, path));
+    const std::string moved = TRY(reinitialize(birth, path, PriorVotes::none));
     OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
-    data.warnings.push_back(path.string() + " was moved to " + path.string() + ".damaged, because " + why +
+    data.warnings.push_back(path.string() + " was initialized again, because " + why + moved +
                             "; this replica is no member yet, and joins with a new folder");
     return data;
 }

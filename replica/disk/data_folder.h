@@ -13,6 +13,9 @@
 // is lost, damaged or under construction is fetched from the other replicas while the process runs
 // (Recovered.state_lost).
 //
+// A directory without a birth record that holds anything else is refused. The directory itself is never moved, and
+// files that cannot be used are moved to damaged.N inside it, not deleted (config/data_directory.h).
+//
 // Every failure to open is a StartError with the exit code of its kind.
 #pragma once
 
@@ -57,14 +60,17 @@ struct OpenedData {
     ExecutionWitness* witness = nullptr;     // of all that the state in force executes
 };
 
-// `--init`: makes the folder (0700) and its birth record. An error when it is there already.
+// For a path without a birth record: FatalCode::data_foreign unless it is missing, or a directory with nothing but
+// loyald's own files. Changes nothing.
+[[nodiscard]] StartResult<void> check_may_reinitialize(const std::filesystem::path& path);
+// `--init`: makes the folder (0700) and its birth record. An error when it holds anything but lost+found.
 [[nodiscard]] StartResult<void> create_data_folder(const config::Birth& birth, const std::filesystem::path& path);
 // What was lost is made anew, except under crash_mode = stop (FatalCode::data_missing).
 [[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::Birth& birth,
                                                        const std::filesystem::path& path,
                                                        ExecutionWitness* witness = nullptr);
-// The same for a key that is no member yet. A newcomer that cannot trust its log could never say READY, so its folder
-// is set aside for a new one, whose nonce is new (PROTOCOL.md G9).
+// The same for a key that is no member yet. A newcomer that cannot trust its log could never say READY, so its files
+// are set aside and it starts again with a new nonce (PROTOCOL.md G9).
 [[nodiscard]] StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, const config::Birth& birth,
                                                             const std::filesystem::path& path,
                                                             ExecutionWitness* witness = nullptr);

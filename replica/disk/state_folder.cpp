@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/files.h"
+#include "config/data_directory.h"
 #include "crypto/identity.h"
 #include "kvstore/store/lmdb_store.h"
 
@@ -150,12 +151,7 @@ void remove_other_generations(const fs::path& data, std::uint64_t in_force) {
 }
 
 Result<void> remove_generation(const fs::path& data, std::uint64_t generation) {
-    std::error_code error;
-    fs::remove_all(generation_path(data, generation), error);
-    if (error) {
-        return fail_errno("cannot remove", generation_path(data, generation), error.value());
-    }
-    return {};
+    return config::remove_state_directory(generation_path(data, generation));
 }
 
 Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup, std::uint64_t generation) {

@@ -51,6 +51,18 @@ def test_its_exit_code_is_that_of_a_start(tmp_path, at_end):
     assert not (tmp_path / "new").exists()
 
 
+def test_it_predicts_that_a_directory_with_foreign_content_is_refused(tmp_path, at_end):
+    Cluster(tmp_path / "cluster", at_end, up=False)
+    run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
+    run("loyald --init --config cluster --id 3 --data srv/replica-3", cwd=tmp_path)
+    (tmp_path / "srv/monday.lkv").write_text("a backup")
+    before = files_of(tmp_path)
+    for who in ("--id 3", "--join heir.toml --key heir.key"):
+        for check in ("--check", ""):
+            assert "contains monday.lkv" in run(f"loyald {check} --config cluster {who} --data srv", 66, tmp_path)
+    assert files_of(tmp_path) == before
+
+
 def test_beside_a_running_replica_it_says_which_peers_answer(cluster, tmp_path):
     said = run(f"loyald --check --config {cluster.folder} --key {cluster.folder}/keys/replica-0.key")
     assert re.findall(r"ok: replica (\d) at \S+ answers", said) == ["1", "2", "3"]

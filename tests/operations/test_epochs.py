@@ -158,7 +158,7 @@ def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_
     cluster.loyal(f"members replace 2 {tmp_path}/heir.toml {WAIT}")
     all_vote_in(cluster, 1)
     assert "joins with a new folder" in heir.log.read_text() and "may have forgotten" not in heir.log.read_text()
-    assert (tmp_path / "heir/nonce").read_bytes() != nonce and any((tmp_path / "heir.damaged").iterdir())
+    assert (tmp_path / "heir/nonce").read_bytes() != nonce and any((tmp_path / "heir/damaged.1").iterdir())
 
 
 def test_a_founder_cannot_begin_anew_by_joining(tmp_path):

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
 
 #include <gmock/gmock.h>
@@ -334,6 +335,23 @@ TEST_F(ArgumentsTest, wipe_needs_a_yes_and_removes_what_init_made) {
     EXPECT_FALSE(fs::exists(fs::path(path) / "cluster.toml"));
     EXPECT_FALSE(fs::exists(fs::path(path) / "data"));
     EXPECT_TRUE(fs::exists(fs::path(path) / "keys" / "client-default.key"));
+}
+
+TEST_F(ArgumentsTest, wipe_keeps_and_names_what_the_cluster_did_not_create) {
+    const fs::path path = cluster();
+    const std::set<fs::path> foreign{path / "data/photos/1.jpg",         path / "data/replica-0/notes",
+                                     path / "data/replica-1.copy/birth", path / "keys/client-www.key",
+                                     path / "keys/id_ed25519",           path / "run/nginx.pid"};
+    for (const fs::path& file : foreign) {
+        fs::create_directories(file.parent_path());
+        std::ofstream(file) << "mine";
+    }
+    const Ran ran = loyal({"cluster", "wipe", path, "--yes"});
+    EXPECT_EQ(ran.exit, 0);
+    EXPECT_THAT(ran.error, HasSubstr("kept " + (path / "data/photos").string()));
+    std::set<fs::path> left{fs::recursive_directory_iterator(path), fs::recursive_directory_iterator()};
+    std::erase_if(left, [](const fs::path& each) { return fs::is_directory(each); });
+    EXPECT_EQ(left, foreign);
 }
 
 TEST_F(ArgumentsTest, a_stopped_cluster_is_down_again_without_complaint) {

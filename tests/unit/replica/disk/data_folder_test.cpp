@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 
 #include <unistd.h>
 
@@ -186,11 +187,119 @@ TEST_F(DataFolderTest, a_folder_without_a_birth_record_is_kept_aside) {
     create();
     ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
     fs::remove(data() / "birth");
-    auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
-    ASSERT_TRUE(opened);
-    EXPECT_TRUE(opened->recovered.voting.amnesiac);
-    EXPECT_TRUE(fs::exists(folder_ / "replica-0.damaged" / "log" / "records.1"));
+    for (const char* aside : {"damaged.1", "damaged.2"}) {
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        ASSERT_TRUE(opened) << opened.error().message;
+        EXPECT_TRUE(opened->recovered.voting.amnesiac);
+        EXPECT_NE(opened->warnings.at(0).find((data() / aside).string()), std::string::npos) << opened->warnings[0];
+        fs::remove(data() / "birth");
+    }
+    EXPECT_TRUE(fs::exists(data() / "damaged.1" / "log" / "records.1")) << "the second loss does not delete it";
+    EXPECT_TRUE(fs::exists(data() / "damaged.2" / "log" / "records.1"));
 }
+
+// ---- Files that loyald did not create
+
+void put_file(const fs::path& path) {
+    fs::create_directories(path.parent_path());
+    test::write_text(path, "not loyald's");
+}
+
+std::set<fs::path> tree_of(const fs::path& root) {
+    return {fs::recursive_directory_iterator(root), fs::recursive_directory_iterator()};
+}
+
+TEST_F(DataFolderTest, a_directory_with_foreign_content_is_refused_and_left_unchanged) {
+    const config::Birth birth{cluster_.cluster_id, 0};
+    for (const char* file : {"monday.lkv", "replica-3/birth", "log/syslog", "state.1/notes", "state/notes", "state.x",
+                             "birth.tmp-mine", "damaged.1/notes", "lost+found"}) {
+        SCOPED_TRACE(file);
+        put_file(data() / file);
+        const std::set<fs::path> before = tree_of(folder_.path());
+        const StartError error = failure();
+        EXPECT_EQ(error.code, FatalCode::data_foreign);
+        EXPECT_NE(error.message.find("contains " + fs::path(file).begin()->string()), std::string::npos)
+            << error.message;
+        const auto joined = open_newcomers_folder(cluster_, birth, data());
+        EXPECT_TRUE(!joined && joined.error().code == FatalCode::data_foreign);
+        EXPECT_FALSE(create_data_folder(birth, data()));
+        EXPECT_EQ(tree_of(folder_.path()), before);
+        fs::remove_all(data());
+    }
+}
+
+TEST_F(DataFolderTest, a_file_in_the_place_of_the_directory_is_refused) {
+    put_file(data());
+    EXPECT_EQ(failure().code, FatalCode::data_foreign);
+    EXPECT_EQ(tree_of(folder_.path()), std::set{data()});
+}
+
+TEST_F(DataFolderTest, recovery_leaves_the_directories_beside_its_own_alone) {
+    put_file(folder_ / "replica-0.damaged" / "birth");
+    put_file(folder_ / "replica-0.new" / "birth");
+    put_file(data() / "opened");
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    EXPECT_EQ(test::read_text(folder_ / "replica-0.damaged" / "birth"), "not loyald's");
+    EXPECT_EQ(test::read_text(folder_ / "replica-0.new" / "birth"), "not loyald's");
+}
+
+TEST_F(DataFolderTest, a_new_file_system_behind_a_link_is_used_where_it_is) {
+    const fs::path disk = folder_ / "disk";
+    fs::create_directory_symlink(disk, data());
+    for (const bool initialized : {true, false}) {
+        fs::remove_all(disk);
+        put_file(disk / "lost+found" / "#12");
+        if (initialized) {
+            create();
+        }
+        const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        ASSERT_TRUE(opened) << opened.error().message;
+        EXPECT_NE(opened->recovered.voting.amnesiac, initialized);
+        EXPECT_TRUE(fs::is_symlink(data()));
+        EXPECT_TRUE(fs::exists(disk / "birth"));
+        EXPECT_TRUE(fs::exists(disk / "lost+found" / "#12"));
+    }
+}
+
+TEST_F(DataFolderTest, the_files_of_a_running_replica_are_not_set_aside) {
+    create();
+    const auto running = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    ASSERT_TRUE(running);
+    fs::remove(data() / "birth");
+    EXPECT_EQ(failure().code, FatalCode::data_in_use);
+    EXPECT_TRUE(fs::exists(data() / "log" / "records.1"));
+}
+
+TEST_F(DataFolderTest, foreign_files_in_an_initialized_directory_stay_where_they_are) {
+    const config::Birth birth{cluster_.cluster_id, 0};
+    create();
+    ASSERT_TRUE(open_data_folder(cluster_, birth, data()));
+    fs::copy(data() / "state.1", data() / "state.7");
+    fs::remove_all(data() / "log");  // so a joining replica sets everything aside
+    const std::set<fs::path> foreign{data() / "audit.jsonl", data() / "state.1" / "notes",
+                                     data() / "state.7" / "notes"};
+    std::ranges::for_each(foreign, put_file);
+    const auto joined = open_newcomers_folder(cluster_, birth, data());
+    ASSERT_TRUE(joined) << joined.error().message;
+    EXPECT_FALSE(joined->recovered.voting.amnesiac);
+    EXPECT_TRUE(fs::exists(data() / "damaged.1" / "state.1" / "data.mdb"));
+    EXPECT_TRUE(std::ranges::includes(tree_of(data()), foreign));
+}
+
+TEST_F(DataFolderTest, a_corrupt_log_of_the_first_release_is_set_aside_alone) {
+    create();
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    test::write_text(data() / "log" / "data.mdb", std::string(16'384, 'x'));
+    put_file(data() / "log.damaged" / "data.mdb");
+    const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+    ASSERT_TRUE(opened) << opened.error().message;
+    EXPECT_TRUE(opened->recovered.voting.amnesiac);
+    EXPECT_EQ(opened->recovered.state_lost, "");
+    EXPECT_TRUE(fs::exists(data() / "damaged.1" / "log" / "data.mdb"));
+    EXPECT_TRUE(fs::exists(data() / "log.damaged" / "data.mdb"));
+}
+
+// ---- Lost logs
 
 TEST_F(DataFolderTest, a_lost_log_makes_an_amnesiac_although_the_birth_record_is_there) {
     create();

@@ -1,0 +1,114 @@
+#include "cli/cluster/cluster_removal.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <string>
+#include <string_view>
+
+#include "base/files.h"
+#include "config/cluster_folder.h"
+#include "config/data_directory.h"
+#include "config/processes.h"
+#include "crypto/identity.h"
+
+namespace loyal::cli {
+namespace {
+
+namespace fs = std::filesystem;
+using PathList = std::vector<fs::path>;
+
+PathList entries_of_directory(const fs::path& directory) {
+    PathList entries;
+    std::error_code error;
+    for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
+        entries.push_back(at->path());
+    }
+    std::ranges::sort(entries);
+    return entries;
+}
+
+// NAME.key, or one of the files that stand in for it during a key change.
+bool is_key_file_of(const fs::path& file, const fs::path& key) {
+    const std::string name = file.filename().string(), stem = key.filename().string();
+    const std::string_view bare = config::without_temporary_suffix(name);
+    if (!bare.starts_with(stem)) {
+        return false;
+    }
+    const std::string_view suffix = bare.substr(stem.size());
+    const bool numbered = (suffix.starts_with(".new-") || suffix.starts_with(".old-")) &&
+                          suffix.find_first_not_of("0123456789abcdef", 5) == std::string_view::npos;
+    return suffix.empty() || suffix == ".next" || numbered;
+}
+
+// Clients that were added later are not in the cluster file. Their key files are named after the client in them.
+bool is_key_of_added_client(const config::Cluster& cluster, const fs::path& file) {
+    const auto key = crypto::read_key_file(file);
+    return key && key->kind == "client" && is_key_file_of(file, cluster.client_key_path(key->name));
+}
+
+PathList own_key_files(const config::Cluster& cluster, const std::vector<config::FolderReplica>& replicas) {
+    PathList files = entries_of_directory(cluster.directory / "keys");
+    std::erase_if(files, [&](const fs::path& file) {
+        const auto of_replica = [&](const auto& replica) { return is_key_file_of(file, replica.key); };
+        const auto of_client = [&](const auto& each) {
+            return is_key_file_of(file, cluster.client_key_path(each.name));
+        };
+        return !std::ranges::any_of(replicas, of_replica) && !std::ranges::any_of(cluster.clients, of_client) &&
+               !is_key_of_added_client(cluster, file);
+    });
+    return files;
+}
+
+// Every file outside the replicas' data directories. The descriptions go last, so that an interrupted wipe can be
+// repeated.
+PathList own_cluster_files(const config::Cluster& cluster, const std::vector<config::FolderReplica>& replicas,
+                           bool keep_keys) {
+    PathList files = keep_keys ? PathList() : own_key_files(cluster, replicas);
+    for (const config::FolderReplica& replica : replicas) {
+        // No new cluster can use an erased key.
+        if (replica.standing != config::FolderReplica::Standing::member &&
+            replica.key.parent_path() != cluster.directory) {
+            files.push_back(replica.key);
+        }
+        files.insert(files.end(),
+                     {replica.pid_file, replica.log, config::newcomer_description(cluster, replica.entry.stem())});
+    }
+    for (const char* kind : {"pid", "log", "url"}) {
+        files.push_back(config::gateway_file(cluster, kind));
+    }
+    files.insert(files.end(), {cluster.directory / "run" / "lock", cluster.directory / "cluster.epochs",
+                               cluster.directory / "cluster.toml"});
+    return files;
+}
+
+}  // namespace
+
+Result<std::vector<fs::path>> remove_cluster_files(const config::Cluster& cluster, bool keep_keys) {
+    const std::vector<config::FolderReplica> replicas = config::replicas_of_folder(cluster);
+    for (const config::FolderReplica& replica : replicas) {
+        const auto birth = config::read_birth(replica.data);
+        if (!birth || birth->cluster_id == cluster.cluster_id) {
+            TRY(config::remove_data_directory(replica.data));
+        }
+    }
+    for (const fs::path& file : own_cluster_files(cluster, replicas, keep_keys)) {
+        if (::unlink(file.c_str()) != 0 && errno != ENOENT && errno != ENOTDIR && errno != EISDIR) {
+            return fail_errno("cannot remove", file, errno);
+        }
+    }
+    PathList directories{cluster.directory / "data", cluster.directory / "run"}, kept;
+    if (!keep_keys) {
+        directories.push_back(cluster.directory / "keys");
+    }
+    for (const fs::path& directory : directories) {
+        const PathList left = entries_of_directory(directory);
+        kept.insert(kept.end(), left.begin(), left.end());
+        (void)::rmdir(directory.c_str());  // if it is empty
+    }
+    (void)::rmdir(cluster.directory.c_str());
+    return kept;
+}
+
+}  // namespace loyal::cli

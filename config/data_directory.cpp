@@ -1,0 +1,209 @@
+#include "config/data_directory.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/files.h"
+#include "base/rename.h"
+
+namespace loyal::config {
+namespace {
+
+namespace fs = std::filesystem;
+
+enum class DirectoryKind : std::uint8_t { data, set_aside, log, state };
+
+constexpr std::string_view set_aside_prefix = "damaged.";
+constexpr std::array<std::string_view, 13> data_file_names{"birth",   "nonce",  "epochs",    "retired", "lock",
+                                                           "state",   "opened", "running",   "clock",   "clock.new",
+                                                           "reserve", "fault",  "state.lost"};
+
+bool is_decimal(std::string_view text) {
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+bool is_numbered(std::string_view name, std::string_view prefix) {
+    return name.starts_with(prefix) && is_decimal(name.substr(prefix.size()));
+}
+
+bool is_own_file(DirectoryKind parent, std::string_view name) {
+    const bool of_lmdb = name == "data.mdb" || name == "lock.mdb";
+    if (parent == DirectoryKind::state) {
+        return of_lmdb;
+    }
+    if (parent == DirectoryKind::log) {
+        return of_lmdb || name == "records.new" || name == "records.doubt" || is_numbered(name, "records.");
+    }
+    return std::ranges::find(data_file_names, name) != data_file_names.end();
+}
+
+std::optional<DirectoryKind> own_directory_kind(DirectoryKind parent, std::string_view name) {
+    if (parent == DirectoryKind::log || parent == DirectoryKind::state) {
+        return std::nullopt;
+    }
+    if (name == "log" || name == "log.damaged") {  // releases up to 0.2.0 created the latter
+        return DirectoryKind::log;
+    }
+    if (is_numbered(name, "state.")) {
+        return DirectoryKind::state;
+    }
+    if (parent == DirectoryKind::data && is_numbered(name, set_aside_prefix)) {
+        return DirectoryKind::set_aside;
+    }
+    return std::nullopt;
+}
+
+// Paths are relative to the directory that was listed. Each directory comes before those in it.
+struct DirectoryContent {
+    std::vector<fs::path> own_files;
+    std::vector<fs::path> own_directories;
+    std::vector<fs::path> foreign;
+};
+
+// Follows a symbolic link in the place of one of our directories: the files behind it are still ours. A path that is
+// missing, or is not a directory, has no content.
+Result<DirectoryContent> list_content(const fs::path& root, DirectoryKind root_kind) {
+    DirectoryContent content;
+    std::vector<std::pair<fs::path, DirectoryKind>> pending{{fs::path(), root_kind}};
+    while (!pending.empty()) {
+        const auto [directory, kind] = pending.back();
+        pending.pop_back();
+        std::error_code error, ignored;
+        for (fs::directory_iterator at(root / directory, error), end; !error && at != end; at.increment(error)) {
+            const std::string name = at->path().filename().string();
+            const bool is_directory = at->is_directory(ignored);
+            if (const auto inner = own_directory_kind(kind, name); inner && is_directory) {
+                content.own_directories.push_back(directory / name);
+                pending.emplace_back(directory / name, *inner);
+            } else if (!fs::is_directory(at->symlink_status(ignored)) &&
+                       is_own_file(kind, without_temporary_suffix(name))) {
+                content.own_files.push_back(directory / name);
+            } else if (!is_directory || name != lost_and_found) {
+                content.foreign.push_back(directory / name);
+            }
+        }
+        if (error && error.value() != ENOENT && error.value() != ENOTDIR) {
+            return fail_errno("cannot list", root / directory, error.value());
+        }
+    }
+    return content;
+}
+
+Result<void> remove_own_content(const fs::path& root, DirectoryKind kind) {
+    const DirectoryContent content = TRY(list_content(root, kind));
+    for (const fs::path& file : content.own_files) {
+        if (::unlink((root / file).c_str()) != 0 && errno != ENOENT) {
+            return fail_errno("cannot remove", root / file, errno);
+        }
+    }
+    // rmdir refuses a directory that still has content, a mount point and a symbolic link. All three stay.
+    for (auto directory = content.own_directories.rbegin(); directory != content.own_directories.rend(); ++directory) {
+        (void)::rmdir((root / *directory).c_str());
+    }
+    (void)::rmdir(root.c_str());
+    return {};
+}
+
+Result<fs::path> make_set_aside_directory(const fs::path& data) {
+    for (std::uint64_t number = 1;; ++number) {
+        fs::path aside = data / (std::string(set_aside_prefix) + std::to_string(number));
+        const Result<void> made = make_folder(aside, 0700);
+        if (made) {
+            TRY(sync_folder(data));
+            return aside;
+        }
+        if (made.error().code != Errc::conflict) {
+            return tl::unexpected(made.error());
+        }
+    }
+}
+
+Result<void> move_durably(const fs::path& from, const fs::path& to) {
+    TRY(make_folders(to.parent_path()));
+    if (const int error = rename_to_new(from, to); error != 0) {
+        return fail_errno("cannot move aside", from, error);
+    }
+    TRY(sync_folder_of(to));
+    return sync_folder_of(from);
+}
+
+}  // namespace
+
+std::string_view without_temporary_suffix(std::string_view name) {
+    constexpr std::string_view mark = ".tmp-";
+    const std::size_t begin = name.rfind(mark), dash = name.rfind('-');
+    if (begin == std::string_view::npos) {
+        return name;
+    }
+    const bool temporary = is_numbered(name.substr(begin, dash - begin), mark) && is_decimal(name.substr(dash + 1));
+    return temporary ? name.substr(0, begin) : name;
+}
+
+bool is_unused_directory(const fs::path& data) {
+    std::error_code error;
+    if (!fs::exists(fs::symlink_status(data, error))) {
+        return true;
+    }
+    for (fs::directory_iterator at(data, error), end; !error && at != end; at.increment(error)) {
+        if (at->path().filename() != lost_and_found || !at->is_directory(error)) {
+            return false;
+        }
+    }
+    return !error;
+}
+
+Result<void> check_no_foreign_content(const fs::path& data) {
+    std::error_code ignored;
+    if (fs::exists(fs::symlink_status(data, ignored)) && !fs::is_directory(data, ignored)) {
+        return fail(Errc::conflict, data.string() + " is not a directory; check the path given to --data");
+    }
+    const DirectoryContent content = TRY(list_content(data, DirectoryKind::data));
+    if (content.foreign.empty()) {
+        return {};
+    }
+    return fail(Errc::conflict,
+                data.string() + " is not a replica's data directory: it has no identity file (birth), and it " +
+                    "contains " + std::ranges::min(content.foreign).string() + ", which loyald does not keep there. " +
+                    "Nothing was changed. Check the path given to --data, or move the other files out of it");
+}
+
+Result<fs::path> set_data_aside(const fs::path& data, std::string_view only) {
+    DirectoryContent content = TRY(list_content(data, DirectoryKind::data));
+    std::vector<fs::path>& files = content.own_files;
+    std::erase_if(files, [only](const fs::path& file) {
+        const std::string first = file.begin()->string();
+        return first == "lock" || first.starts_with(set_aside_prefix) || (!only.empty() && first != only);
+    });
+    if (files.empty()) {
+        return fs::path();
+    }
+    // data.mdb goes last: while log/data.mdb exists, half-copied record files beside it are not taken for the log.
+    const auto rank = [](const fs::path& file) { return file == "birth" ? 0 : file.filename() == "data.mdb" ? 2 : 1; };
+    std::ranges::sort(files, {}, rank);
+    fs::path aside = TRY(make_set_aside_directory(data));
+    for (const fs::path& file : files) {
+        TRY(move_durably(data / file, aside / file));
+        if (file.has_parent_path()) {
+            (void)::rmdir((data / file.parent_path()).c_str());  // succeeds after its last file
+        }
+    }
+    TRY(sync_folder(data));
+    return aside;
+}
+
+Result<void> remove_data_directory(const fs::path& data) {
+    return remove_own_content(data, DirectoryKind::data);
+}
+
+Result<void> remove_state_directory(const fs::path& state) {
+    return remove_own_content(state, DirectoryKind::state);
+}
+
+}  // namespace loyal::config
