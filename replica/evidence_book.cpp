@@ -38,6 +38,10 @@ void EvidenceBook::keep(Evidence proof, const consensus::Culprit& culprit) {
     if (membership_.place_of(culprit.key).value < membership_.replicas.size()) {
         ++accusations_by_[{culprit.number, consensus::name_of(proof.kind)}];
         convicted_.insert(culprit.number);
+        // E5 contains a block's body, that is, clients' keys and values.
+        if (proof.kind != consensus::EvidenceKind::bad_proposal) {
+            public_proofs_.try_emplace(culprit.number, consensus::encode_evidence(proof));
+        }
     }
     proofs_.push_back(std::move(proof));
     culprits_.push_back(culprit);
@@ -49,6 +53,7 @@ void EvidenceBook::replace(std::vector<Evidence> proofs) {
     culprits_.clear();
     accusations_by_.clear();
     convicted_.clear();
+    public_proofs_.clear();
     for (Evidence& proof : proofs) {
         if (const auto culprit = consensus::convict(membership_, crypto::Ed25519Verifier(), proof)) {
             keep(std::move(proof), *culprit);

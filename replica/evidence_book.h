@@ -27,6 +27,8 @@ class EvidenceBook {
     [[nodiscard]] std::vector<consensus::Evidence> proofs_by_place() const;
     // The numbers of the members whose present keys are convicted.
     [[nodiscard]] const std::set<std::uint16_t>& convicted() const { return convicted_; }
+    // By member ID: an encoded proof that any client may see, for those convicted members that have one.
+    [[nodiscard]] const std::map<std::uint16_t, Bytes>& public_proofs() const { return public_proofs_; }
     [[nodiscard]] std::uint64_t accusations() const { return accusations_; }
     // Proofs of all runs against keys that are members now, by the culprit's number and kind ("E1").
     [[nodiscard]] const std::map<std::pair<std::uint16_t, std::string>, std::uint64_t>& accusations_by() const {
@@ -40,6 +42,7 @@ class EvidenceBook {
 
     const consensus::Membership& membership_;
     std::set<std::uint16_t> convicted_;
+    std::map<std::uint16_t, Bytes> public_proofs_;
     std::vector<consensus::Evidence> proofs_;
     std::vector<consensus::Culprit> culprits_;  // of each
     std::uint64_t accusations_ = 0;             // of this run

@@ -103,6 +103,16 @@ void change_waits(const Report& report, Reasons& reasons) {
     reasons.push_back({"change", Hinders::nothing, text, "see `loyal members`; withdraw it if it is not wanted"});
 }
 
+// Hinders nothing: a convicted member keeps its vote until it is replaced, and writes still commit.
+void member_convicted(const Report& report, Reasons& reasons) {
+    for (const std::uint16_t member : report.convicted) {
+        const std::string id = std::to_string(member);
+        reasons.push_back({"convicted", Hinders::nothing,
+                           "replica " + id + " is convicted of misbehaviour, and counts as a faulty replica",
+                           "see `loyal evidence list`, then run `loyal members replace " + id + "`"});
+    }
+}
+
 bool takes_part(const Reasons& reasons) {
     return std::none_of(reasons.begin(), reasons.end(),
                         [](const Reason& reason) { return reason.hinders == Hinders::part; });
@@ -213,9 +223,10 @@ void busy_processor(const Report& report, Reasons& reasons) {
     }
 }
 
-constexpr void (*checks[])(const Report&, Reasons&) = {
-    halted,         no_member,       change_waits, state_lost,    votes_lost, far_behind, no_quorum,
-    writes_refused, settings_differ, stands_still, not_executing, slow_disk,  slow_peers, busy_processor};
+constexpr void (*checks[])(const Report&, Reasons&) = {halted,          no_member,      change_waits,    state_lost,
+                                                       votes_lost,      far_behind,     no_quorum,       writes_refused,
+                                                       settings_differ, stands_still,   not_executing,   slow_disk,
+                                                       slow_peers,      busy_processor, member_convicted};
 
 // ---- What was reported to Alarms
 

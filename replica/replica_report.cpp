@@ -168,6 +168,7 @@ Report Replica::report() const {
     r.accusations = evidence_.accusations();
     r.accusations_by = evidence_.accusations_by();
     r.convicted.assign(evidence_.convicted().begin(), evidence_.convicted().end());
+    r.conviction_proofs = evidence_.public_proofs();
 
     r.verify_queue = workers_.pool.waiting();
     r.log_queue = workers_.log_writer.waiting();

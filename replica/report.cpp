@@ -4,6 +4,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "base/limits.h"
 #include "replica/health.h"
 #include "replica/upgrade.h"
 
@@ -163,6 +164,19 @@ Json alarms_json(const std::vector<Reason>& reasons) {
     return json;
 }
 
+// Together no longer than the longest single proof, so that the status response stays within its limit.
+Json conviction_proofs_json(const Report& report) {
+    Json json = Json::array();
+    std::size_t bytes_left = limits::evidence_bytes_max;
+    for (const auto& [member, proof] : report.conviction_proofs) {
+        if (proof.size() <= bytes_left) {
+            bytes_left -= proof.size();
+            json.push_back(to_hex(proof));
+        }
+    }
+    return json;
+}
+
 Json age_json(std::optional<std::uint64_t> ms) {
     return ms ? Json(static_cast<double>(*ms) / 1'000) : Json();
 }
@@ -172,6 +186,7 @@ void add_health(Json& json, const Report& report, const std::vector<Reason>& rea
     json["alarms"] = alarms_json(reasons);
     json["healthy"] = is_healthy(reasons);
     json["reasons"] = reasons_json(reasons);
+    json["convicted"] = report.convicted;
     json["last_commit_s"] = age_json(report.last_commit_ms);
     json["oldest_request_s"] = age_json(report.oldest_request_ms);
 }
@@ -245,6 +260,7 @@ std::string status_json(const Report& report) {
     json["costs"] = costs_json(report);
     json["stages"] = stages_json(report);
     json["accusations"] = report.accusations;
+    json["conviction_proofs"] = conviction_proofs_json(report);
     json["watches"] = report.watches;
     json["transfer"] = transfer_json(report);
     json["epoch"] = report.epoch;

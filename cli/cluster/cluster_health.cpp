@@ -3,17 +3,17 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 namespace loyal::cli {
 
-namespace {
-
-// A list that a replica told, or none.
 const Json& list_in(const Json& row, const char* field) {
     static const Json none = Json::array();
     return row.contains(field) && row[field].is_array() ? row[field] : none;
 }
+
+namespace {
 
 bool is_hindered(const Json& row, const char* what) {
     const Json& reasons = list_in(row, "reasons");
@@ -50,38 +50,53 @@ std::string further_faults(std::size_t count) {
                         : fmt::format("{} further faults are tolerated", count);
 }
 
+std::string convicted_clause(const std::vector<std::uint16_t>& convicted, std::size_t tolerated) {
+    if (convicted.empty()) {
+        return "";
+    }
+    return fmt::format(", replica{} {} {} convicted{}", convicted.size() == 1 ? "" : "s", fmt::join(convicted, " and "),
+                       convicted.size() == 1 ? "is" : "are",
+                       convicted.size() > tolerated ? " (MORE THAN TOLERATED: results may be wrong)" : "");
+}
+
 }  // namespace
 
-ClusterHealth cluster_health(const consensus::Quorum& quorum, const Json& rows) {
+ClusterHealth cluster_health(const consensus::Quorum& quorum, const Json& rows,
+                             const std::vector<std::uint16_t>& convicted) {
     ClusterHealth health;
+    health.convicted = convicted;
+    std::size_t reliable = 0;
     for (const Json& row : rows) {
         if (takes_part(row, rows, quorum)) {
             ++health.taking_part;
             health.refusing += refuses_writes(row) ? 1 : 0;
+            const bool is_convicted = std::ranges::any_of(convicted, [&](std::uint16_t id) { return row["id"] == id; });
+            reliable += refuses_writes(row) || is_convicted ? 0 : 1;
         }
     }
     // A client gives a write up when more than n - q replicas refuse it.
     health.writes_commit = health.taking_part >= quorum.q && health.refusing <= quorum.n - quorum.q;
-    const std::size_t whole = health.taking_part - health.refusing;
-    health.tolerates = health.writes_commit && whole > quorum.q ? std::min(quorum.f, whole - quorum.q) : 0;
+    const std::size_t faults_left = quorum.f - std::min(quorum.f, convicted.size());
+    health.tolerates = health.writes_commit && reliable > quorum.q ? std::min(faults_left, reliable - quorum.q) : 0;
     return health;
 }
 
 std::string verdict(const ClusterHealth& health, const consensus::Quorum& quorum, consensus::FaultModel model) {
     const std::string parameters = fmt::format("{} fault model", config::name_of(model));
-    const std::string refusing =
-        health.refusing == 0 ? std::string() : fmt::format(", {} of them refuse writes", health.refusing);
-    if (health.writes_commit && health.taking_part == quorum.n && health.refusing == 0) {
+    const std::string problems =
+        (health.refusing == 0 ? std::string() : fmt::format(", {} of them refuse writes", health.refusing)) +
+        convicted_clause(health.convicted, quorum.f);
+    if (health.writes_commit && health.taking_part == quorum.n && problems.empty()) {
         return fmt::format("healthy: {} replicas, {}, tolerates {} faulty, quorum {}", quorum.n, parameters,
                            health.tolerates, quorum.q);
     }
     if (health.writes_commit) {
         return fmt::format("writes commit, and {}: {} of {} replicas take part{}, {}, quorum {}",
-                           further_faults(health.tolerates), health.taking_part, quorum.n, refusing, parameters,
+                           further_faults(health.tolerates), health.taking_part, quorum.n, problems, parameters,
                            quorum.q);
     }
     return fmt::format("NOT HEALTHY, no write commits: {} of {} replicas take part{}, {}, quorum {}",
-                       health.taking_part, quorum.n, refusing, parameters, quorum.q);
+                       health.taking_part, quorum.n, problems, parameters, quorum.q);
 }
 
 }  // namespace loyal::cli

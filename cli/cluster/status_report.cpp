@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/cluster_health.h"
+#include "cli/cluster/convictions.h"
 #include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
 
@@ -198,7 +199,10 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
             row["name"] = entry->name;
         }
     }
-    const ClusterHealth health = cluster_health(quorum, rows);
+    const ClusterHealth health = cluster_health(quorum, rows, convicted_members(cluster, rows));
+    for (Json& row : rows) {
+        row.erase("conviction_proofs");
+    }
     return Json{{"healthy", health.writes_commit},
                 {"epoch", cluster.membership().epoch().value},
                 {"change", change_told(rows, quorum.w)},
@@ -208,6 +212,7 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
                 {"f", quorum.f},
                 {"taking_part", health.taking_part},
                 {"tolerates", health.tolerates},
+                {"convicted", health.convicted},
                 {"verdict", verdict(health, quorum, cluster.fault_model)},
                 {"upgrade", upgrade_of(rows)},
                 {"replicas", rows}};
@@ -236,7 +241,9 @@ std::string status_table(const Json& document) {
             if (++shown > alarms_shown_max) {
                 break;
             }
-            below += name + "alarm: " + shortened(cell(alarm), alarm_bytes_max) + "\n";
+            if (!is_conviction_alarm(row, shown - 1)) {
+                below += name + "alarm: " + shortened(cell(alarm), alarm_bytes_max) + "\n";
+            }
         }
         rows.push_back({cell(row["id"]), cell(row["role"]), cell(row["view"]), cell(row["executed"]),
                         cell(row["stable_checkpoint"]), cell(row["lag"]), clock_cell(row["clock"]),
@@ -244,7 +251,7 @@ std::string status_table(const Json& document) {
                         size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms),
                         shortened(cell(row["version"]), version_bytes_max)});
     }
-    return table(rows) + below + upgrade_lines(document);
+    return table(rows) + below + upgrade_lines(document) + conviction_lines(document);
 }
 
 }  // namespace loyal::cli

@@ -39,6 +39,23 @@ std::string verdict_of(const Json& rows) {
     return verdict(cluster_health(four, rows), four, byzantine);
 }
 
+TEST(ClusterHealth, a_convicted_replica_counts_as_a_fault_while_writes_commit) {
+    const ClusterHealth health = cluster_health(four, answers(4), {2});
+    EXPECT_TRUE(health.writes_commit);
+    EXPECT_EQ(verdict(health, four, byzantine),
+              "writes commit, and no further fault is tolerated: 4 of 4 replicas take part, replica 2 is convicted, "
+              "byzantine fault model, quorum 3");
+    EXPECT_THAT(verdict(cluster_health(four, answers(4), {1, 2}), four, byzantine),
+                HasSubstr("replicas 1 and 2 are convicted (MORE THAN TOLERATED"));
+    EXPECT_EQ(cluster_health(consensus::Quorum::of(byzantine, 6), answers(6), {2}).tolerates, 0U);
+
+    const consensus::Quorum seven = consensus::Quorum::of(byzantine, 7);
+    Json rows = answers(7);
+    rows[2]["reachable"] = false;
+    EXPECT_EQ(cluster_health(seven, rows, {2}).tolerates, 1U) << "convicted and down is one fault";
+    EXPECT_EQ(cluster_health(seven, rows, {3}).tolerates, 0U);
+}
+
 TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
     Json rows = answers(4);
     EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");

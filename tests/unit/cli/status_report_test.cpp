@@ -54,6 +54,38 @@ TEST(StatusReport, replicas_that_recover_or_are_silent_do_not_count) {
               false);
 }
 
+client::ReplicaStatus answer_with(std::uint16_t id, const std::string& members) {
+    client::ReplicaStatus status = answer(id, "backup");
+    status.json.insert(1, members + ",");
+    return status;
+}
+
+TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
+    const std::string claim = R"("epoch":0,"convicted":[1,1],"reasons":[{"name":"convicted"}],)"
+                              R"("alarms":["replica 1 is convicted"],"conviction_proofs":)";
+    for (const char* proofs : {"[]", R"(["", "0100", "zz", 1, null, {}])", "7"}) {
+        const auto document = status_document(cluster_of(4), {answer(0, "primary"), answer(1, "backup"),
+                                                              answer(2, "backup"), answer_with(3, claim + proofs)});
+        EXPECT_EQ(document["convicted"], Json::array());
+        EXPECT_EQ(document["tolerates"], 1);
+        EXPECT_THAT(status_table(document), HasSubstr("replica 3: claims to hold evidence"));
+        EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("replica 1")));
+    }
+}
+
+TEST(StatusReport, w_replicas_of_the_present_epoch_convict_without_proof) {
+    const auto document_with = [](const std::string& epoch) {
+        return status_document(
+            cluster_of(4), {answer(0, "primary"), answer(1, "backup"), answer_with(2, R"("epoch":0,"convicted":[1])"),
+                            answer_with(3, R"("convicted":[1],"epoch":)" + epoch)});
+    };
+    EXPECT_EQ(document_with("1")["convicted"], Json::array());
+    const auto document = document_with("0");
+    EXPECT_EQ(document["convicted"], Json::array({1}));
+    EXPECT_EQ(document["healthy"], true);
+    EXPECT_THAT(status_table(document), HasSubstr("`loyal members replace 1`"));
+}
+
 TEST(StatusReport, an_unreachable_replica_has_a_row_with_every_field) {
     const auto row = status_document(cluster_of(4), {silence(2)})["replicas"][0];
     EXPECT_EQ(row["id"], 2);

@@ -70,6 +70,8 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.peers.words[0].refused = "replica 0 has window 4, this one has 8"; }},
         {"timers", Hinders::nothing, "replica 0 has tenure_ms 4, this one has 8", "make cluster.toml equal",
          [](Report& report) { report.peers.words[0].unlike = "replica 0 has tenure_ms 4, this one has 8"; }},
+        {"convicted", Hinders::nothing, "replica 3 is convicted", "`loyal members replace 3`",
+         [](Report& report) { report.convicted = {3}; }},
         {"slow_disk", Hinders::nothing, "most syncs of the log took longer than 100 ms", "a faster one",
          [](Report& report) { report.pace.slow_disk = true; }},
         {"slow_peer", Hinders::nothing, "replica 3 is slow: its votes come 250 ms after", "the link to it is slow",
