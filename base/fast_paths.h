@@ -1,5 +1,5 @@
 // Fast paths: short cuts that change nothing that is promised. Each can be left out alone, for a whole process, so that
-// its worth can be measured (`script/bench paths`): LOYAL_WITHOUT=fast-commit,aes-links. No check and no sync is among
+// its worth can be measured (`script/bench paths`): LOYAL_WITHOUT=fast-commit,log-file. No check and no sync is among
 // them, and processes that leave out different ones work together.
 #pragma once
 
@@ -11,17 +11,13 @@
 namespace loyal {
 
 enum class FastPath : std::uint8_t {
-    log_file,          // a new log is files of its own, not an LMDB environment
-    bare_appends,      // no zeros are written ahead of long frames
-    fast_commit,       // N6: everybody's prepare votes commit
-    waiting_locks,     // N5: locks are written beside later blocks
-    late_signatures,   // N9: those of votes are checked when a certificate is made
-    lean_results,      // execution rules 3
-    quick_seals,       // XXH3, not BLAKE2b
-    unlisted_changes,  // a block's changes are listed only while somebody watches
-    paced_state,       // the state goes to the disk in pieces, between which the log has it
-    aes_links,         // AES-256-GCM, not ChaCha20-Poly1305
-    work_on_loop,      // short checks, blocks, reads and writes are not handed to another thread
+    log_file,         // a new log is files of its own, not an LMDB environment
+    fast_commit,      // N6: everybody's prepare votes commit
+    waiting_locks,    // N5: locks are written beside later blocks
+    late_signatures,  // N9: those of votes are checked when a certificate is made
+    quick_seals,      // XXH3, not BLAKE2b
+    paced_state,      // the state goes to the disk in pieces, between which the log has it
+    work_on_loop,     // short checks, blocks, reads and writes are not handed to another thread
 };
 
 [[nodiscard]] bool takes(FastPath path) noexcept;

@@ -19,7 +19,6 @@
 #include <string>
 
 #include "base/assert.h"
-#include "base/fast_paths.h"
 #include "crypto/canonical.h"
 #include "crypto/link_keys.h"
 
@@ -128,7 +127,7 @@ struct LinkHandshake::State {
         state->options = options;
         state->initiates = initiates;
         crypto_kx_keypair(state->ephemeral.data(), state->ephemeral_secret.data());
-        state->has_aes = options.aes && has_fast_aes() && takes(FastPath::aes_links);
+        state->has_aes = options.aes && has_fast_aes();
         if (initiates && state->has_aes) {
             offer_aes(state->ephemeral);
         }

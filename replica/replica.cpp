@@ -48,9 +48,6 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     result.core.recovery_rotation_ms = timers.recovery_rotation_ms;
     result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->rules());
     result.core.rules_off = rules_left_out();
-    if (!takes(FastPath::lean_results)) {
-        result.core.execution_rules = consensus::execution_rules_lean_results - 1;
-    }
     // The file's: later epochs have their own, but whoever executes the first blocks or finds a checkpoint needs these.
     const config::Cluster& founded = cluster.founded();
     result.settings = {{"window", founded.window},

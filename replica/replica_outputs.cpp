@@ -100,8 +100,7 @@ void Replica::give_executor(ExecutorTask task) {
 void Replica::execute(consensus::BlockPtr block) {
     if (workers_.executor) {  // otherwise the state is lost, and the core that comes with the next one asks again
         stage_times_.ordered(*block);
-        const auto changes = takes(FastPath::unlisted_changes) ? node_.watches().wanted() : kvstore::Changes::listed;
-        give_executor(ExecuteTask{std::move(block), changes});
+        give_executor(ExecuteTask{std::move(block), node_.watches().wanted()});
     }
 }
 

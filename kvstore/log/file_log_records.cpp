@@ -4,7 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/fast_paths.h"
 #include "base/files.h"
 
 namespace loyal::kvstore {
@@ -158,7 +157,7 @@ Result<void> FileLogRecords::prepare() {
     const std::uint64_t used = last.sectors * sector_bytes;
     const std::uint64_t ahead =
         std::max<std::uint64_t>(LogFile::growth_bytes / 2, 2 * writer_.mark().count * sector_bytes);
-    const bool is_long = writer_.mark().count * sector_bytes >= long_frame_bytes && takes(FastPath::bare_appends);
+    const bool is_long = writer_.mark().count * sector_bytes >= long_frame_bytes;
     bare_frames_ = is_long ? short_frames_before_zeros : bare_frames_ - std::min(bare_frames_, 1U);
     if (last.file->bytes() < used + ahead && used < file_bytes()) {
         const std::uint64_t more = std::max(LogFile::growth_bytes, ahead);

@@ -19,6 +19,14 @@ TEST_F(FastPathsTest, only_those_that_are_named_are_left_out) {
     EXPECT_TRUE(takes(FastPath::fast_commit));
 }
 
+TEST_F(FastPathsTest, the_retired_names_are_accepted_without_effect_and_not_offered) {
+    ASSERT_TRUE(leave_out_fast_paths("bare-appends,lean-results,unlisted-changes,aes-links"));
+    for (int path = 0; path <= static_cast<int>(FastPath::work_on_loop); ++path) {
+        EXPECT_TRUE(takes(static_cast<FastPath>(path))) << path;
+    }
+    EXPECT_EQ(leave_out_fast_paths("?").error().message.find("lean-results"), std::string::npos);
+}
+
 TEST_F(FastPathsTest, a_rule_of_safety_is_none_and_changes_nothing) {
     const auto left_out = leave_out_fast_paths("fast-commit,D1");
     ASSERT_FALSE(left_out);
