@@ -1,6 +1,8 @@
-"""Upgrades from the release before this one, with its real programs (tests/released/build)."""
+"""Upgrades from the release before this one, with its real programs (tests/released/build). Each release takes minutes
+to compile, so the programs of earlier ones run only with LOYAL_LONG=1."""
 import contextlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -12,14 +14,18 @@ import rig
 from load import Load
 
 RELEASED = rig.ROOT / "tests/released"
-RELEASE, OLD_VERSION = (RELEASED / "releases").read_text().splitlines()[-1].split()[:2]
+COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
+*EARLIER, PREVIOUS = COMMITS
+FIRST = "0.1.0"  # its log is in LMDB, and it knows no membership changes
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 VIEW_CHANGE_S_MAX = 20  # progress_max_ms
+long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="compiles another release: runs with LOYAL_LONG=1")
+from_each_release = pytest.mark.parametrize(
+    "old_version", [PREVIOUS, *(pytest.param(version, marks=long) for version in EARLIER)])
 
 
-@pytest.fixture(scope="session")
-def old():
-    built = subprocess.run([RELEASED / "build", RELEASE], stdout=subprocess.PIPE, text=True, check=True)
+def programs_of(version: str) -> Path:
+    built = subprocess.run([RELEASED / "build", COMMITS[version]], stdout=subprocess.PIPE, text=True, check=True)
     return Path(built.stdout.strip())
 
 
@@ -95,8 +101,9 @@ def use(cluster, name):
     return files
 
 
-def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end, old):
-    machines = Machines(tmp_path / "cluster", at_end, old)
+@from_each_release
+def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end, old_version):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     new, old = machines.new, machines.old
     version = rig.run("loyald --version").split()[1]
     for number in range(4):
@@ -121,21 +128,25 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
     old.loyal(f"fault set 3 {LIES}")
     replace(0, new)
     replace(1, new)
-    rig.soon(lambda: new.status()[0]["upgrade"]["waits_for"] == [2, 3], "replica 0 to hear of 1's release")
-    status = new.json("status", None)
-    assert [row["version"] for row in status["replicas"]] == [version, version, OLD_VERSION, OLD_VERSION]
-    assert status["upgrade"]["waits_for"] == status["replicas"][0]["upgrade"]["waits_for"] == [2, 3]
+    rows = new.status()
+    assert [row["version"] for row in rows.values()] == [version, version, old_version, old_version]
     assert "upgrade half done" in new.loyal("status", None)
     assert new.metrics(0)[f'loyal_build_info{{version="{version}"}}'] == 1
-    assert new.metrics(0)["loyal_upgrade_pending_seconds"] > 0
+    # A release that brings no new execution rules has no switch to wait for, to hold or to be kept from undoing.
+    switches = rows[0]["execution_rules"] > rows[3]["execution_rules"]
+    if switches:
+        rig.soon(lambda: new.status()[0]["upgrade"]["waits_for"] == [2, 3], "replica 0 to hear of 1's release")
+        assert new.json("status", None)["upgrade"]["waits_for"] == [2, 3]
+    assert (new.metrics(0)["loyal_upgrade_pending_seconds"] > 0) == switches
     replace(1, old, crash=True)
     replace(1, new)
     replace(2, new)
     use(old, "old-client-both-releases")
 
     replace(3, new, f"--fault '{LIES}' --hold-upgrade")
-    assert new.json("status", None)["upgrade"]["waits_for"] == [3]
-    assert all(row["can_go_back"] for row in new.status().values())
+    if switches:
+        assert new.json("status", None)["upgrade"]["waits_for"] == [3]
+        assert all(row["can_go_back"] for row in new.status().values())
     replace(2, old)
     replace(2, new)
     replace(3, new, f"--fault '{LIES}'")
@@ -143,8 +154,8 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
     assert new.json("status", None)["upgrade"] is None
     assert new.metrics(0)["loyal_upgrade_pending_seconds"] == 0
 
-    # There is no way back now, neither before the log has its new format nor afterwards.
-    for earlier_log in (True, False):
+    # After a switch there is no way back, neither before a log in LMDB is converted nor afterwards.
+    for earlier_log in [True] * (old_version == FIRST) + [False] * switches:
         assert new.status()[2]["earlier_log"] == earlier_log
         machines.stop(2)
         before = content_of(machines.data(2))
@@ -162,8 +173,9 @@ def test_replica_by_replica_under_load_and_lies_with_steps_back(tmp_path, at_end
     assert history.longest_pause(begin, end) < VIEW_CHANGE_S_MAX
 
 
-def test_the_state_travels_between_releases(tmp_path, at_end, old):
-    machines = Machines(tmp_path / "cluster", at_end, old)
+@from_each_release
+def test_the_state_travels_between_releases(tmp_path, at_end, old_version):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(old_version))
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
@@ -190,10 +202,9 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old):
     assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
-@pytest.fixture
-def released(tmp_path, at_end, old):
-    """The cluster that the release left behind, on free ports."""
-    subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{RELEASE}.tar.zst", "-C", tmp_path], check=True)
+def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old: Path = rig.PROGRAMS) -> Machines:
+    """Its stored cluster, on free ports."""
+    subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{COMMITS[FIRST]}.tar.zst", "-C", tmp_path], check=True)
     file = tmp_path / "cluster" / "cluster.toml"
     ports = iter(rig.free_ports(12))
     file.write_text(re.sub(r"(?m)^((?:peer|client|http)_port = )\d+", lambda found: f"{found[1]}{next(ports)}",
@@ -201,7 +212,8 @@ def released(tmp_path, at_end, old):
     return Machines(file.parent, at_end, old)
 
 
-def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(released):
+def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(tmp_path, at_end):
+    released = left_by_the_first_release(tmp_path, at_end)
     new = released.new
     for wrong in ("4", "2,3"):
         assert "--upgrade-without" in rig.run(f"loyald --config {new.folder} --id 0 --upgrade-without {wrong}", 2)
@@ -223,15 +235,18 @@ def test_a_new_cluster_has_nothing_to_wait_for(cluster):
         cluster.loyal("put a 1")
 
 
-def test_the_released_cluster_takes_part_in_its_first_change(released):
+@pytest.mark.parametrize("with_its_programs", [False, pytest.param(True, marks=long)])
+def test_the_released_cluster_takes_part_in_its_first_change(tmp_path, at_end, with_its_programs):
+    released = left_by_the_first_release(tmp_path, at_end, programs_of(FIRST) if with_its_programs else rig.PROGRAMS)
     new, old = released.new, released.old
     new.loyal("cluster up --only 0,1,2")
-    released.start(3, old)
-    released.await_health()
-    assert "upgrade replica 3 first" in new.loyal("members replace 2", 1)
-    released.stop(3)
+    if with_its_programs:
+        released.start(3, old)
+        released.await_health()
+        assert "upgrade replica 3 first" in new.loyal("members replace 2", 1)
+        released.stop(3)
     assert "--upgrade-without" in new.loyal("members replace 3", 1)
-    new.loyal("cluster up --only 3")
+    released.start(3, new)
     released.await_switch()
 
     new.loyal("--timeout 80s members replace 2")
