@@ -18,7 +18,7 @@ Result<std::vector<kvstore::ClientRecord>> keep_clients(const kvstore::ClientDir
     kvstore::ClientDirectory kept = clients;
     for (const config::ClientEntry& approver : founders.clients) {
         kept.remove(consensus::client_id_of(approver.public_key));
-        if (const auto namesake = kept.find_name(approver.name)) {
+        while (const auto namesake = kept.find_name(approver.name)) {
             kept.remove(*namesake);
         }
     }

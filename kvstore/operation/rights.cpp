@@ -126,9 +126,16 @@ Result<StoredClient> decode_client(ByteView content) {
     return stored;
 }
 
-ClientDirectory::ClientDirectory(Clients genesis) : clients_(std::move(genesis)) {
+ClientDirectory::ClientDirectory(Clients clients) : clients_(std::move(clients)) {
     for (const auto& [id, client] : clients_) {
-        names_[client.name] = id;
+        index(client.name, id);
+    }
+}
+
+void ClientDirectory::index(const std::string& name, const consensus::ClientId& id) {
+    if (const auto [named, is_new] = names_.try_emplace(name, id); !is_new) {
+        duplicates_[name].insert(std::min(named->second, id));
+        named->second = std::max(named->second, id);
     }
 }
 
@@ -142,15 +149,36 @@ std::optional<consensus::ClientId> ClientDirectory::find_name(const std::string&
     return found == names_.end() ? std::nullopt : std::optional(found->second);
 }
 
+std::vector<consensus::ClientId> ClientDirectory::all_named(const std::string& name) const {
+    std::vector<consensus::ClientId> ids;
+    if (const auto lower = duplicates_.find(name); lower != duplicates_.end()) {
+        ids.assign(lower->second.begin(), lower->second.end());
+    }
+    if (const auto highest = find_name(name)) {
+        ids.push_back(*highest);
+    }
+    return ids;
+}
+
 void ClientDirectory::put(const consensus::ClientId& id, ClientRecord client) {
-    names_[client.name] = id;
-    clients_[id] = std::move(client);
+    remove(id);
+    index(client.name, id);
+    clients_.emplace(id, std::move(client));
 }
 
 void ClientDirectory::remove(const consensus::ClientId& id) {
-    if (const auto found = clients_.find(id); found != clients_.end()) {
-        names_.erase(found->second.name);
-        clients_.erase(found);
+    const auto removed = clients_.extract(id);
+    if (removed.empty()) {
+        return;
+    }
+    const std::string& name = removed.mapped().name;
+    const std::vector<consensus::ClientId> named = all_named(name);
+    names_.erase(name);
+    duplicates_.erase(name);
+    for (const consensus::ClientId& other : named) {
+        if (other != removed.key()) {
+            index(name, other);
+        }
     }
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -60,24 +61,36 @@ struct StoredClient {
 };
 [[nodiscard]] Result<StoredClient> decode_client(ByteView content);
 
+// The clients by ID and by name. The name index depends only on the set of clients, not on the order of the changes
+// that produced it, so a directory that is loaded equals the one that was running.
+//
+// Names are unique, with one exception: release 0.2.0 could lose a name at a restart and then accept it for a second
+// key. Such clients are all kept.
 class ClientDirectory {
  public:
     using Clients = std::map<consensus::ClientId, ClientRecord>;
     ClientDirectory() = default;
-    explicit ClientDirectory(Clients genesis);
+    explicit ClientDirectory(Clients clients);
 
-    // Null: unknown.
+    // Returns null if the client is unknown.
     [[nodiscard]] const ClientRecord* find(const consensus::ClientId& id) const;
+    // Returns the highest ID among the clients with that name.
     [[nodiscard]] std::optional<consensus::ClientId> find_name(const std::string& name) const;
+    // Returns every client with that name, by ascending ID.
+    [[nodiscard]] std::vector<consensus::ClientId> all_named(const std::string& name) const;
     void put(const consensus::ClientId& id, ClientRecord client);
     void remove(const consensus::ClientId& id);
     [[nodiscard]] std::size_t operators() const;  // how many there are
     [[nodiscard]] const Clients& all() const { return clients_; }
+    // Maps each name to find_name(name).
     [[nodiscard]] const std::map<std::string, consensus::ClientId>& names() const { return names_; }
 
  private:
+    void index(const std::string& name, const consensus::ClientId& id);
+
     Clients clients_;
     std::map<std::string, consensus::ClientId> names_;
+    std::map<std::string, std::set<consensus::ClientId>> duplicates_;  // the lower IDs of names with several clients
 };
 
 }  // namespace loyal::kvstore

@@ -26,16 +26,23 @@ Result<Applied> OperationApplier::add(const ClientAdd& add) {
     return done(Status::ok);
 }
 
+// Removes every client with that name, so that none of the name's keys stays valid (see ClientDirectory).
 Result<Applied> OperationApplier::remove(const ClientRemove& remove) {
-    const auto id = writer_.clients().find_name(remove.name);
-    if (!id) {
+    const ClientDirectory& clients = writer_.clients();
+    const std::vector<consensus::ClientId> ids = clients.all_named(remove.name);
+    if (ids.empty()) {
         return done(Status::no_client);
     }
-    const ClientRecord& client = *writer_.clients().find(*id);
-    if (is_operator(client) && (writer_.clients().operators() == 1 || governor_.needs(client.key))) {
-        return done(Status::last_operator);
+    std::size_t operators = 0;
+    for (const consensus::ClientId& id : ids) {
+        const ClientRecord& client = *clients.find(id);
+        if (is_operator(client) && (++operators == clients.operators() || governor_.needs(client.key))) {
+            return done(Status::last_operator);
+        }
     }
-    writer_.remove_client(*id);
+    for (const consensus::ClientId& id : ids) {
+        writer_.remove_client(id);
+    }
     return done(Status::ok);
 }
 

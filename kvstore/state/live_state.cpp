@@ -58,17 +58,18 @@ Result<void> load_lease(const LinkedEntry& entry, LeaseDirectory& leases) {
     return {};
 }
 
-// The table holds what was changed since genesis.
-Result<void> load_client(const LinkedEntry& entry, ClientDirectory& clients) {
+// The table holds what was changed since genesis, in the order of IDs and not of changes. Names are therefore indexed
+// only after every record has been applied.
+Result<void> load_client(const LinkedEntry& entry, ClientDirectory::Clients& clients) {
     consensus::ClientId id;
     auto stored = decode_client(entry.content);
     if (!stored || entry.key.size() != id.bytes.size()) {
         return fail(Errc::corrupted, "malformed record in the clients table");
     }
     std::copy(entry.key.begin(), entry.key.end(), id.bytes.begin());
-    clients.remove(id);
+    clients.erase(id);
     if (stored->present) {
-        clients.put(id, std::move(stored->client));
+        clients.emplace(id, std::move(stored->client));
     }
     return {};
 }
@@ -77,10 +78,11 @@ Result<void> load_client(const LinkedEntry& entry, ClientDirectory& clients) {
 
 Result<LiveState> load_state(const ReadTxn& txn, const ClientDirectory::Clients& clients, const SessionBounds& bounds) {
     auto meta = TRY(load_meta(txn));
-    LiveState live{std::move(meta), SessionDirectory(bounds), LeaseDirectory(), ClientDirectory(clients)};
+    ClientDirectory::Clients current = clients;
+    TRY(each_record(txn, StateTable::clients, [&](const auto& entry) { return load_client(entry, current); }));
+    LiveState live{std::move(meta), SessionDirectory(bounds), LeaseDirectory(), ClientDirectory(std::move(current))};
     TRY(each_record(txn, StateTable::sessions, [&](const auto& entry) { return load_session(entry, live.sessions); }));
     TRY(each_record(txn, StateTable::leases, [&](const auto& entry) { return load_lease(entry, live.leases); }));
-    TRY(each_record(txn, StateTable::clients, [&](const auto& entry) { return load_client(entry, live.clients); }));
     const auto stored = TRY(linked_table(StateTable::meta).find(txn, view_of(governance_key)));
     auto governance = stored ? consensus::decode_governance(*stored) : consensus::Governance();
     if (!governance) {

@@ -76,11 +76,15 @@ QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& quer
     ClientReport report;
     const auto& names = clients.names();
     for (auto name = names.upper_bound(query.after); name != names.end(); ++name) {
-        if (report.clients.size() == page_of(query.limit)) {
+        // The next page starts behind a name, so all clients with one name go on the same page.
+        const std::vector<consensus::ClientId> ids = clients.all_named(name->first);
+        if (!report.clients.empty() && report.clients.size() + ids.size() > page_of(query.limit)) {
             report.more = true;
             break;
         }
-        report.clients.push_back(*clients.find(name->second));
+        for (const consensus::ClientId& id : ids) {
+            report.clients.push_back(*clients.find(id));
+        }
     }
     return {Status::ok, encode_client_report(report)};
 }

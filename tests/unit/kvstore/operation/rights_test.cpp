@@ -171,5 +171,46 @@ TEST_F(Rights, a_block_that_changes_them_says_so) {
     EXPECT_TRUE(may_anything(*executed.clients->find(client_of('b')), right_read));
 }
 
+// Records are loaded in the order of their IDs, so the new keys must lie on both sides of the old one.
+TEST(KeyRotation, a_reused_name_survives_a_restart) {
+    std::set<bool> orders;
+    for (char key = 'c'; key < 'k'; ++key) {
+        orders.insert(client_of(key) < client_of('b'));
+        Machine machine(an_operator_and_a_guest());
+        ASSERT_EQ(machine.one(ClientRemove{"b"}).status, Status::ok);
+        ASSERT_EQ(machine.one(ClientAdd{"b", key_of(key)}).status, Status::ok);
+        const auto running = machine->clients();
+        machine.flush();
+        machine.reopen();
+        EXPECT_EQ(machine->clients()->names(), running->names()) << key;
+        EXPECT_EQ(machine.one(ClientRemove{"b"}).status, Status::ok) << key;
+    }
+    EXPECT_EQ(orders.size(), 2U);
+}
+
+// Release 0.2.0 accepted a name for a second key after it had lost that name at a restart.
+TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
+    ASSERT_EQ(status('a', ClientAdd{"z", key_of('z')}), Status::ok);
+    machine.flush();
+    {
+        const auto txn = must(machine.store().begin_write());
+        for (const char key : {'c', 'd'}) {
+            must(linked_table(StateTable::clients)
+                     .put(*txn, client_of(key).bytes, encode_client(client_with("b", key_of(key), right_write))));
+        }
+        must(txn->commit(Durability::synced));
+    }
+    machine.reopen();
+    EXPECT_EQ(list().clients.size(), 5U);
+    EXPECT_EQ(must(decode_client_report(machine.ask(ClientQuery{"", 2}).result)).clients.size(), 1U);
+    EXPECT_EQ(must(decode_client_report(machine.ask(ClientQuery{"a", 2}).result)).clients.size(), 3U);
+    EXPECT_EQ(status('c', test::put("k", "v")), Status::ok);
+    EXPECT_EQ(status('a', ClientRemove{"b"}), Status::ok);
+    for (const char key : {'b', 'c', 'd'}) {
+        EXPECT_EQ(machine->clients()->find(client_of(key)), nullptr) << key;
+    }
+    EXPECT_EQ(status('a', ClientAdd{"b", key_of('e')}), Status::ok);
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
