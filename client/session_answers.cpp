@@ -84,8 +84,10 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
                     "not applied: this client has no right to do that", true});
             return;
         case Status::too_large:
-            // A query finds room in another block; anything else, alone in its envelope, may still be too large.
-            if (operation.asked.is_query || (operation.asked.may_be_too_large && !operation.asked.alone)) {
+            // A query finds room in another block, unless the result names the work limit that it exceeds. Any other
+            // operation is retried once, alone in its envelope.
+            if (operation.asked.is_query ? outcome.result.empty()
+                                         : operation.asked.may_be_too_large && !operation.asked.alone) {
                 ask_again_alone(envelope, operation);
             } else {
                 settle(envelope, operation, {Certainty::done, outcome, members_of(agreed.replicas), "", false});
@@ -131,7 +133,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
         }
         case Status::window: stream.stuck = true; break;
         default:
-            envelope.refusal = "too many sessions of this client are in use, or too much is replaced at once";
+            envelope.refusal = "the block's work budget was spent, or this client has too many sessions in use";
             break;
     }
     envelope.sign_again = true;

@@ -51,13 +51,15 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   2  everybody knows of fast commits (N6, V4)
 //   3  results are hashed for receipts only (S1); history fills pages, and asks for blocks that drop it (B5)
 //   4  what etcd's clients ask of operations (kvstore::execution_rules_of); changes name their authors
-//   5  this one: changes of members (G16)
-inline constexpr std::uint8_t execution_rules_newest = 5;
+//   5  changes of members (G16); release 0.2.0
+//   6  every operation is charged against the block's work budget (kvstore/state/block_budget.h)
+inline constexpr std::uint8_t execution_rules_newest = 6;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
 inline constexpr std::uint8_t execution_rules_etcd = 4;
 inline constexpr std::uint8_t execution_rules_authors = 4;
 inline constexpr std::uint8_t execution_rules_members = 5;
+inline constexpr std::uint8_t execution_rules_block_budget = 6;
 
 struct Header {
     View view;
@@ -73,7 +75,7 @@ struct Header {
     Height checkpoint;
     crypto::Digest checkpoint_root;
     std::uint8_t flags = flag_none;
-    std::uint8_t execution_rules = 0;  // never lower than the parent's; in the flags' byte, above them
+    std::uint8_t execution_rules = 0;  // never lower than the parent's; encoded in the top byte of `executed`
     friend bool operator==(const Header&, const Header&) = default;
 };
 inline constexpr std::size_t header_bytes = 8 + 8 + 32 + 32 + 4 + 4 + 8 + 8 + 32 + 8 + 32 + 1;

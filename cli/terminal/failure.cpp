@@ -74,12 +74,13 @@ Failure refusal_of(kvstore::Status status, kvstore::Revision revision) {
                     "another client admin of all keys first, or take it from the approvers with `loyal members set "
                     "approvers=...`"};
         case Status::too_large:
-            return {
-                Exit::negative, "too_large",
-                fmt::format("too large for one operation: a range of more than {} keys to delete, more than {} MiB of "
-                            "values to replace or delete, or an answer that does not fit; nothing was changed, ask for "
-                            "less at once",
-                            limits::delete_keys_max, limits::replaced_bytes_max >> 20U)};
+            return {Exit::negative, "too_large",
+                    fmt::format(
+                        "too large for one operation: a range of more than {} keys to delete, more than {} MiB of "
+                        "values to replace or delete, an answer that does not fit, or too many deleted keys or old "
+                        "versions to scan; nothing was changed; use a smaller range, or remove deleted keys and old "
+                        "versions with `loyal compact`",
+                        limits::delete_keys_max, limits::replaced_bytes_max >> 20U)};
         case Status::denied:
         case Status::invalid:
         case Status::ok:

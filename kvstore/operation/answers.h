@@ -41,7 +41,8 @@ struct Item {
 };
 // Most keys that one count_only request counts. When the range holds more, `more` is set and the only item is the last
 // key counted (without its value), so that the caller goes on from there: `begin` := key_after() it (with
-// `reverse`, `end` := that key).
+// `reverse`, `end` := that key). A count that reaches the work limit ends earlier in the same way; its item then holds
+// only the last key that was examined, which may be a deleted one.
 inline constexpr std::uint64_t range_count_max = 50'000;
 
 // Answer to a Range: items in order (reversed with `reverse`).

@@ -20,11 +20,12 @@ enum class Status : std::uint8_t {
     expired = 4,           // block hlc > not_after: surely not executed
     beyond_horizon = 5,    // not_after too far ahead: surely not executed
     window = 6,            // seq >= low + session_window: surely not executed
-    no_session = 7,        // too many sessions of this client, none of them idle, or the block replaced too many large
-                           // values before: surely not executed, clients send it again
+    no_session = 7,        // too many sessions of this client, none of them idle, or the block's budget for work or
+                           // for replaced values is spent: surely not executed, clients send it again
     denied = 8,            // the client lacks the right
     too_large = 9,         // a range whose answer no longer fits the reply to its envelope or block: ask again alone;
-                           // a delete of more than delete_keys_max keys, or of more than replaced_bytes_max
+                           // a delete of more than delete_keys_max keys, or of more than replaced_bytes_max; more
+                           // work than one operation may do (of a query, the result is then that limit)
     compacted = 10,        // a revision or time before what is kept; the result is the oldest revision that is
     future_revision = 11,  // a revision that was not reached yet
     no_lease = 12,         // unknown, revoked or expired; or somebody else's

@@ -43,6 +43,7 @@ struct BlockExecutor::Submission {
     bool beyond = false;
     bool is_repeated = false;  // the outcome is a stored one
     bool asked_again = false;
+    bool has_deferred = false;  // then the writes behind that one are deferred too, which keeps their order
 
     [[nodiscard]] bool is_query_at(std::size_t index) const {
         return operations && is_query((*operations)[index].operation);
@@ -60,7 +61,8 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
               block.header.execution_rules, context.changes),
       governor_(context.charter, context.live.governance, writer_),
       applier_(writer_, governor_, context.history_revisions,
-               context.rules.lease_margin_ms(block.header.execution_rules)) {
+               context.rules.lease_margin_ms(block.header.execution_rules)),
+      budget_(context.work_limits) {
     StateMeta& meta = context_.live.meta;
     const std::uint64_t before = meta.hlc.wall_ms();
     meta.hlc = block.header.hlc;
@@ -171,7 +173,7 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
     if (const Status refusal = refusal_of(submission, seq); refusal != Status::ok) {
         return outcome_of(seq, refusal);
     }
-    if (writer_.is_full() && !submission.is_query_at(index)) {
+    if ((has_budget() ? submission.has_deferred : writer_.is_full()) && !submission.is_query_at(index)) {
         return outcome_of(seq, Status::no_session);  // the client sends it again, for a later block
     }
     if (submission.session == nullptr) {
@@ -182,6 +184,10 @@ Result<Outcome> BlockExecutor::execute_operation(Submission& submission, std::si
         submission.session = opened;
     }
     auto applied = TRY(apply(submission, index));
+    if (applied.is_deferred()) {
+        submission.has_deferred = true;
+        return outcome_of(seq, applied.status);
+    }
     Outcome outcome = outcome_of(seq, applied.status, std::move(applied.result));
     submission.session->record(remembered(outcome, applied.repeatable), applied.repeatable);
     return outcome;
@@ -238,7 +244,30 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
         return Applied{Status::denied, {}, false};
     }
     writer_.begin_operation(client->name);
-    return applier_.apply(submission.caller, operation);
+    return has_budget() ? apply_within_budget(submission, operation) : applier_.apply(submission.caller, operation);
+}
+
+Result<Applied> BlockExecutor::apply_within_budget(Submission& submission, const Operation& operation) {
+    BlockBudget::Account& account = budget_.account_of(submission.key.client);
+    const bool only_reads = is_query(operation);
+    const bool into_full_block = !only_reads && writer_.is_full();
+    const std::size_t replaced_before = writer_.replaced_bytes();
+    WorkMeter& meter = view_.meter();
+    meter.start(budget_.allowance(account, into_full_block));
+    Applied applied{only_reads ? Status::too_large : Status::no_session, {}, only_reads};
+    if (!meter.is_spent()) {
+        applied = TRY(applier_.apply(submission.caller, operation));
+    }
+    budget_.charge(account, meter.used(), writer_.replaced_bytes() - replaced_before, into_full_block);
+    return applied;
+}
+
+// Lease expiry has an allowance of its own, so that operations cannot keep leases from ending.
+Result<void> BlockExecutor::finish() {
+    if (has_budget()) {
+        view_.meter().start({context_.work_limits.operation, true});
+    }
+    return applier_.end_block();
 }
 
 crypto::Digest effects_digest(const std::vector<Replies>& replies) {

@@ -9,6 +9,7 @@
 //   beyond low + 1023           window           ) nothing is recorded
 //   no session and no room      no_session       )
 //   the block replaced too much no_session       ) (but for queries; limits::replaced_block_bytes)
+//   the work budget is spent    no_session       ) (too_large for queries; block_budget.h)
 //   otherwise                   executed and recorded, also when the outcome is invalid or denied
 // An envelope that is timely also moves `low` to its ack_low. An unknown client gets denied and no session.
 #pragma once
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "consensus/messages.h"
+#include "kvstore/state/block_budget.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/live_state.h"
 #include "kvstore/state/operation_applier.h"
@@ -38,13 +40,15 @@ class BlockExecutor {
         ExecutionRules rules;
         std::uint64_t history_revisions = 0;
         Changes changes = Changes::listed;
+        WorkLimits work_limits = {};
     };
     BlockExecutor(const Context& context, const consensus::Block& block);
 
     // The outcomes of its operations; empty when all of them were acknowledged.
     [[nodiscard]] Result<Replies> execute(const consensus::Envelope& envelope);
     // Behind the last envelope; nothing is executed afterwards.
-    [[nodiscard]] Result<void> finish() { return applier_.end_block(); }
+    [[nodiscard]] Result<void> finish();
+    [[nodiscard]] const ReadCounts& reads() const { return view_.reads(); }
     [[nodiscard]] bool changed_clients() const { return writer_.changed_clients(); }
     [[nodiscard]] std::shared_ptr<const std::vector<Change>> take_changes() { return writer_.take_changes(); }
     // What was executed or refused so far, in order: the leaves of the block's result tree.
@@ -64,6 +68,10 @@ class BlockExecutor {
     [[nodiscard]] Outcome outcome_of(consensus::Seq seq, Status status, Bytes result = {}) const;
 
     [[nodiscard]] Result<Applied> apply(Submission& submission, std::size_t index);
+    [[nodiscard]] Result<Applied> apply_within_budget(Submission& submission, const Operation& operation);
+    [[nodiscard]] bool has_budget() const {
+        return block_.header.execution_rules >= consensus::execution_rules_block_budget;
+    }
     [[nodiscard]] bool hashes_results() const {
         return !context_.rules.lean || block_.header.execution_rules < consensus::execution_rules_lean_results;
     }
@@ -74,6 +82,7 @@ class BlockExecutor {
     StateWriter writer_;
     Governor governor_;
     OperationApplier applier_;
+    BlockBudget budget_;
     std::vector<ExecutedOperationRef> executed_;
     std::vector<crypto::Digest> leaves_;  // by older execution rules
 };

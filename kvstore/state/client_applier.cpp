@@ -33,6 +33,7 @@ Result<Applied> OperationApplier::remove(const ClientRemove& remove) {
     if (ids.empty()) {
         return done(Status::no_client);
     }
+    writer_.meter().add(clients.all().size() / price::entries_per_unit);  // for counting the operators
     std::size_t operators = 0;
     for (const consensus::ClientId& id : ids) {
         const ClientRecord& client = *clients.find(id);
@@ -66,6 +67,7 @@ Result<Applied> OperationApplier::revoke(const RightRevoke& revoke) {
         return done(Status::no_client);
     }
     ClientRecord client = *writer_.clients().find(*id);
+    writer_.meter().add(writer_.clients().all().size() / price::entries_per_unit);  // for counting the operators
     const bool was_operator = is_operator(client);
     if (!take_rights(client, revoke.prefix, revoke.rights)) {
         return done(Status::no_client);

@@ -21,6 +21,24 @@ struct Replies {
     std::vector<Outcome> outcomes;
     bool asked_again = false;  // a query among them was answered before
 };
+// What a StateView has read. Measured apart from the work budget, so that tests can check the budget.
+struct ReadCounts {
+    std::uint64_t rows = 0;     // lookups, starts of scans, and records that scans visited
+    std::uint64_t bytes = 0;    // of the records among them
+    std::uint64_t markers = 0;  // of erased records that scans passed; depends on when this replica wrote its overlay
+};
+struct BlockWork {
+    ReadCounts operations;
+    ReadCounts total;  // with lease expiry and the trimming of the history
+};
+// In the units of work_meter.h; see block_budget.h. The same at every replica of a cluster; smaller in tests only.
+struct WorkLimits {
+    std::uint64_t own = 64;             // what each operation may use without the pool
+    std::uint64_t operation = 400'000;  // the most for one operation or one unordered read
+    std::uint64_t client = 500'000;     // the most that one client may draw from a block's pool
+    [[nodiscard]] std::uint64_t pool() const { return 2 * client; }
+};
+
 // Whether ExecutedBlock has them, which only watches need.
 enum class Changes : std::uint8_t { listed, left_out };
 struct ExecutedBlock {
@@ -37,6 +55,7 @@ struct ExecutedBlock {
     std::shared_ptr<const ClientDirectory> clients;         // when the block changed who may do what; otherwise null
     std::shared_ptr<const BlockResults> results = nullptr;  // what receipts are made of
     std::shared_ptr<const consensus::Governance> governance = nullptr;  // when the block changed it
+    BlockWork work = {};
 };
 
 // Test switches (StateMachineOptions::rules_off).

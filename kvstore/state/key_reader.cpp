@@ -40,6 +40,7 @@ struct KeyReader::Page {
     bool first_fits = false;
     std::size_t bytes = 0;
     RangeResult result;
+    ByteView last_examined = {};  // key
 
     // False: it is full.
     bool add(ByteView key, const KeyView& view) {
@@ -52,6 +53,17 @@ struct KeyReader::Page {
         }
         result.items.push_back(item_of(key, view, !range.keys_only));
         return true;
+    }
+    // Ends the page after an interrupted read. Returns false if the client could not continue from it.
+    bool end_early() {
+        result.more = true;
+        if (range.selection) {
+            return true;  // as for a range with too many keys: the client reads it page by page
+        }
+        if (range.count_only && !last_examined.empty()) {
+            result.items.emplace_back().key.assign(last_examined.begin(), last_examined.end());
+        }
+        return !range.history && !result.items.empty();
     }
 };
 
@@ -119,6 +131,9 @@ Result<ChangeView> KeyReader::change(const ChangeId& id) {
         cached_ = std::move(*record);
         cached_changes_ = TRY(decode_history(cached_->content));
         view_.count_scanned(cached_changes_.size());
+        view_.meter().add(cached_changes_.size() / price::entries_per_unit);
+    } else {
+        view_.meter().add(price::row);
     }
     const auto found = std::lower_bound(cached_changes_.begin(), cached_changes_.end(), id,
                                         [](const ChangeView& each, const ChangeId& at) { return each.now.id < at; });
@@ -235,37 +250,13 @@ Result<KeyReader::Answer> KeyReader::range(const Range& range, std::size_t bytes
     if (answer.status != Status::ok) {
         return answer;
     }
-    const auto at = TRY(revision_of(range));
     const std::size_t items_max =
         range.limit == 0 ? limits::range_items_max : std::min<std::size_t>(range.limit, limits::range_items_max);
     Page page{range, items_max, bytes_max, first_fits, 0, {}};
-    Result<void> done;
-    if (range.history) {
-        done = history(range, page);
-    } else if (range.selection) {
-        done = select(range, at, page);
-    } else if (!range.end) {
-        done = single(range, at, page);
-    } else if (range.count_only) {
-        Item last;
-        done = walk_at(range, at, [&](ByteView key, const KeyView& view) {
-            if (page.result.count == range_count_max) {
-                page.result.more = true;
-                return false;
-            }
-            if (++page.result.count == range_count_max) {
-                last = item_of(key, view, false);
-            }
-            return true;
-        });
-        if (page.result.more) {
-            page.result.items.push_back(std::move(last));
-        }
-    } else {
-        done = walk_at(range, at, [&](ByteView key, const KeyView& view) { return page.add(key, view); });
-    }
-    if (!done) {
-        return tl::unexpected(done.error());
+    const bool whole = TRY(view_.meter().try_read([&] { return fill(range, page); }));
+    if (!whole && !page.end_early()) {
+        answer.status = Status::too_large;
+        return answer;
     }
     if (!range.count_only) {
         page.result.count = page.result.items.size();
@@ -274,15 +265,52 @@ Result<KeyReader::Answer> KeyReader::range(const Range& range, std::size_t bytes
     return answer;
 }
 
-Result<void> KeyReader::walk_at(const Range& range, std::optional<Revision> at, const Visitor& visit) {
-    if (!at || *at >= meta_.revision) {
-        return walk(range.begin, *range.end, range.reverse, visit);
+Result<void> KeyReader::fill(const Range& range, Page& page) {
+    const auto at = TRY(revision_of(range));
+    if (range.history) {
+        return history(range, page);
     }
+    if (range.selection) {
+        return select(range, at, page);
+    }
+    if (!range.end) {
+        return single(range, at, page);
+    }
+    if (range.count_only) {
+        return count(range, at, page);
+    }
+    return walk_at(range, at, page, [&](ByteView key, const KeyView& view) { return page.add(key, view); });
+}
+
+Result<void> KeyReader::count(const Range& range, std::optional<Revision> at, Page& page) {
+    Item last;
+    const auto visit = [&](ByteView key, const KeyView& view) {
+        if (page.result.count == range_count_max) {
+            page.result.more = true;
+            return false;
+        }
+        if (++page.result.count == range_count_max) {
+            last = item_of(key, view, false);
+        }
+        return true;
+    };
+    TRY(walk_at(range, at, page, visit));
+    if (page.result.more) {
+        page.result.items.push_back(std::move(last));
+    }
+    return {};
+}
+
+Result<void> KeyReader::walk_at(const Range& range, std::optional<Revision> at, Page& page, const Visitor& visit) {
+    const bool is_present = !at || *at >= meta_.revision;
     return view_.walk(StateTable::keys, range.begin, *range.end, range.reverse,
                       [&](ByteView key, ByteView content) -> Result<bool> {
-                          const auto newest = TRY(decode_key_record(content));
-                          const auto view = TRY(version_at(newest, *at));
-                          return !view || visit(key, *view);
+                          std::optional<KeyView> view = TRY(decode_key_record(content));
+                          if (!is_present) {
+                              view = TRY(version_at(*view, *at));
+                          }
+                          page.last_examined = key;
+                          return !view || view->deleted() || visit(key, *view);
                       });
 }
 
@@ -303,7 +331,7 @@ Result<void> KeyReader::single(const Range& range, std::optional<Revision> at, P
 
 Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, Page& page) {
     page.result.more = true;
-    if (view_.scanned() >= block_scan_max) {
+    if (is_past_scan_max()) {
         return {};
     }
     Selector selector(range, page.items_max, page.bytes_max);
@@ -311,7 +339,7 @@ Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, P
         selector.add(item_of(key, view, false), view.value);
         return selector.seen() <= range_count_max;
     };
-    TRY(walk_at({range.begin, range.end ? *range.end : key_after(range.begin), 0, range.reverse}, at, visit));
+    TRY(walk_at({range.begin, range.end ? *range.end : key_after(range.begin), 0, range.reverse}, at, page, visit));
     if (selector.seen() <= range_count_max) {
         page.result = selector.take();
     }

@@ -15,7 +15,7 @@
 
 namespace loyal::kvstore {
 
-// After so many records a block begins no further long read.
+// A block of execution rules before the work budget begins no further long read after this many records.
 inline constexpr std::uint64_t block_scan_max = 4 * range_count_max;
 
 class KeyReader {
@@ -36,8 +36,13 @@ class KeyReader {
         RangeResult range;  // with Status::ok
     };
     // One page (limits::range_items_max, range_count_max) of at most `bytes_max` bytes; a first item of any size when
-    // `first_fits`.
+    // `first_fits`. When the view's work allowance runs out, the page ends early if the client can continue from it;
+    // otherwise the status is too_large.
     [[nodiscard]] Result<Answer> range(const Range& range, std::size_t bytes_max, bool first_fits = true);
+    // See block_scan_max.
+    [[nodiscard]] bool is_past_scan_max() const {
+        return !view_.meter().is_limited() && view_.scanned() >= block_scan_max;
+    }
     // What would refuse it: ok, compacted or future_revision.
     [[nodiscard]] Status check(const Range& range) const;
     // What it can be read at instead when it is compacted.
@@ -69,10 +74,13 @@ class KeyReader {
     [[nodiscard]] Result<std::optional<HistoryRecord>> history_record(const ChangeId& id);
     [[nodiscard]] Result<void> fill_previous(ChangeView& change);
 
+    [[nodiscard]] Result<void> fill(const Range& range, Page& page);
+    [[nodiscard]] Result<void> count(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> single(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> select(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> history(const Range& range, Page& page);
-    [[nodiscard]] Result<void> walk_at(const Range& range, std::optional<Revision> at, const Visitor& visit);
+    [[nodiscard]] Result<void> walk_at(const Range& range, std::optional<Revision> at, Page& page,
+                                       const Visitor& visit);
 
     StateView& view_;
     const StateMeta& meta_;

@@ -23,6 +23,7 @@ Result<std::optional<LockReport>> find_lock(StateView& view, ByteView name) {
     if (!report) {
         return fail(Errc::corrupted, "table locks: " + report.error().message);
     }
+    view.meter().add(report->queue.size() / price::entries_per_unit);
     return std::optional(std::move(*report));
 }
 

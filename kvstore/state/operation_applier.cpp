@@ -53,12 +53,17 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const ClientQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const SnapshotTake&) const { return applier.take_snapshot(); }
         Result<Applied> operator()(const MembersStep& each) const {
+            applier.writer_.meter().add(2 * price::signature);
             return Applied{
                 applier.governor_.apply(applier.writer_.clients().find(caller.client)->key, each), {}, false};
         }
         Result<Applied> operator()(const MembersQuery& each) const { return applier.query(caller, each); }
     };
     return std::visit(Dispatch{*this, caller}, operation);
+}
+
+Applied OperationApplier::out_of_work() const {
+    return refused(writer_.meter().has_full_allowance() ? Status::too_large : Status::no_session);
 }
 
 // ---- Keys
@@ -120,26 +125,40 @@ Result<std::optional<OperationApplier::Erased>> OperationApplier::keys_of(const 
     return too_many ? std::nullopt : std::optional(std::move(erased));
 }
 
+Result<std::uint64_t> OperationApplier::delete_keys(const std::vector<Bytes>& keys) {
+    std::uint64_t deleted = 0;
+    for (const Bytes& key : keys) {
+        const auto done = TRY(writer_.delete_key(key));
+        deleted += done ? 1 : 0;
+    }
+    return deleted;
+}
+
 Result<Applied> OperationApplier::erase(const Delete& erase) {
     const auto status = TRY(check_fence(writer_.view(), erase.fence));
     if (status != Status::ok) {
         return refused(status);
     }
-    if (erase.end && writer_.view().scanned() >= block_scan_max) {
-        return refused(Status::too_large);
-    }
-    const auto erased = TRY(keys_of(erase));
-    if (!erased) {
-        return refused(Status::too_large);
-    }
-    std::uint64_t deleted = 0;
-    for (const Bytes& key : erased->keys) {
-        const auto done = TRY(writer_.delete_key(key));
-        deleted += done ? 1 : 0;
-    }
     if (!erase.end) {
-        return Applied{deleted == 0 ? Status::not_found : Status::ok, {}, false};
+        const bool deleted = TRY(writer_.delete_key(erase.key));
+        return refused(deleted ? Status::ok : Status::not_found);
     }
+    if (writer_.reader().is_past_scan_max()) {
+        return refused(Status::too_large);
+    }
+    WorkMeter& meter = writer_.meter();
+    std::optional<Erased> erased;
+    const auto find_keys = [&] { return keys_of(erase).map([&](auto&& found) { erased = std::move(found); }); };
+    const bool whole = TRY(meter.try_read(find_keys));
+    if (!erased) {
+        return whole ? refused(Status::too_large) : out_of_work();
+    }
+    const std::uint64_t units = erased->keys.size() * price::key_change + erased->bytes / price::bytes_per_unit;
+    if (!meter.can_afford(units)) {
+        return out_of_work();
+    }
+    meter.add(units);
+    const auto deleted = TRY(meter.run_prepaid([&] { return delete_keys(erased->keys); }));
     return Applied{Status::ok, encode_count(deleted), false};
 }
 
@@ -166,13 +185,27 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     // A refused one empties the allowance: later ones are refused without being read.
     std::size_t& left = caller.result_bytes_left;
     const Applied no_room{Status::too_large, {}, true};
-    if (left == 0 || result_bytes_left_ == 0 || writer_.view().scanned() >= block_scan_max) {
+    if (left == 0 || result_bytes_left_ == 0 || writer_.reader().is_past_scan_max()) {
         return no_room;
     }
     writer_.flush_history();
-    auto answer = TRY(answer_query({writer_.reader(), writer_.view(), writer_.meta(), writer_.clients()}, query,
-                                   limits::range_bytes_max));
+    WorkMeter& meter = writer_.meter();
+    const QuerySource source{writer_.reader(), writer_.view(), writer_.meta(), writer_.clients()};
+    QueryAnswer answer;
+    const auto read = [&] {
+        return answer_query(source, query, limits::range_bytes_max).map([&](QueryAnswer&& found) {
+            answer = std::move(found);
+        });
+    };
+    const bool whole = TRY(meter.try_read(read));
+    if (meter.was_interrupted() && !meter.has_full_allowance()) {
+        return no_room;
+    }
+    if (!whole) {
+        answer = over_work_limit(meter);
+    }
     const std::size_t size = answer.result.size();
+    meter.add(size / price::result_bytes_per_unit);
     if (size > std::min(left, result_bytes_left_)) {
         (size > left ? left : result_bytes_left_) = 0;
         return no_room;
@@ -212,6 +245,10 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
     if (status != Status::ok) {
         return refused(status);
     }
+    const auto lease = TRY(writer_.lease(revoke.lease));
+    if (!writer_.meter().can_afford(lease->items * price::key_change)) {
+        return out_of_work();
+    }
     return end_lease(revoke.lease).map([](std::uint64_t keys) {
         return Applied{Status::ok, encode_count(keys), false};
     });
@@ -230,6 +267,9 @@ Result<std::uint64_t> OperationApplier::end_lease(LeaseId id) {
         TRY(writer_.delete_key(key));
     }
     for (const Bytes& name : *locks) {
+        if (writer_.meter().is_spent() && &name != &locks->front()) {
+            return put_off(id).map([&] { return keys->size(); });
+        }
         TRY(release_lock(writer_, name, id));
     }
     writer_.remove_lease(id);
@@ -312,7 +352,7 @@ Result<void> OperationApplier::end_block() {
         return expires_ms == 0 || expires_ms + lease_margin_ms_ <= writer_.meta().lease_clock_ms;
     };
     for (auto next = leases.next(); next && is_due(next->first); next = leases.next()) {
-        if (deleted >= limits::delete_keys_max || writer_.is_full()) {
+        if (deleted >= limits::delete_keys_max || writer_.is_full() || writer_.meter().is_spent()) {
             break;  // the rest in the next block
         }
         writer_.begin_operation();

@@ -14,6 +14,8 @@ struct Applied {
     Status status = Status::ok;
     Bytes result;
     bool repeatable = false;  // a query: executed again for a retry
+    // The operation did not fit into the block's work budget and changed nothing. The client sends it again.
+    [[nodiscard]] bool is_deferred() const { return status == Status::no_session; }
 };
 
 // Who asks, and what its reply still has room for: a reply carries one full page, a block a few of them. Beyond that
@@ -29,7 +31,7 @@ class OperationApplier {
     OperationApplier(StateWriter& writer, Governor& governor, std::uint64_t history_revisions,
                      std::uint64_t lease_margin_ms);
 
-    // After StateWriter::begin_operation().
+    // After StateWriter::begin_operation(), and after the writer's meter was started if the block has a work budget.
     [[nodiscard]] Result<Applied> apply(Caller& caller, const Operation& operation);
     // Behind the last envelope: leases end, and what the history is not to keep goes.
     [[nodiscard]] Result<void> end_block();
@@ -55,16 +57,31 @@ class OperationApplier {
 
     // Transactions (txn_applier.cpp)
     [[nodiscard]] Result<Applied> txn(Caller& caller, const Txn& txn);
+    // What a transaction will do, decided before it changes anything.
+    struct TxnPlan {
+        Status status = Status::ok;
+        bool succeeded = false;
+        TxnPath path;
+        Steps steps;
+        std::uint64_t write_units = 0;  // the price of its puts and deletes
+    };
+    [[nodiscard]] Result<void> make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan);
+    [[nodiscard]] Result<Applied> run_plan(Caller& caller, const Txn& txn, TxnPlan plan);
     // Nothing: it would have to look at too many keys.
     [[nodiscard]] Result<std::optional<bool>> holds(const Compare& compare);
     [[nodiscard]] Result<std::optional<bool>> succeeds(const Txn& txn);
     [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
-    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps);
+    // Adds the number of keys that the steps change to `keys`.
+    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys);
     [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
                                              std::size_t& bytes_left);
 
     // ---- Parts of them
+    // The outcome of an operation whose allowance was too small: deferred, or too_large if no block allows more.
+    [[nodiscard]] Applied out_of_work() const;
+    // Returns how many of the keys existed.
+    [[nodiscard]] Result<std::uint64_t> delete_keys(const std::vector<Bytes>& keys);
     // Of a put whose fence and lease were checked.
     [[nodiscard]] Result<Applied> write(const Caller& caller, const Put& put);
     // Not there, or somebody else's: Status::no_lease.

@@ -20,6 +20,7 @@ void Overlay::put(StateTable table, ByteView key, Bytes content) {
     active_.bytes += content.size() + (entry.is_new ? record_bytes + key.size() : 0);
     active_.bytes -= entry.content ? entry.content->size() : 0;
     entry.content = std::move(content);
+    empty_spans(table).split_at(key);
 }
 
 void Overlay::erase(StateTable table, ByteView key) {
@@ -85,6 +86,9 @@ void Overlay::thaw() {
 void Overlay::drop_frozen() {
     LOYAL_ASSERT(frozen_ != nullptr, "there is a frozen generation to drop");
     frozen_.reset();
+    for (EmptySpans& spans : empty_spans_) {
+        spans.clear();  // most of their markers are gone now
+    }
 }
 
 }  // namespace loyal::kvstore

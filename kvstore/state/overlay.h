@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "kvstore/state/changed_records.h"
+#include "kvstore/state/empty_spans.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/sessions.h"
 
@@ -33,6 +34,10 @@ class Overlay {
     [[nodiscard]] const Generation& active() const { return active_; }
     [[nodiscard]] const Generation* frozen() const { return frozen_.get(); }
     [[nodiscard]] std::size_t bytes() const { return active_.bytes + (frozen_ ? frozen_->bytes : 0); }
+    // A cache that scans fill. The spans describe the whole state, including the store.
+    [[nodiscard]] EmptySpans& empty_spans(StateTable id) const {
+        return empty_spans_[static_cast<std::size_t>(id) - 1];
+    }
 
     // ---- Changes of the active generation
     void put(StateTable table, ByteView key, Bytes content);
@@ -53,6 +58,7 @@ class Overlay {
  private:
     Generation active_;
     std::unique_ptr<Generation> frozen_;
+    mutable std::array<EmptySpans, rooted_tables.size()> empty_spans_;
 };
 
 }  // namespace loyal::kvstore

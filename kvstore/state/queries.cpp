@@ -89,20 +89,26 @@ QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& quer
     return {Status::ok, encode_client_report(report)};
 }
 
-Result<QueryAnswer> answer_range(KeyReader& reader, const Range& range, std::size_t bytes_max) {
+Result<QueryAnswer> answer_range(const QuerySource& source, const Range& range, std::size_t bytes_max) {
+    KeyReader& reader = source.reader;
     auto found = TRY(reader.range(range, bytes_max));
     switch (found.status) {
         case Status::ok: return QueryAnswer{Status::ok, encode_range_result(found.range)};
         case Status::compacted: return QueryAnswer{Status::compacted, encode_count(reader.oldest_for(range).value)};
+        case Status::too_large: return over_work_limit(source.view.meter());
         default: return QueryAnswer{found.status, {}};
     }
 }
 
 }  // namespace
 
+QueryAnswer over_work_limit(const WorkMeter& meter) {
+    return {Status::too_large, encode_count(meter.limit())};
+}
+
 Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, std::size_t bytes_max) {
     if (const auto* range = std::get_if<Range>(&query)) {
-        return answer_range(source.reader, *range, bytes_max);
+        return answer_range(source, *range, bytes_max);
     }
     if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
         return lease->lease.value != 0 ? answer_one_lease(source.view, source.meta, *lease)

@@ -14,6 +14,8 @@ struct QuerySource {
     const StateMeta& meta;
     const ClientDirectory& clients;
 };
+// The answer to a query that needs more work than `meter` allows.
+[[nodiscard]] QueryAnswer over_work_limit(const WorkMeter& meter);
 // At most `bytes_max` bytes of items, but the first one always.
 [[nodiscard]] Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, std::size_t bytes_max);
 

@@ -96,8 +96,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.height = block.header.height;
     executed.hlc = block.header.hlc;
     const auto governance = live_.governance;
-    BlockExecutor executor({store_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes},
-                           block);
+    BlockExecutor executor(
+        {store_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes, options_.work_limits},
+        block);
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
         auto replies = TRY(executor.execute(envelope));
@@ -105,7 +106,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
             executed.replies.push_back(std::move(replies));
         }
     }
+    executed.work.operations = executor.reads();
     TRY(executor.finish());
+    executed.work.total = executor.reads();
     executed.changes = executor.take_changes();
     executed.revision = live_.meta.revision;
     last_rules_ = block.header.execution_rules;
@@ -217,6 +220,7 @@ Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Q
 Result<ReadAnswer> StateMachine::read(const Query& query) const {
     StateView view(store_, overlay_);
     const StateMeta& meta = live_.meta;
+    view.meter().start({options_.work_limits.operation, true});
     KeyReader reader(view, meta);
     const auto answer = TRY(answer_query({reader, view, meta, live_.clients}, query, limits::range_bytes_max));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, encode_query_answer(answer)};

@@ -66,6 +66,7 @@ struct StateMachineOptions {
     std::uint64_t history_revisions = limits::history_revisions_default;  // older ones are forgotten
     crypto::Digest salt;
     Charter charter = {};
+    WorkLimits work_limits = {};
 };
 
 class StateMachine {
@@ -83,7 +84,7 @@ class StateMachine {
     [[nodiscard]] Result<ExecutedBlock> execute(const consensus::Block& block, Changes changes = Changes::listed);
     [[nodiscard]] Result<AdmissionResult> admit(const consensus::Envelope& envelope) const;
     // One page, from the state as executed here; who calls it has waited for the read's target (R2). That the client
-    // may not read it is an answer as well.
+    // may not read it is an answer as well. Does at most the work of one operation (WorkLimits).
     [[nodiscard]] Result<ReadAnswer> read(const consensus::ClientId& client, const Query& query) const;
     [[nodiscard]] Result<ReadAnswer> read(const Query& query) const;
     // Of the history, up to what is executed here.

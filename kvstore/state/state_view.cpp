@@ -120,7 +120,20 @@ Result<const ReadTxn*> StateView::transaction() {
     return transaction_.get();
 }
 
+void StateView::count_read(std::uint64_t units, std::size_t bytes) {
+    meter_.add(units + bytes / price::bytes_per_unit);
+    ++reads_.rows;
+    reads_.bytes += bytes;
+}
+
 Result<std::optional<ByteView>> StateView::find(StateTable table, ByteView key) {
+    TRY(meter_.check());
+    const auto content = TRY(look_up(table, key));
+    count_read(price::seek, content ? content->size() : 0);
+    return content;
+}
+
+Result<std::optional<ByteView>> StateView::look_up(StateTable table, ByteView key) {
     const HashedKey hashed(key);
     for (const Generation* generation : {&overlay_.active(), overlay_.frozen()}) {
         if (generation == nullptr) {
@@ -154,10 +167,62 @@ Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKe
         [](ExecutedWindow&& session) -> Pointer { return std::make_shared<const ExecutedWindow>(std::move(session)); });
 }
 
+// The markers of erased records that a walk has passed since its last record. A long run becomes an empty span.
+class StateView::MarkerRun {
+ public:
+    explicit MarkerRun(EmptySpans& spans) : spans_(spans) {}
+
+    // Returns the known span that contains the marker, or null.
+    const EmptySpans::Span* pass(ByteView key) {
+        const EmptySpans::Span* known = spans_.containing(key);
+        const ByteView begin = known != nullptr ? ByteView(known->first) : key;
+        Bytes end = known != nullptr ? known->second : successor_of(key);
+        if (length_ == 0 || key_less(begin, begin_)) {
+            begin_.assign(begin.begin(), begin.end());
+        }
+        if (length_ == 0 || key_less(end_, end)) {
+            end_ = std::move(end);
+        }
+        ++length_;
+        return known;
+    }
+    void close() {
+        if (std::exchange(length_, 0) >= length_min) {
+            spans_.add(begin_, end_);
+        }
+    }
+
+ private:
+    static constexpr std::size_t length_min = 4;  // skipping a shorter run costs more than passing it
+
+    EmptySpans& spans_;
+    Bytes begin_;
+    Bytes end_;
+    std::size_t length_ = 0;
+};
+
 Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
-    if (!end.empty() && !key_less(begin, end)) {
+    const auto is_empty = [&] { return !end.empty() && !key_less(begin, end); };
+    if (is_empty()) {
         return {};
     }
+    TRY(meter_.check());
+    count_read(price::seek, 0);
+    MarkerRun markers(overlay_.empty_spans(table));
+    std::optional<Bytes> bound;
+    while (!is_empty()) {
+        bound = TRY(walk_part(table, begin, end, reverse, visit, markers));
+        if (!bound) {
+            break;
+        }
+        (reverse ? end : begin) = *bound;
+    }
+    markers.close();
+    return {};
+}
+
+Result<std::optional<Bytes>> StateView::walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
+                                                  const Visitor& visit, MarkerRun& markers) {
     const auto txn = TRY(transaction());
     GenerationSource active(&overlay_.active(), table, begin, end, reverse);
     GenerationSource frozen(overlay_.frozen(), table, begin, end, reverse);
@@ -167,10 +232,18 @@ Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, boo
     while (Source* best = next_of(sources, reverse)) {
         const ByteView key = best->key();
         if (const auto content = best->content()) {
+            markers.close();
+            TRY(meter_.check());
+            count_read(price::row, content->size());
             ++scanned_;
-            const auto goes_on = visit(key, *content);
-            if (!goes_on || !*goes_on) {
-                return goes_on ? Result<void>() : Result<void>(tl::unexpected(goes_on.error()));
+            const bool goes_on = TRY(visit(key, *content));
+            if (!goes_on) {
+                break;
+            }
+        } else {
+            ++reads_.markers;
+            if (const EmptySpans::Span* known = markers.pass(key); known != nullptr) {
+                return std::optional(reverse ? known->first : known->second);
             }
         }
         for (Source* source : sources) {
@@ -180,7 +253,7 @@ Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, boo
         }
         TRY(best->advance());
     }
-    return {};
+    return std::optional<Bytes>();
 }
 
 }  // namespace loyal::kvstore

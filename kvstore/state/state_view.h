@@ -13,7 +13,9 @@
 #include <memory>
 #include <optional>
 
+#include "kvstore/state/executed_block.h"
 #include "kvstore/state/overlay.h"
+#include "kvstore/state/work_meter.h"
 #include "kvstore/store/store.h"
 #include "kvstore/tables/kv_tables.h"
 
@@ -33,18 +35,31 @@ class StateView {
     // order or in reverse. The overlay does not change meanwhile.
     using Visitor = std::function<Result<bool>(ByteView key, ByteView content)>;
     [[nodiscard]] Result<void> walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit);
-    // Records that walks of this view visited so far. Outcomes depend on it, so it must not depend on what is written
-    // yet.
+    // Records that walks of this view visited so far. Outcomes in blocks without a work budget depend on it, so it
+    // must not depend on what is written yet.
     [[nodiscard]] std::uint64_t scanned() const { return scanned_; }
     void count_scanned(std::uint64_t entries) { scanned_ += entries; }
+    // find() and walk() are charged here.
+    [[nodiscard]] WorkMeter& meter() { return meter_; }
+    [[nodiscard]] const ReadCounts& reads() const { return reads_; }
 
  private:
+    class MarkerRun;
+
+    [[nodiscard]] Result<std::optional<ByteView>> look_up(StateTable table, ByteView key);
+    // Walks until it reaches a span that is known to be empty, and returns the far bound of that span. Returns nullopt
+    // when the walk is complete.
+    [[nodiscard]] Result<std::optional<Bytes>> walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
+                                                         const Visitor& visit, MarkerRun& markers);
+    void count_read(std::uint64_t units, std::size_t bytes);
     [[nodiscard]] Result<const ReadTxn*> transaction();
 
     Store& store_;
     const Overlay& overlay_;
     std::unique_ptr<ReadTxn> transaction_;
     std::uint64_t scanned_ = 0;
+    WorkMeter meter_;
+    ReadCounts reads_;
 };
 
 }  // namespace loyal::kvstore

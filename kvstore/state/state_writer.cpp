@@ -1,5 +1,6 @@
 #include "kvstore/state/state_writer.h"
 
+#include <map>
 #include <utility>
 
 #include "base/assert.h"
@@ -168,6 +169,7 @@ void StateWriter::remove_client(const consensus::ClientId& id) {
 // ---- History
 
 void StateWriter::record(ChangeView change) {
+    view_.meter().add(price::change);
     change.author = view_of(author_);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (rules_ == 0 && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
@@ -219,25 +221,24 @@ void StateWriter::forget_before(Revision revision, consensus::Hlc at) {
     }
 }
 
-// A record of the history that is dropped, and the deletions in it.
+// The history records that one block drops.
 struct StateWriter::Dropped {
-    struct Deletion {
-        ChangeId id;
-        Bytes key;
-    };
-    Bytes key;
-    std::size_t bytes = 0;  // of its content
-    std::vector<Deletion> deletions;
+    std::vector<Bytes> records;  // their keys
+    std::uint64_t bytes = 0;     // of their contents
+    // The last deletion of each key in them. Only that one can still be the key's record, which may be large.
+    std::map<Bytes, ChangeId, KeyLess> deletions;
 };
 
 Result<void> StateWriter::drop(const Dropped& dropped) {
     meta_.history_bytes -= dropped.bytes;
-    overlay_.erase(StateTable::history, dropped.key);
-    for (const Dropped::Deletion& deletion : dropped.deletions) {
+    for (const Bytes& key : dropped.records) {
+        overlay_.erase(StateTable::history, key);
+    }
+    for (const auto& [key, deletion] : dropped.deletions) {
         // One that nothing of the history leads to any more.
-        const auto record = TRY(reader_.record(deletion.key));
-        if (record && record->id == deletion.id) {
-            overlay_.erase(StateTable::keys, deletion.key);
+        const auto record = TRY(reader_.record(key));
+        if (record && record->id == deletion) {
+            overlay_.erase(StateTable::keys, key);
         }
     }
     return {};
@@ -251,16 +252,14 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
     if (nothing_is_old && meta_.history_bytes <= limits::history_bytes_max) {
         return {};
     }
-    std::vector<Dropped> all_dropped;
-    std::uint64_t bytes_left = meta_.history_bytes;
+    Dropped dropped;
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
         const auto at = TRY(parse_history_key(key));
-        Dropped dropped{Bytes(key.begin(), key.end()), content.size(), {}};
         if (!at.apart) {
             meta_.history_first = at.first;
-            const bool too_many_bytes = bytes_left > limits::history_bytes_max;
+            const bool too_many_bytes = meta_.history_bytes - dropped.bytes > limits::history_bytes_max;
             const bool may_go = too_many_bytes || at.first.revision <= std::max(wanted, meta_.compacted);
-            if (!may_go || all_dropped.size() >= dropped_per_block_max) {
+            if (!may_go || dropped.records.size() >= dropped_per_block_max) {
                 return false;
             }
             const auto changes = TRY(decode_history(content));
@@ -271,19 +270,16 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
             forget_before(last.id.revision, last.timestamp);
             for (const ChangeView& change : changes) {
                 if (change.now.deleted()) {
-                    dropped.deletions.push_back({change.now.id, Bytes(change.key.begin(), change.key.end())});
+                    dropped.deletions[Bytes(change.key.begin(), change.key.end())] = change.now.id;
                 }
             }
         }
-        bytes_left -= content.size();
-        all_dropped.push_back(std::move(dropped));
+        dropped.bytes += content.size();
+        dropped.records.emplace_back(key.begin(), key.end());
         return true;
     };
     TRY(view_.walk(StateTable::history, history_key(meta_.history_first), {}, false, visit));
-    for (const Dropped& dropped : all_dropped) {
-        TRY(drop(dropped));
-    }
-    return {};
+    return drop(dropped);
 }
 
 std::shared_ptr<const std::vector<Change>> StateWriter::take_changes() {

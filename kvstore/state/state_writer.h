@@ -56,6 +56,7 @@ class StateWriter {
     // ---- History
     // True when so much was replaced that nothing else may be, until free_room(). By rules 0 never.
     [[nodiscard]] bool is_full() const { return rules_ > 0 && replaced_bytes_ >= limits::replaced_block_bytes; }
+    [[nodiscard]] std::size_t replaced_bytes() const { return replaced_bytes_; }
     // By rules 0 a block has one room, for its operations and for the ends of leases behind them.
     void free_room() { replaced_bytes_ = rules_ > 0 ? 0 : replaced_bytes_; }
     // Whether one operation may replace values of so many bytes.
@@ -75,6 +76,7 @@ class StateWriter {
 
     [[nodiscard]] KeyReader& reader() { return reader_; }
     [[nodiscard]] StateView& view() { return view_; }
+    [[nodiscard]] WorkMeter& meter() { return view_.meter(); }
     [[nodiscard]] const StateMeta& meta() const { return meta_; }
     [[nodiscard]] const LeaseDirectory& leases() const { return leases_; }
 

@@ -49,7 +49,7 @@ Result<std::optional<bool>> OperationApplier::holds(const Compare& compare) {
         const auto found = TRY(writer_.reader().find(compare.key));
         return std::optional(is_true_of(compare, found));
     }
-    if (writer_.view().scanned() >= block_scan_max) {
+    if (writer_.reader().is_past_scan_max()) {
         return std::optional<bool>();
     }
     bool held = is_true_of(compare, std::nullopt);
@@ -73,7 +73,7 @@ Result<std::optional<bool>> OperationApplier::succeeds(const Txn& txn) {
 }
 
 // Everything that could refuse one of the operations, so that none is applied then.
-Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps) {
+Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys) {
     std::map<LeaseId, std::size_t> attached;
     std::size_t grants = 0;
     std::size_t replaced = 0;  // bytes of values
@@ -85,9 +85,11 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
             if (status && *status == Status::ok && put->lease.value != 0) {
                 status = check_lease(caller, put->lease, true, ++attached[put->lease]);
             }
+            ++keys;
             grants += put->ttl_ms != 0 ? 1 : 0;
+            TRY(status);
             const auto before = TRY(writer_.reader().find(put->key));
-            if (status && *status == Status::ok && !before && (put->keep_value || put->keep_lease)) {
+            if (*status == Status::ok && !before && (put->keep_value || put->keep_lease)) {
                 status = Status::not_found;
             }
             replaced += before ? before->value.size() : 0;
@@ -97,6 +99,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
                 const auto erased = TRY(keys_of(*erase));
                 status = erased ? Status::ok : Status::too_large;
                 replaced += erased ? erased->bytes : 0;
+                keys += erased ? erased->keys.size() : 0;
             }
         } else {
             status = writer_.reader().check(std::get<Range>(operation));
@@ -144,57 +147,88 @@ Result<TxnPart> OperationApplier::apply_part(const Caller& caller, const TxnOper
         if (erase->want_previous) {
             done.previous = TRY(read_part(range_of(operation), bytes_left));
         }
-        for (const Bytes& key : erased.keys) {
-            const auto deleted = TRY(writer_.delete_key(key));
-            done.keys += deleted ? 1 : 0;
-        }
+        done.keys = TRY(delete_keys(erased.keys));
         return TxnPart(std::move(done));
     }
     writer_.flush_history();
-    return read_part(std::get<Range>(operation), bytes_left);
+    RangeResult read = TRY(read_part(std::get<Range>(operation), bytes_left));
+    // An interrupted read is answered like one that did not fit into the reply: the client repeats it at the
+    // transaction's revision (client/recipes/whole_txn.h).
+    return TxnPart(writer_.meter().was_interrupted() ? RangeResult{{}, true} : std::move(read));
 }
 
-Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
-    if (!is_consistent(txn)) {
-        return Applied{Status::invalid, {}, false};
-    }
-    const Applied too_large{Status::too_large, {}, false};
+Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan) {
     const auto succeeded = TRY(succeeds(txn));
     if (!succeeded) {
-        return too_large;
+        plan.status = Status::too_large;
+        return {};
     }
-    TxnPath path;
+    plan.succeeded = *succeeded;
     for (const TxnOperation& operation : *succeeded ? txn.then : txn.otherwise) {
         if (const auto* inner = std::get_if<Txn>(&operation)) {
             const auto held = TRY(succeeds(*inner));
             if (!held) {
-                return too_large;
+                plan.status = Status::too_large;
+                return {};
             }
-            path.inner.push_back(*held);
+            plan.path.inner.push_back(*held);
         }
     }
-    const Steps steps = *steps_of(txn, *succeeded, path.inner);
-    const auto status = TRY(check_branch(caller, steps));
-    if (status != Status::ok) {
-        return Applied{status, status == Status::compacted ? oldest_for(steps) : Bytes{}, false};
-    }
+    plan.steps = *steps_of(txn, *succeeded, plan.path.inner);
+    const std::uint64_t before = writer_.meter().used();
+    std::uint64_t keys = 0;
+    plan.status = TRY(check_branch(caller, plan.steps, keys));
+    // The writes read again what the check has read, and once more for previous values.
+    plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change;
+    return {};
+}
+
+Result<Applied> OperationApplier::run_plan(Caller& caller, const Txn& txn, TxnPlan plan) {
+    WorkMeter& meter = writer_.meter();
     const Revision before = writer_.meta().revision;
     TxnResult result;
-    result.succeeded = *succeeded;
+    result.succeeded = plan.succeeded;
     result.parts.emplace();
     std::size_t bytes_left = std::min(caller.result_bytes_left, result_bytes_left_);
     const std::size_t bytes_before = bytes_left;
-    for (const TxnOperation* step : steps) {
-        auto part = TRY(apply_part(caller, *step, bytes_left));
+    for (const TxnOperation* step : plan.steps) {
+        const auto run = [&] { return apply_part(caller, *step, bytes_left); };
+        auto part = TRY(std::holds_alternative<Range>(*step) ? run() : meter.run_prepaid(run));
+        if (meter.was_interrupted() && !meter.has_full_allowance() && writer_.meta().revision == before) {
+            return out_of_work();  // nothing has changed yet, and another block can give the whole answer
+        }
         result.parts->push_back(std::move(part));
     }
-    if (txn.want_path || !path.inner.empty()) {
-        path.changed = writer_.meta().revision != before;
-        result.path = std::move(path);
+    if (txn.want_path || !plan.path.inner.empty()) {
+        plan.path.changed = writer_.meta().revision != before;
+        result.path = std::move(plan.path);
     }
+    meter.add((bytes_before - bytes_left) / price::result_bytes_per_unit);
     caller.result_bytes_left -= bytes_before - bytes_left;
     result_bytes_left_ -= bytes_before - bytes_left;
     return Applied{Status::ok, encode_txn_result(result), false};
+}
+
+// The writes are paid for before the first of them, so that the work budget never leaves a transaction half done.
+Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
+    if (!is_consistent(txn)) {
+        return Applied{Status::invalid, {}, false};
+    }
+    WorkMeter& meter = writer_.meter();
+    TxnPlan plan;
+    const bool planned = TRY(meter.try_read([&] { return make_plan(caller, txn, plan); }));
+    if (!planned) {
+        return out_of_work();
+    }
+    if (plan.status != Status::ok) {
+        return Applied{plan.status, plan.status == Status::compacted ? oldest_for(plan.steps) : Bytes{}, false};
+    }
+    // The second term leaves enough for reads of single keys behind the writes.
+    if (!meter.can_afford(plan.write_units + plan.steps.size() * 2 * price::seek)) {
+        return out_of_work();
+    }
+    meter.add(plan.write_units);
+    return run_plan(caller, txn, std::move(plan));
 }
 
 }  // namespace loyal::kvstore

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "base/assert.h"
+#include "kvstore/state/block_budget.h"
 
 namespace loyal::sim {
 
@@ -51,6 +52,10 @@ Finding ChainChecker::executed(consensus::ReplicaId replica, const consensus::Bl
     if (height == 0 || height > heights_.size()) {
         return fmt::format("replica {} executed height {} before anybody executed the one below", replica.value,
                            height);
+    }
+    if (!kvstore::is_work_bounded(block, result.work)) {
+        return fmt::format("UNBOUNDED WORK: replica {} read {} rows and {} bytes at height {}", replica.value,
+                           result.work.total.rows, result.work.total.bytes, height);
     }
     if (height < heights_.size()) {
         const AtHeight& known = heights_[height];
@@ -141,7 +146,9 @@ Finding ChainChecker::execute_one(const OpKey& key, const consensus::Block& bloc
         return fmt::format("outcome {} at revision {}, the model says {} at {}", to_string(outcome.status),
                            outcome.revision.value, to_string(expected.status), model_.revision().value);
     }
-    return outcome.result == expected.result ? Finding() : "the result of an operation is not what the model says";
+    return ReferenceModel::is_valid_result(operation, expected, outcome.result)
+               ? Finding()
+               : "the result of an operation is not what the model says";
 }
 
 Finding ChainChecker::acknowledged(const consensus::ClientId& client, consensus::SessionId session, const Mark& mark,

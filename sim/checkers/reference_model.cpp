@@ -80,6 +80,25 @@ bool has_collision(const Txn& txn) {
 
 }  // namespace
 
+bool ReferenceModel::is_valid_result(const Operation& operation, const Answer& expected, const Bytes& result) {
+    if (result == expected.result) {
+        return true;
+    }
+    auto whole = decode_txn_result(expected.result);
+    if (!std::holds_alternative<Txn>(operation) || expected.status != Status::ok || !whole || !whole->parts) {
+        return false;
+    }
+    for (auto part = whole->parts->rbegin(); part != whole->parts->rend(); ++part) {
+        if (std::holds_alternative<RangeResult>(*part)) {
+            *part = RangeResult{{}, true};
+            if (encode_txn_result(*whole) == result) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms) {
     lease_margin_ms_ = lease_margin_ms;
     expired_.clear();

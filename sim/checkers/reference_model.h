@@ -2,7 +2,8 @@
 // every version of every key, in memory. It shares no code with kvstore's state machine but types and the forms of
 // answers. The simulator executes each block on it too and compares outcomes, and looks up what a read at some revision
 // had to see; RapidCheck drives both with random operations. Rights, authors, and the bounds that it takes thousands of
-// keys, leases or bytes to reach, are not modelled.
+// keys, leases or bytes to reach, are not modelled. Neither is the work budget of a block: an operation that it refuses
+// changes nothing, and is not given to the model.
 #pragma once
 
 #include <map>
@@ -21,6 +22,11 @@ class ReferenceModel {
         Bytes result;
         friend bool operator==(const Answer&, const Answer&) = default;
     };
+
+    // Returns true if `result` is the expected one, except that the last reads of a transaction may be left to the
+    // client (no items, and `more`), as they are when the work budget runs out.
+    [[nodiscard]] static bool is_valid_result(const kvstore::Operation& operation, const Answer& expected,
+                                              const Bytes& result);
 
     // It may use everybody's leases, from the beginning on.
     void let_operate(const consensus::ClientId& client) { operators_.insert(client); }

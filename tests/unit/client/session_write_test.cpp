@@ -356,6 +356,20 @@ TEST_F(SessionWrite, a_range_whose_answer_did_not_fit_is_asked_again_alone) {
     EXPECT_EQ(alone[1].second.count, 1U);
 }
 
+TEST_F(SessionWrite, a_range_over_the_work_limit_is_not_asked_again) {
+    cluster.connect_all();
+    const std::size_t call = cluster.write(kvstore::Operation(key_range("b")));
+    const auto sent = cluster.take_envelopes();
+    ASSERT_EQ(sent.size(), 1U);
+    kvstore::Outcome refused = ScriptedCluster::outcome(sent[0].second.seq0, Status::too_large);
+    refused.result = kvstore::encode_count(400'000);
+    cluster.reply(0, sent[0].second, refused);
+    cluster.reply(1, sent[0].second, refused);
+    ASSERT_TRUE(cluster.writes[call]);
+    EXPECT_EQ(cluster.writes[call]->outcome.status, Status::too_large);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+}
+
 TEST_F(SessionWrite, what_is_too_large_alone_is_told_so) {
     cluster.connect_all();
     kvstore::Delete erase;

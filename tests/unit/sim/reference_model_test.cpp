@@ -46,6 +46,20 @@ TEST_F(ReferenceModelTest, every_version_can_be_read_at_its_revision) {
     EXPECT_EQ(at("a", 4), "(absent)");
 }
 
+TEST_F(ReferenceModelTest, only_the_last_reads_of_a_transaction_may_be_left_to_the_client) {
+    put("a", "1");
+    const kvstore::Txn txn{{}, {Range{bytes_of("a")}, Range{bytes_of("a")}}, {}};
+    const ReferenceModel::Answer expected = model_.apply(txn, consensus::ClientId());
+    const auto is_valid_with = [&](std::size_t part, const kvstore::RangeResult& instead) {
+        kvstore::TxnResult result = kvstore::decode_txn_result(expected.result).value();
+        result.parts->at(part) = instead;
+        return ReferenceModel::is_valid_result(txn, expected, kvstore::encode_txn_result(result));
+    };
+    EXPECT_TRUE(is_valid_with(1, {{}, true}));
+    EXPECT_FALSE(is_valid_with(0, {{}, true}));
+    EXPECT_FALSE(is_valid_with(1, {{}, false}));
+}
+
 TEST_F(ReferenceModelTest, what_changes_nothing_takes_no_revision) {
     EXPECT_EQ(apply(kvstore::Delete{bytes_of("a")}), Status::not_found);
     kvstore::CompareAndSet cas{bytes_of("a"), bytes_of("1"), bytes_of("2")};

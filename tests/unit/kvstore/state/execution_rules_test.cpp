@@ -97,9 +97,9 @@ TEST_F(RulesFour, how_much_a_block_may_read_does_not_depend_on_what_was_written)
     (void)by('a', {Delete{{}, Bytes()}});
     (void)by('a', {Compact{machine->revision()}});
     const std::vector<Operation> reads(limits::envelope_ops_max, test::between("", ""));
-    const Status unwritten = by('a', reads).back().status;
+    const Status unwritten = by('a', reads, consensus::execution_rules_etcd).back().status;
     machine.flush();
-    EXPECT_EQ(by('a', reads).back().status, unwritten);
+    EXPECT_EQ(by('a', reads, consensus::execution_rules_etcd).back().status, unwritten);
 }
 
 TEST_F(RulesFour, versions_name_their_authors_when_asked) {

@@ -1,0 +1,67 @@
+#include "kvstore/state/block_budget.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/limits.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// Enough for a transaction that replaces one value of the largest size, and too little for two.
+constexpr std::uint64_t full_block_units_max = 4 * limits::value_bytes_max / price::bytes_per_unit;
+
+}  // namespace
+
+std::uint64_t BlockBudget::pool_left_for(const Account& account) const {
+    return std::min(limits_.pool() - drawn_, limits_.client - account.drawn);
+}
+
+// A full block still takes small writes of the clients that did not fill it, or one client could starve all writers.
+Allowance BlockBudget::allowance(const Account& account, bool writes_into_full_block) const {
+    const std::uint64_t available = limits_.own + pool_left_for(account);
+    std::uint64_t units = std::min(available - std::min(available, account.debt), limits_.operation);
+    if (writes_into_full_block) {
+        const bool may_write =
+            account.replaced_bytes < limits::value_bytes_max && replaced_when_full_ < limits::replaced_block_bytes;
+        units = may_write ? std::min(units, full_block_units_max) : 0;
+    }
+    return {units, units == limits_.operation};
+}
+
+void BlockBudget::charge(Account& account, std::uint64_t units, std::size_t replaced_bytes,
+                         bool writes_into_full_block) {
+    const std::uint64_t due = std::max(account.debt + units, limits_.own) - limits_.own;
+    const std::uint64_t drawn = std::min(due, pool_left_for(account));
+    drawn_ += drawn;
+    account.drawn += drawn;
+    account.debt = due - drawn;
+    account.replaced_bytes += replaced_bytes;
+    replaced_when_full_ += writes_into_full_block ? replaced_bytes : 0;
+}
+
+bool is_work_bounded(const consensus::Block& block, const BlockWork& work, const WorkLimits& limits) {
+    if (block.header.execution_rules < consensus::execution_rules_block_budget) {
+        return true;
+    }
+    std::set<consensus::ClientId> clients;
+    std::uint64_t operations = 0;
+    for (const consensus::Envelope& envelope : block.envelopes) {
+        clients.insert(envelope.client);
+        operations += envelope.count;
+    }
+    // What one client can overdraw: the lookups of one plain write, or the values that one revoked lease held.
+    constexpr std::uint64_t overdrawn_rows = 16;
+    constexpr std::uint64_t overdrawn_bytes = limits::replaced_block_bytes + 4 * limits::value_bytes_max;
+    const std::uint64_t rows_max = std::min<std::uint64_t>(limits.pool(), clients.size() * limits.client) +
+                                   operations * limits.own + clients.size() * overdrawn_rows;
+    // Behind the operations: expired leases, the last of which may hold the most keys, and one trimming of the history.
+    constexpr std::uint64_t last_lease_rows = 4 * limits::lease_keys_max;
+    constexpr std::uint64_t trimming_rows = 150'000;
+    return work.operations.rows <= rows_max &&
+           work.operations.bytes <= 2 * rows_max * price::bytes_per_unit + clients.size() * overdrawn_bytes &&
+           work.total.rows - work.operations.rows <= limits.operation + last_lease_rows + trimming_rows;
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,238 @@
+// The work budget of a block: what it bounds, what a refused operation is told, and whom it must not affect.
+#include "kvstore/state/block_budget.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/unit/kvstore/support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+class WorkBudget : public testing::Test {
+ protected:
+    static constexpr WorkLimits small{64, 4'000, 5'000};
+
+    static StateMachineOptions options() {
+        StateMachineOptions made = test::two_clients();
+        made.work_limits = small;
+        made.session_bounds = {};
+        return made;
+    }
+    consensus::Envelope from(char client, std::vector<Operation> operations) {
+        return test::envelope_of({test::key_of(client), ++sessions, 1, std::move(operations)});
+    }
+    ExecutedBlock execute(const std::vector<consensus::Envelope>& envelopes) {
+        const auto parent = machine.chain().empty() ? nullptr : machine.chain().back();
+        const auto block = test::block_on(parent, envelopes, now_ms += step_ms, {}, rules);
+        ExecutedBlock executed = machine.execute(block);
+        EXPECT_TRUE(is_work_bounded(*block, executed.work, small)) << executed.work.operations.rows;
+        return executed;
+    }
+    Outcome alone(const Operation& operation) { return execute({from('a', {operation})}).replies.at(0).outcomes.at(0); }
+    static std::string key(std::size_t number) { return "k" + std::to_string(10'000 + number); }
+    // Puts the keys `first` to `first + count - 1`, in blocks that are within the limits.
+    void fill(std::size_t first, std::size_t count, LeaseId lease = {}) {
+        for (std::size_t done = 0; done < count;) {
+            std::vector<Operation> puts;
+            for (; done < count && puts.size() < limits::envelope_ops_max; ++done) {
+                puts.emplace_back(Put{bytes_of(key(first + done)), {}, lease});
+            }
+            ASSERT_EQ(execute({from('o', puts)}).replies.at(0).outcomes.back().status, Status::ok);
+        }
+    }
+    void erase(std::size_t first, std::size_t count) {
+        for (std::size_t at = first; at < first + count; at += 250) {
+            ASSERT_EQ(alone(Delete{bytes_of(key(at)), bytes_of(key(at + 250))}).status, Status::ok);
+        }
+    }
+    static Range count_all() { return {.begin = bytes_of("k"), .end = bytes_of("l"), .count_only = true}; }
+    static Txn counts(std::size_t times) { return {{}, std::vector<TxnOperation>(times, count_all()), {}}; }
+    static std::vector<Status> statuses(const Replies& replies) {
+        std::vector<Status> all;
+        for (const Outcome& outcome : replies.outcomes) {
+            all.push_back(outcome.status);
+        }
+        return all;
+    }
+    static std::vector<TxnPart> parts(const Outcome& outcome) {
+        return test::must(decode_txn_result(outcome.result)).parts.value();
+    }
+
+    test::Machine machine{options()};
+    std::uint8_t rules = consensus::execution_rules_newest;
+    std::uint64_t sessions = 0, now_ms = test::start_ms, step_ms = 1;
+};
+
+TEST_F(WorkBudget, ranges_in_transactions_are_charged_from_rules_6_on) {
+    rules = consensus::execution_rules_block_budget - 1;
+    fill(0, 500);
+    const ExecutedBlock old = execute({from('r', {counts(128)})});
+    EXPECT_GT(old.work.operations.rows, 128U * 500);
+    EXPECT_EQ(std::get<RangeResult>(parts(old.replies.at(0).outcomes.at(0)).back()).count, 500U);
+
+    rules = consensus::execution_rules_block_budget;
+    const ExecutedBlock now = execute({from('r', {counts(128)})});
+    EXPECT_LE(now.work.operations.rows, small.operation);
+    const auto answers = parts(now.replies.at(0).outcomes.at(0));
+    EXPECT_EQ(std::get<RangeResult>(answers.front()).count, 500U);
+    EXPECT_EQ(std::get<RangeResult>(answers.back()), (RangeResult{{}, true})) << "the client reads it afterwards";
+    EXPECT_FALSE(is_work_bounded(*machine.chain().back(), old.work, small));
+}
+
+TEST_F(WorkBudget, a_deferred_operation_and_those_behind_it_run_in_order_when_they_are_sent_again) {
+    fill(0, 500);
+    const auto envelope = from('a', {counts(6), counts(6), test::put("after", "1")});
+    EXPECT_EQ(statuses(execute({envelope}).replies.at(0)),
+              (std::vector{Status::ok, Status::no_session, Status::no_session}));
+    EXPECT_EQ(machine.value("after"), std::nullopt);
+    EXPECT_EQ(test::must(machine->admit(envelope)).verdict, Admission::admit);
+    EXPECT_EQ(statuses(execute({envelope}).replies.at(0)), std::vector(3, Status::ok));
+}
+
+TEST_F(WorkBudget, one_client_cannot_take_the_allowance_of_another) {
+    fill(0, 500);
+    const std::vector<Operation> greedy(limits::envelope_ops_max, count_all());
+    const ExecutedBlock block = execute({from('r', greedy), from('r', greedy), from('a', {counts(7)})});
+    EXPECT_EQ(block.replies.at(1).outcomes.back().status, Status::too_large);
+    EXPECT_TRUE(block.replies.at(1).outcomes.back().result.empty()) << "so the client asks again";
+    EXPECT_EQ(std::get<RangeResult>(parts(block.replies.at(2).outcomes.at(0)).back()).count, 500U);
+}
+
+TEST_F(WorkBudget, plain_writes_and_small_transactions_need_no_pool) {
+    fill(0, 500);
+    const std::vector<Operation> greedy(20, count_all());
+    const Txn update{{Compare{bytes_of(key(1)), CompareTarget::version, Relation::greater, 0, {}}},
+                     {test::put(key(1), "new"), test::get(key(1))},
+                     {}};
+    std::vector<Operation> plain(250, test::put("p", "v"));
+    plain.insert(plain.end(), {test::cas("p", "v", "w"), test::del("p"), LeaseGrant{5'000}, update, counts(1)});
+    const Replies replies = execute({from('r', greedy), from('b', greedy), from('a', plain)}).replies.at(2);
+    std::vector<Status> expected(plain.size(), Status::ok);
+    expected.back() = Status::no_session;
+    EXPECT_EQ(statuses(replies), expected);
+    EXPECT_EQ(std::get<RangeResult>(parts(replies.outcomes.at(253)).back()).items.at(0).value, bytes_of("new"));
+}
+
+TEST_F(WorkBudget, a_client_that_fills_the_block_with_replaced_values_does_not_stop_other_writers) {
+    test::Machine real;
+    const std::string large(limits::value_bytes_max, 'v');
+    ASSERT_EQ(real.one(test::put("large", large)).status, Status::ok);
+    ASSERT_EQ(real.one(test::put("other", large)).status, Status::ok);
+    const std::vector<Operation> rewrites(20, Put{.key = bytes_of("large"), .value = {}, .keep_value = true});
+    const Txn replace{{}, {test::put("other", "small")}, {}};
+    const ExecutedBlock block = real.execute({from('a', rewrites), from('b', {test::put("p", "v"), replace})});
+    EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::no_session);
+    EXPECT_EQ(statuses(block.replies.at(1)), std::vector(2, Status::ok));
+}
+
+TEST_F(WorkBudget, a_write_that_no_block_can_afford_changes_nothing) {
+    ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
+    fill(0, 500, LeaseId(1));
+    const Revision before = machine->revision();
+    const Delete all{bytes_of("k"), bytes_of("l")};
+    const Compare each{bytes_of("k"), CompareTarget::version, Relation::equal, 1, {}, bytes_of("l")};
+    for (const Operation& operation :
+         std::vector<Operation>{all, LeaseRevoke{LeaseId(1)}, Txn{{}, {test::put("p", "v"), all}, {}},
+                                Txn{{}, {Txn{std::vector(20, each), {test::put("p", "v")}, {}}}, {}}}) {
+        EXPECT_EQ(alone(operation).status, Status::too_large) << operation.index();
+    }
+    EXPECT_EQ(machine->revision(), before);
+}
+
+// The tests above use small limits.
+TEST_F(WorkBudget, the_real_limits_afford_the_largest_delete_and_the_largest_lease) {
+    for (const Operation& operation : std::vector<Operation>{
+             Txn{{}, {Delete{bytes_of("k"), bytes_of("l"), {}, true}}, {}}, LeaseRevoke{LeaseId(1)}}) {
+        test::Machine real;
+        ASSERT_EQ(real.one(LeaseGrant{60'000}).status, Status::ok);
+        std::vector<Operation> txns(limits::lease_keys_max / 100, Txn{});
+        for (std::size_t i = 0; i < limits::lease_keys_max; ++i) {
+            std::get<Txn>(txns[i / 100]).then.emplace_back(Put{bytes_of(key(i)), {}, LeaseId(1)});
+        }
+        ASSERT_EQ(real.execute({from('a', txns)}).replies.at(0).outcomes.back().status, Status::ok);
+        EXPECT_EQ(real.one(operation).status, Status::ok);
+        EXPECT_EQ(real.read(count_all()).count, 0U);
+    }
+}
+
+TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) {
+    fill(0, 5'002);
+    erase(1, 5'000);
+    const RangeResult first = machine.read(test::between("k", "l"));
+    EXPECT_EQ(test::keys_of(first), std::vector{key(0)});
+    EXPECT_TRUE(first.more);
+
+    const Range rest = test::between(key(1), "l");
+    EXPECT_EQ(machine.ask(rest).status, Status::too_large);
+    EXPECT_EQ(alone(rest).result, encode_count(small.operation)) << "so the client does not ask again";
+
+    Range count = count_all();
+    const RangeResult part = machine.read(count);
+    ASSERT_TRUE(part.more);
+    count.begin = key_after(part.items.at(0).key);
+    EXPECT_EQ(part.count + machine.read(count).count, 2U);
+
+    ASSERT_EQ(alone(Compact{machine->revision()}).status, Status::ok);
+    EXPECT_EQ(test::keys_of(machine.read(rest)), std::vector{key(5'001)});
+}
+
+TEST_F(WorkBudget, reads_of_the_past_are_charged_for_each_version_that_they_pass) {
+    const Revision first = alone(test::put("hot", "first")).revision;
+    for (int block = 0; block < 20; ++block) {
+        (void)execute({from('a', std::vector<Operation>(250, test::put("hot", "v")))});
+    }
+    for (const bool history : {false, true}) {
+        Range read{.begin = bytes_of("hot"), .revision = first, .history = history};
+        EXPECT_EQ(machine.ask(read).status, Status::too_large);
+        read.revision = machine->revision().minus(1'000);
+        EXPECT_EQ(machine.ask(read).status, Status::ok);
+    }
+}
+
+TEST_F(WorkBudget, large_values_are_charged_by_their_size) {
+    ASSERT_EQ(alone(test::put("k", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
+    const ExecutedBlock block = execute({from('a', std::vector<Operation>(200, test::cas("k", "other", "v")))});
+    EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::no_session);
+    EXPECT_LT(block.work.operations.bytes, 30 * limits::value_bytes_max);
+}
+
+// The budget cannot charge for these markers, because each replica flushes them at another time.
+TEST_F(WorkBudget, markers_of_erased_records_are_passed_once) {
+    fill(0, 1'000);
+    machine.flush();
+    erase(0, 1'000);
+    ASSERT_EQ(alone(Compact{machine->revision()}).status, Status::ok);
+    for (const bool reverse : {false, true}) {
+        const Range all{.begin = bytes_of("k"), .end = bytes_of("l"), .reverse = reverse};
+        const ExecutedBlock block = execute({from('r', std::vector<Operation>(200, all))});
+        EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::ok);
+        EXPECT_GE(block.work.operations.markers, reverse ? 200U : 1'000U);
+        EXPECT_LE(block.work.operations.markers, 1'200U);
+    }
+    fill(500, 1);
+    EXPECT_EQ(test::keys_of(machine.read(test::between("k", "l"))), std::vector{key(500)});
+}
+
+TEST_F(WorkBudget, a_lease_with_many_locks_ends_over_several_blocks) {
+    ASSERT_EQ(alone(LeaseGrant{1'000}).status, Status::ok);
+    for (std::size_t block = 0; block < 8; ++block) {
+        std::vector<Operation> locks;
+        for (std::size_t i = 0; i < 250; ++i) {
+            locks.emplace_back(LockAcquire{bytes_of(key(block * 250 + i)), LeaseId(1)});
+        }
+        ASSERT_EQ(execute({from('a', locks)}).replies.at(0).outcomes.back().status, Status::ok);
+    }
+    step_ms = limits::lease_step_ms_max;
+    std::size_t busy_blocks = 0;
+    for (int block = 0; block < 10; ++block) {
+        const std::uint64_t rows = execute({}).work.total.rows;
+        EXPECT_LE(rows, small.operation);
+        busy_blocks += rows > 100 ? 1 : 0;
+    }
+    EXPECT_GT(busy_blocks, 1U);
+    EXPECT_EQ(machine.ask(LeaseQuery{LeaseId(1)}).status, Status::no_lease);
+    EXPECT_TRUE(test::must(decode_lock_report(machine.ask(LockQuery{bytes_of(key(1'999))}).result)).queue.empty());
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
