@@ -20,6 +20,7 @@ constexpr std::size_t short_freeze_bytes = std::size_t{1} << 20U;  // of a gener
 constexpr std::chrono::milliseconds waited_for_disk{1};
 constexpr std::chrono::seconds not_here_for{1};
 constexpr std::chrono::milliseconds long_write{100}, look_at_keeper_every{5};
+constexpr std::chrono::milliseconds long_reads_slice{1};
 
 bool changes_single_keys(const consensus::Envelope& envelope) {
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -99,17 +100,51 @@ void Executor::state_failed(const char* what, const Error& error) {
 void Executor::run() {
     name_this_thread("executor");
     while (!queue_.stopped()) {
-        std::deque<ExecutorTask> tasks = queue_.take_until(next_freeze());
+        std::deque<ExecutorTask> tasks =
+            queue_.take_until(long_reads_.empty() ? next_freeze() : std::chrono::steady_clock::now());
         const std::lock_guard machine(machine_mutex_);
         for (ExecutorTask& task : tasks) {
-            std::visit([this](auto& one) { handle(one); }, task);
+            take_task(task);
             unfinished_.fetch_sub(1, std::memory_order_release);
         }
+        serve_long_reads();
         drop_written(false);
         freeze_if_due();
     }
     const std::lock_guard machine(machine_mutex_);
+    while (!long_reads_.empty()) {
+        ReadTask read = long_reads_.pop();
+        refuse(read, "this replica is stopping; ask again");
+    }
     final_write();
+}
+
+// A read may be answered from a later state than the one it waited for, so blocks can overtake reads that scan.
+void Executor::take_task(ExecutorTask& task) {
+    auto* read = std::get_if<ReadTask>(&task);
+    if (read == nullptr || is_short(*read)) {
+        std::visit([this](auto& one) { handle(one); }, task);
+    } else if (const consensus::ClientId client = read->client; long_reads_.has_room_for(client)) {
+        long_reads_.push(client, std::move(*read));
+    } else {
+        refuse(*read, "too many reads wait here; ask again");
+    }
+}
+
+// Serves one time slice, so that a backlog of scans delays a block or an admission by about one scan.
+void Executor::serve_long_reads() {
+    if (long_reads_.empty()) {
+        return;
+    }
+    const auto until = std::chrono::steady_clock::now() + long_reads_slice;
+    do {
+        ReadTask read = long_reads_.pop();
+        handle(read);
+    } while (!long_reads_.empty() && std::chrono::steady_clock::now() < until);
+}
+
+void Executor::refuse(ReadTask& task, const char* why) {
+    finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why)});
 }
 
 std::chrono::steady_clock::time_point Executor::next_freeze() {

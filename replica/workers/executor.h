@@ -1,9 +1,9 @@
 // Executor: the thread that owns the state machine: executes committed blocks in order, asks about admission, answers
-// reads; all results come back in the order in which they were asked for. What is short may be done by the loop while
-// the thread has nothing to do (run_here): to hand it over and back takes longer. A second thread writes frozen
-// generations of the overlay to the `kv` store in the background (PROTOCOL.md D4). A state that turns out to be
-// damaged ends its use, once (StateFailed): from then on nothing is executed, read or written. An input or output error
-// ends the process.
+// reads. Results come back in the order of their tasks, except that other tasks overtake reads that scan. What is short
+// may be done by the loop while the thread has nothing to do (run_here): to hand it over and back takes longer. A
+// second thread writes frozen generations of the overlay to the `kv` store in the background (PROTOCOL.md D4). A state
+// that turns out to be damaged ends its use, once (StateFailed): from then on nothing is executed, read or written. An
+// input or output error ends the process.
 #pragma once
 
 #include <mutex>
@@ -17,6 +17,7 @@
 #include "replica/disk/execution_witness.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/durations.h"
+#include "replica/workers/fair_queue.h"
 #include "replica/workers/inbox.h"
 #include "replica/workers/work_queue.h"
 #include "wire/client_messages.h"
@@ -125,6 +126,9 @@ class Executor {
     };
 
     void run();
+    void take_task(ExecutorTask& task);
+    void serve_long_reads();
+    void refuse(ReadTask& task, const char* why);
     [[nodiscard]] std::chrono::steady_clock::time_point next_freeze();
     void run_writer();
     void give_way_to_keeper(std::chrono::steady_clock::time_point until) const;
@@ -157,7 +161,8 @@ class Executor {
     DiskSpace& room_;
     ExecutorOptions options_;
     WorkQueue<ExecutorTask> queue_;
-    std::atomic<std::size_t> unfinished_{0};  // of what was submitted
+    FairQueue<ReadTask> long_reads_{limits::pending_reads_max};  // used by the executor's thread only
+    std::atomic<std::size_t> unfinished_{0};                     // of what was submitted
     // Who holds it owns the state machine and all that follows but for atomics and queues: the executor's thread, or
     // the loop in run_here().
     std::mutex machine_mutex_;

@@ -22,6 +22,8 @@ using test::Waiter;
 class TestDisk final : public kvstore::Store {
  public:
     Result<std::unique_ptr<kvstore::ReadTxn>> begin_read() override {
+        const std::lock_guard allowed(reads_gate);
+        std::this_thread::sleep_for(read_takes.load());
         if (damaged) {
             return fail(Errc::corrupted, "a record does not match its seal");
         }
@@ -44,7 +46,8 @@ class TestDisk final : public kvstore::Store {
 
     std::atomic<bool> full{false}, damaged{false};
     std::atomic<int> attempts{0}, writes{0}, syncs{0};
-    std::atomic<std::chrono::milliseconds> write_takes{0ms};
+    std::atomic<std::chrono::milliseconds> write_takes{0ms}, read_takes{0ms};
+    std::mutex reads_gate;  // reads wait while a test holds it
 
  private:
     kvstore::test::TemporaryFolder folder_;
@@ -111,6 +114,40 @@ TEST(ExecutorTest, blocks_and_reads_are_answered_in_the_order_in_which_they_were
         EXPECT_EQ(read.answer.value().executed.value, i + 1) << "the state of that moment";
         EXPECT_EQ(read.lock.value, i + 1);
     }
+}
+
+TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
+    ExecutorRig rig;
+    rig.disk.read_takes = 2ms;
+    const auto scan = [&](std::uint64_t link, char client) {
+        ReadTask task{link, kvstore::test::client_of(client), {}, Height(0)};
+        task.request.query = kvstore::Range{{}, Bytes{}};
+        rig.executor.submit(std::move(task));
+    };
+    constexpr std::size_t flood = limits::pending_reads_max / 2 + 10;
+    {
+        const std::lock_guard closed(rig.disk.reads_gate);
+        for (std::size_t i = 0; i < flood; ++i) {
+            scan(1, 'r');
+        }
+        scan(2, 'a');
+        rig.execute(blocks(1));
+    }
+    // The 9 or 10 scans beyond the client's share are refused, and at most two are served before the other client's.
+    auto results = rig.waiter.collect(rig.results, 14);
+    ASSERT_GE(results.size(), 14U);
+    std::size_t executed = 0, of_other_client = 0, refused = 0;
+    for (std::size_t i = 0; i < 14; ++i) {
+        const auto* read = std::get_if<ReadDone>(&results[i]);
+        executed += read == nullptr ? 1 : 0;
+        of_other_client += read != nullptr && read->link == 2 && read->answer ? 1 : 0;
+        refused += read != nullptr && !read->answer ? 1 : 0;
+    }
+    EXPECT_EQ(executed, 1U);
+    EXPECT_EQ(of_other_client, 1U);
+    EXPECT_GE(refused, 9U);
+    rig.executor.stop();
+    EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
 // Each task on whichever thread takes it: the order is that of the asking all the same.

@@ -1,0 +1,48 @@
+// FairQueue: a bounded queue that hands out its values round robin by client, and in order for each client. One client
+// can fill at most half of it. One thread.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <utility>
+
+#include "consensus/types.h"
+
+namespace loyal::replica {
+
+template <class Value>
+class FairQueue {
+ public:
+    explicit FairQueue(std::size_t size_max) : size_max_(size_max) {}
+
+    [[nodiscard]] bool empty() const { return size_ == 0; }
+    [[nodiscard]] bool has_room_for(const consensus::ClientId& client) const {
+        const auto own = queues_.find(client);
+        return size_ < size_max_ && (own == queues_.end() || own->second.size() < size_max_ / 2);
+    }
+    void push(const consensus::ClientId& client, Value&& value) {
+        queues_[client].push_back(std::move(value));
+        ++size_;
+    }
+    // The queue must not be empty.
+    [[nodiscard]] Value pop() {
+        auto next = queues_.upper_bound(last_);
+        next = next == queues_.end() ? queues_.begin() : next;
+        last_ = next->first;
+        Value value = std::move(next->second.front());
+        next->second.pop_front();
+        if (next->second.empty()) {
+            queues_.erase(next);
+        }
+        --size_;
+        return value;
+    }
+
+ private:
+    std::size_t size_max_;
+    std::size_t size_ = 0;
+    std::map<consensus::ClientId, std::deque<Value>> queues_;  // none is empty
+    consensus::ClientId last_;                                 // whose turn it was
+};
+
+}  // namespace loyal::replica
