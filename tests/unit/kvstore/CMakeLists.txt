@@ -32,3 +32,9 @@ loyal_test(state_transfer_test
     LINK loyal_state_transfer
     LABELS unit
     LONG StateFetchTest.a_newer_state_at_any_moment_is_what_it_ends_with)
+
+# The same generated blocks on two state machines, one of which is restarted and transferred.
+loyal_test(differential_test
+    SOURCES state/block_generator.cpp state/differential_test.cpp state/operation_generator.cpp
+    LINK loyal_state_transfer rapidcheck
+    LABELS unit)

@@ -2,27 +2,15 @@
 #include <gtest/gtest.h>
 
 #include "crypto/canonical.h"
+#include "tests/unit/kvstore/plain_signatures.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
 namespace {
 
 using consensus::Roster;
+using test::PlainSignatures;
 using Step = MembersStep::Kind;
-
-// Anybody can make these; a key and a message have one.
-struct PlainSignatures final : crypto::SignatureVerifier {
-    static crypto::Signature of(const crypto::PublicKey& key, ByteView message) {
-        crypto::Signature signature;
-        std::ranges::copy(crypto::Hasher("plain").update(key.bytes).update(message).finish().bytes,
-                          signature.bytes.begin());
-        return signature;
-    }
-    [[nodiscard]] bool verify(const crypto::PublicKey& key, ByteView message,
-                              const crypto::Signature& signature) const override {
-        return signature.bytes == of(key, message).bytes;
-    }
-};
 
 // Replicas have the keys '0', '1', ...; 'x', 'y' and 'z' approve, and 'o' is an operator besides.
 class Governed {

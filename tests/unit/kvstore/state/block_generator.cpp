@@ -1,0 +1,244 @@
+#include "tests/unit/kvstore/state/block_generator.h"
+
+#include "kvstore/operation/branches.h"
+#include "tests/unit/kvstore/state/operation_generator.h"
+
+namespace loyal::kvstore::test {
+
+namespace {
+
+// Takes one value from OperationGenerator, which draws from RapidCheck.
+template <class Make>
+auto drawn_with(Dice& dice, const StateMachine& state, const Make& make) {
+    const OperationGenerator generate([&state] { return state.revision(); });
+    return rc::gen::exec([&] { return make(generate); })(rc::Random(dice.next()), rc::kNominalSize).value();
+}
+
+// Repeats `step` until the branch is full. Puts get distinct keys, as a transaction requires.
+std::vector<TxnOperation> full_branch(const TxnOperation& step, std::uint64_t batch) {
+    std::vector<TxnOperation> branch(limits::txn_parts_max, step);
+    for (std::size_t i = 0; i < branch.size(); ++i) {
+        if (auto* put = std::get_if<Put>(&branch[i])) {
+            put->key.insert(put->key.end(), {static_cast<std::uint8_t>(batch), static_cast<std::uint8_t>(i)});
+            put->value.resize(std::min<std::size_t>(put->value.size(), 8));
+        }
+    }
+    return branch;
+}
+
+}  // namespace
+
+BlockGenerator::BlockGenerator(std::uint64_t seed) : dice_(seed), options_(two_clients()) {
+    auto founders = std::make_shared<consensus::Roster>();
+    founders->previous = test_context().cluster_id;
+    founders->window = 2;
+    founders->approvals = static_cast<std::uint8_t>(dice_.below(3));
+    for (const char name : {'x', 'y'}) {
+        options_.clients[client_of(name)] = client_with({name}, key_of(name), rights_all);
+        founders->approvers.push_back({{name}, key_of(name)});
+    }
+    for (std::uint16_t& number = founders->unused_number; number < 4; ++number) {
+        founders->members.push_back({number, "", key_of(static_cast<char>('0' + number)), {}});
+    }
+    options_.charter = {consensus::FaultModel::byzantine, founders, &signatures_};
+    options_.checkpoints = dice_.any_of<std::uint64_t>({8, 16, 32});
+    options_.salt = salt_of(test_context().cluster_id);
+    options_.history_revisions = dice_.any_of<std::uint64_t>({20, limits::history_revisions_default});
+    options_.session_bounds = {3, dice_.any_of<std::size_t>({300, operations_max})};
+    if (!dice_.one_in(4)) {
+        const std::uint64_t operation = dice_.any_of<std::uint64_t>({100, 1'000, 5'000});
+        options_.work_limits = {dice_.any_of<std::uint64_t>({8, 64}), operation, operation + operation / 4};
+    }
+    // Half of the seeds start with the newest rules; the others start with each older one in turn.
+    rules_ = static_cast<std::uint8_t>(seed % 2 == 0 ? consensus::execution_rules_newest
+                                                     : seed / 2 % consensus::execution_rules_newest);
+}
+
+consensus::BlockPtr BlockGenerator::next_block(const StateMachine& state) {
+    if (rules_ < consensus::execution_rules_newest && dice_.one_in(12)) {
+        rules_ = static_cast<std::uint8_t>(rules_ + 1 + dice_.below(consensus::execution_rules_newest - rules_));
+    }
+    now_ms_ += dice_.one_in(30) ? horizon_ms + 1 : dice_.any_of<std::uint64_t>({1, 1, 1, 700, 1'500});
+    std::vector<consensus::Envelope> envelopes;
+    std::size_t bytes = 0;
+    for (std::uint64_t left = dice_.below(7); left > 0; --left) {
+        consensus::Envelope next = envelope(state);
+        bytes += sizeof(std::uint32_t) + next.bytes.size();
+        if (bytes <= limits::body_bytes_max) {
+            sent_.push_back(next);
+            envelopes.push_back(std::move(next));
+        }
+    }
+    last_ = block_on(last_, envelopes, now_ms_, consensus::View(0), rules_);
+    return last_;
+}
+
+// Without a small work budget, a few heavy operations would take most of the test's time.
+bool BlockGenerator::affords_heavy_operations() const {
+    return rules_ >= consensus::execution_rules_block_budget && options_.work_limits.operation < WorkLimits().operation;
+}
+
+// ---- Envelopes
+
+consensus::Envelope BlockGenerator::envelope(const StateMachine& state) {
+    if (!sent_.empty() && dice_.one_in(10)) {
+        return sent_[sent_.size() - 1 - dice_.below(std::min<std::size_t>(sent_.size(), 12))];
+    }
+    if (dice_.one_in(4)) {
+        return membership_envelope(state);
+    }
+    const bool administers = dice_.one_in(3);
+    std::vector<Operation> operations;
+    for (std::uint64_t left = 1 + dice_.below(6); left > 0; --left) {
+        Operation operation = administers ? admin_operation() : data_operation(state);
+        // One operation that does not parse invalidates its whole envelope.
+        if ((execution_rules_of(operation) <= rules_ && check_operation(operation)) || dice_.one_in(20)) {
+            operations.push_back(std::move(operation));
+        }
+    }
+    if (operations.empty()) {
+        operations.emplace_back(put("a", "1"));
+    }
+    const std::size_t repeated_bytes_max = affords_heavy_operations() ? 4096 : 40;
+    if (dice_.one_in(40) && encode_operation(operations.back()).size() <= repeated_bytes_max) {
+        operations.resize(limits::envelope_ops_max, Operation(operations.back()));
+    }
+    while (encode_operations(operations).size() > 2 * limits::value_bytes_max) {
+        operations.pop_back();
+    }
+    return wrap(sender(state, administers), std::move(operations));
+}
+
+consensus::Envelope BlockGenerator::wrap(const crypto::PublicKey& key, std::vector<Operation> operations) {
+    Submission submission{key, 1 + dice_.below(dice_.one_in(6) ? 8 : 2), 1, std::move(operations)};
+    std::uint64_t& next = next_seq_.try_emplace({key, submission.session}, 1).first->second;
+    submission.seq0 = dice_.one_in(20) ? dice_.any_of<std::uint64_t>({1, next + limits::session_window}) : next;
+    submission.ack_low = dice_.one_in(3) ? dice_.below(next + 1) : std::min(next, submission.seq0);
+    next += submission.operations.size();
+    const std::uint64_t not_after_ms =
+        dice_.one_in(20) ? dice_.any_of<std::uint64_t>({now_ms_ - 1, now_ms_, now_ms_ + horizon_ms + 1})
+                         : now_ms_ + 60'000;
+    submission.not_after = consensus::Hlc(not_after_ms, 0);
+    return envelope_of(submission);
+}
+
+crypto::PublicKey BlockGenerator::sender(const StateMachine& state, bool wants_operator) {
+    std::vector<crypto::PublicKey> keys;
+    const auto clients = state.clients();
+    for (const auto& [id, client] : clients->all()) {
+        if (wants_operator ? is_operator(client) : !client.grants.empty()) {
+            keys.push_back(client.key);
+        }
+    }
+    return keys.empty() || dice_.one_in(12) ? client_key() : dice_.any_of(keys);
+}
+
+crypto::PublicKey BlockGenerator::client_key() {
+    return key_of(dice_.any_of<char>({'a', 'b', 'r', 'w', 'o', 'x', 'y', 'c', 'd', 'e', 'f', 'g', 'h'}));
+}
+
+std::string BlockGenerator::client_name() {
+    return dice_.any_of<std::string>(
+        {"a", "b", "r", "w", "o", "x", "c", std::string(limits::client_name_bytes_max, 'n')});
+}
+
+// ---- Operations
+
+Query BlockGenerator::query(const StateMachine& state) {
+    switch (dice_.below(6)) {
+        case 0: return ClientQuery{dice_.one_in(2) ? client_name() : "", static_cast<std::uint32_t>(dice_.below(4))};
+        case 1: return MembersQuery{};
+        default: return drawn_with(dice_, state, [](const OperationGenerator& from) { return from.query(); });
+    }
+}
+
+Operation BlockGenerator::data_operation(const StateMachine& state) {
+    Operation operation =
+        dice_.one_in(10) ? to_operation(query(state))
+                         : drawn_with(dice_, state, [](const OperationGenerator& from) { return from.operation(); });
+    return dice_.one_in(affords_heavy_operations() ? 12 : 60) ? at_limits(std::move(operation)) : operation;
+}
+
+Operation BlockGenerator::at_limits(Operation operation) {
+    if (auto* put = std::get_if<Put>(&operation)) {
+        switch (dice_.below(8)) {
+            case 0: put->value.assign(limits::value_bytes_max, 'l'); return operation;
+            case 1: put->key.resize(limits::key_bytes_max, 0xFF); return operation;
+            default: return Txn{{}, full_branch(*put, dice_.below(4)), {}};
+        }
+    }
+    if (const auto* range = std::get_if<Range>(&operation)) {
+        return Txn{{}, full_branch(*range, 0), {}};
+    }
+    if (const auto* erase = std::get_if<Delete>(&operation)) {
+        return Txn{{}, full_branch(*erase, 0), {}};
+    }
+    if (auto* txn = std::get_if<Txn>(&operation)) {
+        if (!txn->compares.empty() && txn->compares.back().value.size() < 100) {
+            txn->compares.resize(limits::txn_parts_max, Compare(txn->compares.back()));
+        }
+        while (parts_of(*txn) < limits::txn_parts_max - 1 && txn->then.size() < limits::txn_parts_max - 1) {
+            txn->then.emplace_back(Range{.begin = {}, .end = Bytes(), .limit = 2, .reverse = dice_.one_in(2)});
+        }
+    }
+    if (auto* acquire = std::get_if<LockAcquire>(&operation)) {
+        acquire->value.assign(limits::lock_value_bytes_max, 'l');
+    }
+    return operation;
+}
+
+Operation BlockGenerator::admin_operation() {
+    const Bytes prefix = bytes_of(dice_.any_of<std::string>({"", "", "a", "b"}));
+    const auto rights = static_cast<std::uint8_t>(1 + dice_.below(rights_all));
+    switch (dice_.below(12)) {
+        case 0:
+        case 1:
+        case 2: return ClientAdd{client_name(), client_key()};
+        case 3:
+        case 4: return ClientRemove{client_name()};
+        case 5: return RightRevoke{client_name(), prefix, rights};
+        case 6: return ClientQuery{};
+        case 7: return dice_.one_in(3) ? Operation(SnapshotTake{}) : Operation(MembersQuery{});
+        default: return RightGrant{client_name(), prefix, rights};
+    }
+}
+
+// ---- Membership changes
+
+consensus::Roster BlockGenerator::next_roster(const consensus::Roster& current) {
+    consensus::Roster next = current.successor();
+    next.expires = consensus::Hlc(now_ms_ + dice_.any_of<std::uint64_t>({2'000, 10 * horizon_ms}), 0);
+    next.history_revisions =
+        dice_.any_of<std::uint64_t>({limits::history_revisions_min, limits::history_revisions_default});
+    if (dice_.one_in(3)) {
+        const std::uint16_t number = next.unused_number++;
+        next.members.push_back({number, "", key_of(static_cast<char>('0' + number)), {"host", 1, 2, 3}});
+    }
+    if (const auto key = client_key(); dice_.one_in(2) && next.approver(key) == nullptr) {
+        next.approvers.push_back({client_name(), key});
+        std::sort(next.approvers.begin(), next.approvers.end(),
+                  [](const auto& a, const auto& b) { return a.key < b.key; });
+    }
+    return next;
+}
+
+consensus::Envelope BlockGenerator::membership_envelope(const StateMachine& state) {
+    using Kind = MembersStep::Kind;
+    const consensus::Governance& governance = *state.governance();
+    const consensus::Roster& current = governance.roster ? *governance.roster : *options_.charter.founders;
+    if (const consensus::Proposal* approved = governance.approved(); approved != nullptr && !dice_.one_in(10)) {
+        const std::vector<consensus::Member>& members = approved->roster.members;
+        const MembersStep ready{Kind::ready, {}, approved->roster.id(), {}, crypto::digest_of("folder", {})};
+        const crypto::PublicKey key = members[sent_.size() % members.size()].key;
+        return envelope_of({key, 1, 1, {ready}, consensus::Hlc(now_ms_ + 50'000, 0)});
+    }
+    const bool proposes = governance.proposals.empty() || dice_.one_in(5);
+    const Kind kind = proposes ? Kind::propose : dice_.one_in(3) ? Kind::withdraw : Kind::approve;
+    const consensus::Roster roster = proposes ? next_roster(current) : dice_.any_of(governance.proposals).roster;
+    const crypto::PublicKey key = dice_.one_in(10) ? client_key() : dice_.any_of(current.approvers).key;
+    const Bytes approval = consensus::approval_bytes(options_.charter.founders->id(), roster.id());
+    return wrap(key, {MembersStep{kind, proposes ? encode_roster(roster) : Bytes(), roster.id(),
+                                  PlainSignatures::of(key, approval)}});
+}
+
+}  // namespace loyal::kvstore::test
