@@ -21,6 +21,7 @@ class BlockBudget {
         std::uint64_t drawn = 0;  // from the pool
         std::uint64_t debt = 0;
         std::size_t replaced_bytes = 0;
+        std::size_t result_bytes = 0;  // of the responses to its reads
     };
 
     explicit BlockBudget(const WorkLimits& limits) : limits_(limits) {}

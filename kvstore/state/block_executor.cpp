@@ -15,6 +15,8 @@ namespace {
 using consensus::Seq;
 
 constexpr std::size_t envelope_result_bytes_max = limits::range_bytes_max + 64;
+// Half of what a block's responses may hold (operation_applier.cpp), so that one client cannot crowd out the others.
+constexpr std::size_t client_result_bytes_max = 2 * envelope_result_bytes_max;
 
 // What a session remembers of a result: all of a small one; of a transaction's, which branch was taken.
 Outcome remembered(Outcome outcome, bool repeatable) {
@@ -254,10 +256,14 @@ Result<Applied> BlockExecutor::apply_within_budget(Submission& submission, const
     const std::size_t replaced_before = writer_.replaced_bytes();
     WorkMeter& meter = view_.meter();
     meter.start(budget_.allowance(account, into_full_block));
+    std::size_t& result_bytes_left = submission.caller.result_bytes_left;
+    result_bytes_left = std::min(result_bytes_left, client_result_bytes_max - account.result_bytes);
+    const std::size_t result_bytes_before = result_bytes_left;
     Applied applied{only_reads ? Status::too_large : Status::no_session, {}, only_reads};
     if (!meter.is_spent()) {
         applied = TRY(applier_.apply(submission.caller, operation));
     }
+    account.result_bytes += result_bytes_before - result_bytes_left;
     budget_.charge(account, meter.used(), writer_.replaced_bytes() - replaced_before, into_full_block);
     return applied;
 }

@@ -125,6 +125,18 @@ TEST_F(WorkBudget, a_client_that_fills_the_block_with_replaced_values_does_not_s
     EXPECT_EQ(statuses(block.replies.at(1)), std::vector(2, Status::ok));
 }
 
+TEST_F(WorkBudget, a_client_with_large_responses_leaves_room_for_those_of_others) {
+    test::Machine real;
+    ASSERT_EQ(real.one(test::put("large", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
+    std::vector<consensus::Envelope> envelopes;
+    for (const char client : std::string_view("rrrrrrrrrra")) {
+        envelopes.push_back(from(client, {test::get("large")}));
+    }
+    const ExecutedBlock block = real.execute(envelopes);
+    EXPECT_EQ(statuses(block.replies.at(9)), std::vector{Status::too_large});
+    EXPECT_EQ(statuses(block.replies.at(10)), std::vector{Status::ok});
+}
+
 TEST_F(WorkBudget, a_write_that_no_block_can_afford_changes_nothing) {
     ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
     fill(0, 500, LeaseId(1));
