@@ -24,6 +24,11 @@ const char* name_of(Failures failures) {
     return "?";
 }
 
+const char* name_of(MixKind kind) {
+    return std::find_if(mix_names.begin(), mix_names.end(), [kind](const MixName& each) { return each.kind == kind; })
+        ->name;
+}
+
 const char* name_of(SimFault::Kind kind) {
     using Kind = SimFault::Kind;
     switch (kind) {

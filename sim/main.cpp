@@ -1,9 +1,11 @@
 // loyal-sim: runs the production code in a simulated world. Exit 0: every check passed; 1: one failed; 2: bad usage.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <map>
 #include <thread>
@@ -37,7 +39,18 @@ double milliseconds(TimeUs time) {
     return static_cast<double>(time) / 1'000.0;
 }
 
+// An assertion aborts the process. That is a failure of the seed like any other: verdict, replay command and exit 1.
+void report_abort_as_failure(const Arguments& arguments) {
+    static const std::string verdict = fmt::format("FAIL seed {}: EXIT: the process aborted\nreplay: {} --trace\n",
+                                                   arguments.seed, arguments.reduction.command(arguments.seed));
+    std::signal(SIGABRT, [](int) {
+        [[maybe_unused]] const ssize_t written = ::write(STDOUT_FILENO, verdict.data(), verdict.size());
+        ::_exit(1);
+    });
+}
+
 int run(const Arguments& arguments) {
+    report_abort_as_failure(arguments);
     const Scenario scenario = arguments.reduction.apply(arguments.seed);
     // First, so that an assertion leaves the seed on the screen.
     fmt::print("{}", describe(scenario));
@@ -120,10 +133,12 @@ int swarm(Arguments arguments) {
                report.failures.empty() ? "PASS" : "FAIL", report.ran, seconds(),
                static_cast<double>(report.ran) / seconds(), report.failures.size(), summary(report.totals),
                milliseconds(report.totals.recovery_us));
-    const Endurance::Longest& steady = report.totals.steady;
-    fmt::print(
-        "under steady load: at most {:.1f} ms without a vote, {:.1f} ms for a request, {} correct primaries deposed\n",
-        milliseconds(steady.silence), milliseconds(steady.request), steady.deposed);
+    if (const Endurance::Longest& steady = report.totals.steady; options.mix.kind == MixKind::steady) {
+        fmt::print(
+            "under steady load: at most {:.1f} ms without a vote, {:.1f} ms for a request, "
+            "{} correct primaries deposed\n",
+            milliseconds(steady.silence), milliseconds(steady.request), steady.deposed);
+    }
     return report.failures.empty() ? 0 : 1;
 }
 
@@ -166,6 +181,19 @@ void add_mix(CLI::App& app, Arguments& arguments) {
                                                           {"crash-recovery", Failures::crash_recovery},
                                                           {"byzantine", Failures::byzantine}};
     Mix& mix = arguments.reduction.mix;
+    std::vector<std::string> names;
+    names.reserve(mix_names.size());
+    for (const MixName& each : mix_names) {
+        names.emplace_back(each.name);
+    }
+    const auto choose = [&mix](const std::string& name) {
+        for (const MixName& each : mix_names) {
+            mix.kind = each.name == name ? each.kind : mix.kind;
+        }
+    };
+    app.add_option_function<std::string>(
+           "--mix", choose, fmt::format("Family of scenarios: {} (default: ordinary)", fmt::join(names, ", ")))
+        ->check(CLI::IsMember(names).description(""));
     app.add_option("--timing", mix.timing, "Only this timing model: synchronous, partial, asynchronous")
         ->transform(CLI::CheckedTransformer(timings).description(""));
     app.add_option("--failure-model", mix.failures, "Only this failure model: crash-stop, crash-recovery, byzantine")
@@ -237,13 +265,17 @@ int main_of(int argc, char** argv) {
     try {
         app.parse(argc, argv);
         arguments.reduction.keep = parse_keep(arguments.keep);
+        if (const char* option = conflicting_option(arguments.reduction.mix)) {
+            throw CLI::ValidationError("--mix", fmt::format("{} cannot be combined with {}; omit one of them",
+                                                            name_of(arguments.reduction.mix.kind), option));
+        }
     } catch (const CLI::ParseError& error) {
         return app.exit(error) == 0 ? 0 : 2;
     }
     crypto::initialize();
     Mix& mix = arguments.reduction.mix;
-    if (!mix.members_every && !mix.timing && !mix.failures && !mix.uniform && !mix.too_many_traitors &&
-        !mix.disk_faults) {
+    if (mix.kind == MixKind::ordinary && !mix.members_every && !mix.timing && !mix.failures && !mix.uniform &&
+        !mix.too_many_traitors && !mix.disk_faults) {
         mix.members_every = Mix::members_every_default;
     }
     if (run_command->parsed()) {

@@ -167,12 +167,9 @@ void shape_newcomer(Scenario& s, const Mix& mix) {
     s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors;
 }
 
-// As watches. One such seed costs as much as ten others.
-void shape_endurance(Scenario& s, const Mix& mix) {
+void shape_endurance(Scenario& s) {
     Random random(s.seed, endurance_stream);
-    if (s.ending != Ending::recover || mix.uniform || mix.disk_faults || !random.one_in(32)) {
-        return;
-    }
+    (void)random.next();  // the regression seeds of mutants_test.cpp depend on the position in this stream
     s.workload.clients = 2;
     s.workload.outstanding = 4;  // there is always a block under way
     s.workload.greedy = s.fault_model == FaultModel::byzantine && random.one_in(4);
@@ -204,6 +201,22 @@ bool is_of_clocks(const PlannedFault& planned) {
 
 }  // namespace
 
+const char* conflicting_option(const Mix& mix) {
+    if (mix.kind == MixKind::ordinary) {
+        return nullptr;
+    }
+    if (mix.uniform || mix.too_many_traitors) {
+        return mix.uniform ? "--uniform" : "--too-many-traitors";
+    }
+    if (mix.members_every.value_or(0) != 0) {
+        return "--members";
+    }
+    if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
+        return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
+    }
+    return nullptr;
+}
+
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     Scenario scenario;
     scenario.seed = seed;
@@ -216,6 +229,9 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.disk_faults) {  // whoever lost its disk comes back, and everything that can be had is had in the end
         scenario.timing = mix.timing.value_or(timing == Timing::asynchronous ? Timing::partial : timing);
         scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
+    }
+    if (mix.kind == MixKind::steady && scenario.timing == Timing::asynchronous) {
+        scenario.timing = Timing::partial;
     }
     shape_cluster(scenario, shape, mix);
     shape_network(scenario, shape);
@@ -235,7 +251,9 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
         scenario.faults_end_us *= 2;
         return scenario;
     }
-    shape_endurance(scenario, mix);
+    if (mix.kind == MixKind::steady) {
+        shape_endurance(scenario);
+    }
     shape_newcomer(scenario, mix);
     Random random(seed, plan_stream);
     Planner planner(scenario, random, mix.disk_faults ? Theme::disks : mix.uniform ? Theme::everything : theme);
@@ -244,9 +262,10 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     } else {
         planner.write();
     }
-    // Whose clock was ahead stays behind until the others' have caught up: with the liars more than f may be missing.
-    if (std::any_of(scenario.plan.begin(), scenario.plan.end(), is_of_clocks)) {
-        scenario.steady_us = 0;
+    // A replica whose clock was ahead stays silent until the other clocks have caught up. Together with the Byzantine
+    // replicas more than f may then be missing, so the bounds of a steady load do not hold.
+    if (scenario.steady_us != 0) {
+        std::erase_if(scenario.plan, is_of_clocks);
     }
     // With randomness of its own, as watches.
     Random clocks(seed, clocks_stream);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -186,8 +187,24 @@ struct Scenario {
     [[nodiscard]] consensus::Quorum quorum() const { return consensus::Quorum::of(fault_model, n); }
 };
 
+// Which family of scenarios the seeds stand for: `loyal-sim --mix NAME`.
+enum class MixKind : std::uint8_t {
+    ordinary,  // faults of all kinds, then recovery
+    steady,    // the same, followed by seconds of steady load (endurance.h); such a seed costs about thirty others
+};
+struct MixName {
+    MixKind kind;
+    const char* name;
+};
+inline constexpr std::array mix_names{
+    MixName{MixKind::ordinary, "ordinary"},
+    MixName{MixKind::steady, "steady"},
+};
+[[nodiscard]] const char* name_of(MixKind kind);
+
 // What a seed may not choose freely.
 struct Mix {
+    MixKind kind = MixKind::ordinary;
     std::optional<Timing> timing;
     std::optional<Failures> failures;
     // f = 1, the default timers and the same workload for every seed, so that runs can be compared (the matrix).
@@ -203,6 +220,8 @@ struct Mix {
     static constexpr std::uint64_t members_every_default = 17;
 };
 
+// Returns the option of `loyal-sim` that cannot be combined with the kind of this mix, or null.
+[[nodiscard]] const char* conflicting_option(const Mix& mix);
 [[nodiscard]] Scenario make_scenario(std::uint64_t seed, const Mix& mix = {});
 // A few lines for a human.
 [[nodiscard]] std::string describe(const Scenario& scenario);

@@ -34,6 +34,7 @@ Scenario Reduction::apply(std::uint64_t seed) const {
 
 std::string Reduction::command(std::uint64_t seed) const {
     std::string text = fmt::format("loyal-sim run --seed {}", seed);
+    text += mix.kind != MixKind::ordinary ? fmt::format(" --mix {}", name_of(mix.kind)) : "";
     if (keep) {
         text += keep->empty() ? " --keep none" : fmt::format(" --keep {}", fmt::join(*keep, ","));
     }

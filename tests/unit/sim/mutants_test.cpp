@@ -14,6 +14,7 @@ struct Mutant {
     std::string expected;     // part of the reason
     std::uint64_t first = 1;  // where the search begins: at the seed that found it last, if that is far
     bool disk_faults = false;
+    MixKind mix = MixKind::ordinary;
 };
 void PrintTo(const Mutant& mutant, std::ostream* out) {
     *out << mutant.name;
@@ -28,6 +29,7 @@ TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
     options.seeds = 1'000;
     options.jobs = 1;  // the first failing seed is then always the same
     options.failures_max = 1;
+    options.mix.kind = GetParam().mix;
     options.mix.disk_faults = GetParam().disk_faults;
     options.edit = [](Scenario& scenario) {
         scenario.core.rules_off = GetParam().rules_off;
@@ -56,19 +58,28 @@ INSTANTIATE_TEST_SUITE_P(
                       Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
                       Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
                       Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
-                      Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997},
-                      Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 698},
+                      Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
+                      Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 698, false, MixKind::steady},
                       Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 244},
                       Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
                       Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
 
-class FoundSeeds : public ::testing::TestWithParam<std::uint64_t> {};
+struct FoundSeed {
+    std::uint64_t seed = 0;
+    MixKind mix = MixKind::ordinary;
+};
+void PrintTo(const FoundSeed& found, std::ostream* out) {
+    *out << found.seed;
+}
+
+class FoundSeeds : public ::testing::TestWithParam<FoundSeed> {};
 
 TEST_P(FoundSeeds, pass) {
     crypto::initialize();
     SwarmOptions options;
-    options.first = GetParam();
+    options.first = GetParam().seed;
+    options.mix.kind = GetParam().mix;
     options.seeds = 1;
     const SwarmReport report = run_swarm(options);
     EXPECT_EQ(report.ran, 1U);
@@ -76,12 +87,14 @@ TEST_P(FoundSeeds, pass) {
 }
 
 // N10: the leader was more than four windows further before a gap was asked for again.
-INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds, ::testing::Values(2'012'069, 2'030'833));
+INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds,
+                         ::testing::Values(FoundSeed{2'012'069, MixKind::steady},
+                                           FoundSeed{2'030'833, MixKind::steady}));
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
-INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(2'027'867));
+INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
 
 // The simulator's own: a crash that began just before the end of the faults.
-INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(5'677));
+INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'677}));
 
 }  // namespace
 }  // namespace loyal::sim

@@ -158,6 +158,20 @@ TEST(ScenarioTest, synchronous_scenarios_have_faults_of_processes_only) {
     EXPECT_GT(faults, seeds);
 }
 
+TEST(ScenarioTest, only_the_steady_mix_has_a_steady_load) {
+    Mix steady;
+    steady.kind = MixKind::steady;
+    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+        EXPECT_EQ(make_scenario(seed).steady_us, 0U);
+        const Scenario s = make_scenario(seed, steady);
+        EXPECT_GT(s.steady_us, 0U);
+        EXPECT_EQ(s.ending, Ending::recover);
+    }
+    EXPECT_EQ(conflicting_option(steady), nullptr);
+    steady.disk_faults = true;
+    EXPECT_STREQ(conflicting_option(steady), "--disk-faults");
+}
+
 TEST(ScenarioTest, uniform_scenarios_differ_in_their_faults_alone) {
     Mix mix;
     mix.uniform = true;
