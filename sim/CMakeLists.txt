@@ -7,6 +7,7 @@ loyal_library(loyal_reference_model
 # network, clock, disk and signatures; nothing of the real transport.
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/linearizability.cpp checkers/signing_ledger.cpp
+            checkers/validity_checker.cpp
             members/changing_world.cpp members/changing_world_links.cpp members/machine.cpp members/random_changes.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp greedy_client.cpp network.cpp planner.cpp planner_disks.cpp scenario.cpp shrink.cpp
             sim_client.cpp sim_client_model.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp sim_store.cpp sim_watch.cpp swarm.cpp trace.cpp

@@ -128,7 +128,8 @@ class Worker {
         void operator()(std::FILE* file) const { std::fclose(file); }
     };
 
-    [[noreturn]] static void work(const Next& next, bool go_on, int output) {
+    // noexcept: an exception must end the child, not unwind into the caller's copy of the parent's stack.
+    [[noreturn]] static void work(const Next& next, bool go_on, int output) noexcept {
         while (const auto scenario = next()) {
             RunOptions options;
             options.go_on = go_on;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <exception>
 #include <utility>
 
 #include "base/assert.h"
@@ -167,10 +168,19 @@ void World::observe(Observer::Happening what, std::optional<ReplicaId> replica, 
     }
 }
 
+// An exception that leaves production code terminates loyald. The run stops there, because a step was left half done.
+void World::run_events() {
+    try {
+        while (!finished_ && (!failure_ || options_.go_on) && scheduler_.step()) {
+        }
+    } catch (const std::exception& error) {
+        violation(fmt::format("EXIT: uncaught exception: {}", error.what()));
+    }
+}
+
 RunResult World::run() {
     start();
-    while (!finished_ && (!failure_ || options_.go_on) && scheduler_.step()) {
-    }
+    run_events();
     RunResult result;
     if (!failure_ || options_.go_on) {
         check_histories(result.numbers);
@@ -464,9 +474,20 @@ void World::check_histories(RunNumbers& numbers) {
 
 // ---- What replicas report
 
+// Takes the node's last reading: reading the clock itself would advance its slewing, and so change the run.
+void World::note_clock(const SimReplica& replica) {
+    if (replica.up()) {
+        validity_.clock_read(replica.node().standing().wall_ms);
+    }
+}
+
 void World::on_durable(ReplicaId replica, const std::vector<consensus::Persist>& group) {
     for (const consensus::Persist& persist : group) {
         ledgers_[replica.value].durable(persist.records);
+        if (is_correct(replica)) {
+            note_clock(*replicas_[replica.value]);
+            validity_.durable(replica.value, persist.records);
+        }
         for (const consensus::LogRecord& record : persist.records) {
             if (const auto* state = std::get_if<consensus::VotingState>(&record)) {
                 crash_if_entering(replica, *state);
@@ -504,6 +525,9 @@ void World::on_executed(ReplicaId replica, const consensus::Block& block, const 
     if (auto finding = chain_.executed(replica, block, result)) {
         violation(*finding);
     } else if (chain_.height() > known) {
+        if (finding = validity_.committed(membership_, block, result.digest); finding) {
+            violation(*finding);
+        }
         endurance_.committed(block, scheduler_.now());
         if (finding = changes_.committed(result, chain_.model()); finding) {
             violation(*finding);
@@ -606,6 +630,7 @@ void World::on_step(ReplicaId replica, const consensus::Stance& status) {
         endurance_.entered(status.entered, scheduler_.now());
     }
     if (is_correct(replica)) {
+        note_clock(*replicas_[replica.value]);
         check_bounds(replica, status);
     }
 }
@@ -638,7 +663,8 @@ void World::on_accused(ReplicaId by, const consensus::Accuse& evidence) {
                               proven.error().message));
     }
     const bool is_excused = ever_deceived_.contains(evidence.evidence.culprit.value);
-    if (is_correct(evidence.evidence.culprit) && is_correct(by) && !is_excused) {
+    // A valid proof convinces everybody, also when a Byzantine replica put it together.
+    if (is_correct(evidence.evidence.culprit) && (is_correct(by) || proven) && !is_excused) {
         violation(fmt::format("replica {} convicts correct replica {} of {}", by.value, evidence.evidence.culprit.value,
                               consensus::name_of(evidence.evidence.kind)));
     }

@@ -14,6 +14,7 @@
 #include "sim/adversary.h"
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/signing_ledger.h"
+#include "sim/checkers/validity_checker.h"
 #include "sim/endurance.h"
 #include "sim/greedy_client.h"
 #include "sim/network.h"
@@ -114,6 +115,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     // world.cpp: the run
     void make_members();
     void start();
+    void run_events();
     void end_faults();
     void recover();
     void read_back();
@@ -138,6 +140,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     [[nodiscard]] std::string lagging() const;
     [[nodiscard]] CostsSeen costs() const;
     void check_leases();
+    void note_clock(const SimReplica& replica);
     void observe(Observer::Happening what, std::optional<consensus::ReplicaId> replica, const std::string& text);
 
     // world_faults.cpp
@@ -211,6 +214,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     std::unique_ptr<HeaderTree> tree_;
     ChainChecker chain_;
     ChangeLedger changes_;
+    ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
     Endurance endurance_;
     struct LoneClock {
         consensus::ReplicaId replica;

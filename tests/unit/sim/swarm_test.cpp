@@ -68,6 +68,23 @@ TEST_F(SwarmTest, a_run_that_aborts_is_a_failure_and_the_others_go_on) {
         << report.failures.front().reason;
 }
 
+TEST_F(SwarmTest, an_exception_in_a_worker_is_a_failure_of_its_seed) {
+    SwarmOptions options;
+    options.seeds = 3;
+    options.edit = [](Scenario& scenario) {
+        if (scenario.seed == 2) {
+            throw std::out_of_range("seed two is unlucky");
+        }
+        scenario.workload.operations = 1;
+    };
+    const SwarmReport report = run_swarm(options);
+    EXPECT_EQ(report.ran, 3U);
+    ASSERT_EQ(report.failures.size(), 1U);
+    EXPECT_EQ(report.failures.front().seed, 2U);
+    EXPECT_NE(report.failures.front().reason.find("seed two is unlucky"), std::string::npos)
+        << report.failures.front().reason;
+}
+
 TEST_F(SwarmTest, stops_after_enough_failures) {
     SwarmOptions options;
     options.seeds = 100'000;

@@ -136,6 +136,19 @@ TEST_F(WorldTest, a_cluster_that_cannot_recover_is_reported) {
     EXPECT_NE(result.failure.find("LIVENESS"), std::string::npos) << result.failure;
 }
 
+TEST_F(WorldTest, an_exception_within_a_step_fails_the_run) {
+    struct Thrower final : Observer {
+        void executed(consensus::ReplicaId, consensus::Height, const crypto::Digest&) override {
+            throw std::out_of_range("no such voter");
+        }
+    } thrower;
+    RunOptions options;
+    options.observer = &thrower;
+    const RunResult result = run_scenario(quiet(consensus::FaultModel::byzantine, 4), options);
+    EXPECT_NE(result.failure.find("EXIT: uncaught exception: no such voter"), std::string::npos) << result.failure;
+    EXPECT_EQ(result.numbers.unsafe, 1U);
+}
+
 // Counts what it is told.
 class Spectator final : public Observer {
  public:

@@ -1,0 +1,116 @@
+#include "sim/checkers/validity_checker.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+namespace loyal::sim {
+
+void ValidityChecker::durable(std::size_t replica, const std::vector<consensus::LogRecord>& records) {
+    ReplicaLog& log = logs_[replica];
+    for (const consensus::LogRecord& record : records) {
+        if (const auto* stored = std::get_if<consensus::BlockRecord>(&record)) {
+            const consensus::Header& header = stored->block->header;
+            blocks_.try_emplace(stored->block->id, Stored{header.view, header.parent, stored->block->signature});
+        } else if (const auto* entered = std::get_if<consensus::NewViewRecord>(&record)) {
+            log.bases[entered->message.view] = entered->message.base.block.height;
+        } else if (const auto* commit = std::get_if<consensus::CommitRecord>(&record)) {
+            log.committed = std::max(log.committed, commit->block.height);
+        }
+    }
+    // A replica that accepts a block and enters the next view in one batch names that block in its VIEW-CHANGE only.
+    for (const consensus::LogRecord& record : records) {
+        if (const auto* voting = std::get_if<consensus::VotingState>(&record)) {
+            accept(log, voting->prep);
+        } else if (const auto* change = std::get_if<consensus::ViewChangeRecord>(&record)) {
+            accept(log, change->message.last_prep);
+        }
+    }
+}
+
+// Marks the blocks of the head's view that lie above that view's base and above what the replica knew to be committed.
+void ValidityChecker::accept(const ReplicaLog& log, const consensus::Prepared& head) {
+    const auto base = log.bases.find(head.view);
+    if (base == log.bases.end() && !consensus::opens_epoch(head.view)) {
+        return;
+    }
+    const consensus::Height floor = base == log.bases.end() ? log.committed : std::max(log.committed, base->second);
+    for (consensus::BlockRef at = head.block; at.height > floor;) {
+        const auto found = blocks_.find(at.id);
+        if (found == blocks_.end() || found->second.view != head.view) {
+            return;
+        }
+        found->second.accepted = true;
+        at = {at.height.minus(1), found->second.parent};
+    }
+}
+
+Finding ValidityChecker::committed(const consensus::Membership& membership, const consensus::Block& block,
+                                   const crypto::Digest& digest) {
+    const auto stored = blocks_.find(block.id);
+    const char* violated = stored == blocks_.end() || !stored->second.accepted
+                               ? "no correct replica accepted it as a proposal"
+                               : check_content(membership, block);
+    violated = violated != nullptr ? violated : check_position(membership, block.header);
+    parent_ = block.header;
+    digests_.push_back(digest);
+    if (violated == nullptr) {
+        return {};
+    }
+    return fmt::format("VALIDITY: block {} of view {} was committed at height {}, but {} (N3)", block.id.short_hex(),
+                       block.header.view.value, block.header.height.value, violated);
+}
+
+const char* ValidityChecker::check_content(const consensus::Membership& membership,
+                                           const consensus::Block& block) const {
+    const consensus::Header& header = block.header;
+    const auto is_signed = [&](const crypto::PublicKey& key, consensus::SignDomain domain, const crypto::Digest& what,
+                               const crypto::Signature& signature) {
+        return membership.fault_model == consensus::FaultModel::crash ||
+               signatures_.verify(key, consensus::signed_bytes(membership.context, domain, what.view()), signature);
+    };
+    const bool is_last = (header.flags & consensus::flag_last) != 0;
+    const bool is_bound = is_last ? block.body->empty() : consensus::body_root_of(*block.body) == header.body_root;
+    if (block.id != consensus::header_id(membership.context, header) || !is_bound ||
+        block.body->size() != header.body_bytes || block.envelopes.size() != header.envelopes ||
+        block.envelopes.empty() != ((header.flags & consensus::flag_empty) != 0)) {
+        return "its body does not match its header";
+    }
+    const crypto::PublicKey& primary =
+        membership.replicas.at(consensus::leader_of(header.view, membership.replicas.size()).value);
+    if (!is_signed(primary, consensus::SignDomain::propose, block.id, blocks_.at(block.id).signature)) {
+        return "the primary of its view did not sign it";
+    }
+    std::set<crypto::Digest> seen;
+    for (const consensus::Envelope& envelope : block.envelopes) {
+        if (!is_signed(envelope.key, consensus::SignDomain::submit, envelope.digest, envelope.signature)) {
+            return "it holds an envelope that its client did not sign";
+        }
+        if (!seen.insert(envelope.digest).second && header.execution_rules >= 1) {
+            return "it holds an envelope twice";
+        }
+    }
+    return nullptr;
+}
+
+const char* ValidityChecker::check_position(const consensus::Membership& membership,
+                                            const consensus::Header& header) const {
+    if (header.view < parent_.view || header.execution_rules < parent_.execution_rules) {
+        return "its view or its execution rules are older than its parent's";
+    }
+    const consensus::Height executed = header.height.minus(membership.window);
+    if (header.executed != executed || (executed.value > 0 && header.executed_digest != digests_.at(executed.value))) {
+        return "it does not name the state one window below it";
+    }
+    const consensus::CheckpointGrid grid = membership.grid();
+    const consensus::Height checkpoint = grid.has(header.height) ? grid.before(header.height) : consensus::Height();
+    if (header.checkpoint != checkpoint || (checkpoint.value == 0 && !header.checkpoint_root.is_zero())) {
+        return "it names the wrong checkpoint";
+    }
+    if (header.hlc.packed != parent_.hlc.packed + 1 && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
+        return "its timestamp is ahead of every correct replica's clock";
+    }
+    return nullptr;
+}
+
+}  // namespace loyal::sim

@@ -1,0 +1,119 @@
+#include "sim/checkers/validity_checker.h"
+
+#include <gmock/gmock.h>
+
+#include "crypto/identity.h"
+#include "sim/sim_signer.h"
+
+namespace loyal::sim {
+namespace {
+
+class ValidityCheckerTest : public ::testing::Test {
+ protected:
+    using Edit = std::function<void(consensus::Header&)>;
+
+    ValidityCheckerTest() {
+        crypto::initialize();
+        signatures_.learn(client_);
+        signatures_.learn(primary_);
+        membership_.replicas = {primary_.public_key(), primary_.public_key(), client_.public_key()};
+        membership_.window = 1;
+        checker_.clock_read(1'000);
+    }
+    [[nodiscard]] consensus::Envelope envelope(const crypto::Signer* signer) const {
+        const consensus::EnvelopeContent content{client_.public_key(), {}, consensus::Seq(1), 1, {}, {}, {}};
+        return consensus::parse_envelope(std::make_shared<const Bytes>(make_envelope(content, {}, {}, signer))).value();
+    }
+    // A valid successor of the last committed block, before `edit`.
+    [[nodiscard]] consensus::BlockPtr block(const std::vector<consensus::Envelope>& envelopes, const Edit& edit = {}) {
+        auto made = std::make_shared<consensus::Block>();
+        made->body = std::make_shared<const Bytes>(consensus::make_body(envelopes));
+        made->envelopes = envelopes;
+        consensus::Header& header = made->header;
+        header.view = view_;
+        header.height = head_.height.next();
+        header.parent = head_.id;
+        header.body_root = consensus::body_root_of(*made->body);
+        header.body_bytes = static_cast<std::uint32_t>(made->body->size());
+        header.envelopes = static_cast<std::uint32_t>(envelopes.size());
+        header.hlc = consensus::Hlc(1'000 + head_.height.value, 0);
+        header.executed = head_.height;
+        header.executed_digest = head_.id;  // commit() passes a block's id as the digest of its state
+        header.execution_rules = 2;
+        if (edit) {
+            edit(header);
+        }
+        made->id = consensus::header_id({}, header);
+        made->signature = primary_.sign(signed_bytes({}, consensus::SignDomain::propose, made->id.view()));
+        return made;
+    }
+    void enter(std::uint64_t view, const consensus::BlockRef& base) {
+        consensus::NewView message;
+        message.view = view_ = consensus::View(view);
+        message.base.block = base;
+        checker_.durable(0, {consensus::NewViewRecord{message}});
+    }
+    void vote_for(const consensus::BlockPtr& voted) {
+        consensus::VotingState voting;
+        voting.prep = {view_, voted->ref()};
+        checker_.durable(0, {consensus::BlockRecord{voted}, voting});
+    }
+    [[nodiscard]] std::string commit(const consensus::BlockPtr& committed) {
+        head_ = committed->ref();
+        return checker_.committed(membership_, *committed, committed->id).value_or("");
+    }
+    [[nodiscard]] std::string vote_and_commit(const consensus::BlockPtr& proposed) {
+        vote_for(proposed);
+        return commit(proposed);
+    }
+
+    SimSigner client_{1}, primary_{2};  // the latter leads views 0 and 1
+    SimVerifier signatures_;
+    consensus::Membership membership_;
+    ValidityChecker checker_{signatures_, 250};
+    consensus::View view_;
+    consensus::BlockRef head_;
+};
+
+TEST_F(ValidityCheckerTest, an_accepted_proposal_may_be_committed_in_a_later_view) {
+    const auto first = block({envelope(&client_)});
+    vote_for(first);
+    enter(1, first->ref());
+    EXPECT_EQ(vote_and_commit(first), "");
+    EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
+}
+
+TEST_F(ValidityCheckerTest, a_vote_for_the_base_of_a_view_is_not_an_acceptance) {
+    const auto planted = block({envelope(&client_)}, [](auto& header) { header.view = consensus::View(1); });
+    enter(1, planted->ref());
+    EXPECT_THAT(vote_and_commit(planted), testing::HasSubstr("no correct replica accepted it"));
+}
+
+TEST_F(ValidityCheckerTest, a_block_that_was_fetched_as_committed_is_not_accepted) {
+    const auto fetched = block({envelope(&client_)});
+    checker_.durable(0, {consensus::CommitRecord{fetched->ref(), {}}});
+    EXPECT_THAT(vote_and_commit(fetched), testing::HasSubstr("no correct replica accepted it"));
+}
+
+TEST_F(ValidityCheckerTest, envelopes_are_checked_again) {
+    EXPECT_THAT(vote_and_commit(block({envelope(nullptr)})), testing::HasSubstr("did not sign"));
+    EXPECT_THAT(vote_and_commit(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
+}
+
+TEST_F(ValidityCheckerTest, headers_are_checked_again) {
+    EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
+    const std::vector<std::pair<const char*, Edit>> defects{
+        {"body", [](auto& header) { ++header.body_bytes; }},
+        {"execution rules", [](auto& header) { header.execution_rules = 1; }},
+        {"the state", [](auto& header) { header.executed_digest = {}; }},
+        {"checkpoint", [](auto& header) { header.checkpoint = consensus::Height(1); }},
+        {"timestamp", [](auto& header) { header.hlc = consensus::Hlc(1'251, 0); }}};
+    for (const auto& [expected, edit] : defects) {
+        EXPECT_THAT(vote_and_commit(block({envelope(&client_)}, edit)), testing::HasSubstr(expected));
+    }
+    enter(2, head_);
+    EXPECT_THAT(vote_and_commit(block({envelope(&client_)})), testing::HasSubstr("primary of its view did not sign"));
+}
+
+}  // namespace
+}  // namespace loyal::sim
