@@ -7,11 +7,12 @@ loyal_library(loyal_reference_model
 # network, clock, disk and signatures; nothing of the real transport.
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/linearizability.cpp checkers/signing_ledger.cpp
-            checkers/validity_checker.cpp
+            checkers/store_model.cpp checkers/validity_checker.cpp view_change_checker.cpp
             members/changing_world.cpp members/changing_world_links.cpp members/machine.cpp members/random_changes.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp greedy_client.cpp network.cpp planner.cpp planner_disks.cpp scenario.cpp shrink.cpp
             sim_client.cpp sim_client_model.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp sim_store.cpp sim_watch.cpp swarm.cpp trace.cpp
             world.cpp world_faults.cpp world_messages.cpp sim_client_errands.cpp witness.cpp world_cues.cpp
+            hostile_client.cpp operation_source.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
     PRIVATE fmt::fmt)
 

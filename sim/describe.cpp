@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "kvstore/operation/rights.h"
 #include "sim/scenario.h"
 
 namespace loyal::sim {
@@ -51,6 +52,9 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::diverge: return "diverge";
         case Kind::crash_entering: return "crash entering";
         case Kind::cut_client: return "cut client";
+        case Kind::hostile_episode: return "hostile episode";
+        case Kind::remove_hostile: return "the hostile client is removed";
+        case Kind::upgrade: return "upgrade";
         case Kind::heal_clients: return "heal clients";
         case Kind::cue: return "cue";
     }
@@ -112,10 +116,13 @@ std::string text_of(const SimFault& fault) {
             return text + (fault.arg != 0 ? fmt::format(" {} from {{{:b}}}", fault.a, fault.mask)
                                           : fmt::format(" {} from {}", fault.a, fault.b));
         case Kind::begin_anew: return text + fmt::format(" {} ms later", fault.arg);
+        case Kind::hostile_episode: return text + fmt::format(" {}, at most {} envelopes", fault.a, fault.arg);
+        case Kind::remove_hostile:
         case Kind::set_time:
         case Kind::cue:
         case Kind::heal_clients: return text;
         case Kind::forget_clock:
+        case Kind::upgrade:
         case Kind::crash_in_sync:
         case Kind::crash_for_good:
         case Kind::diverge: break;
@@ -146,6 +153,16 @@ std::string describe(const Scenario& s) {
         s.disk.sync_min_us + s.disk.sync_spread_us, s.disk.write_back_us / ms, s.workload.clients,
         s.workload.shared_key ? " (two share a key)" : "", s.workload.operations, s.workload.outstanding,
         s.workload.watches, s.workload.keys, s.workload.mix.txns, s.workload.mix.leases, s.workload.timeout_ms);
+    if (s.workload.mix.any != 0) {
+        text += fmt::format("  model      {} % any operation or query, {} % administration of clients\n",
+                            s.workload.mix.any, s.workload.mix.administration);
+    }
+    if (const auto rights = s.workload.guest_rights) {
+        text += fmt::format("  guests     {}\n", (*rights & kvstore::right_write) != 0 ? "may write" : "read-only");
+    }
+    if (s.core.execution_rules != consensus::execution_rules_newest) {
+        text += fmt::format("  release    replicas know execution rules {} at first\n", s.core.execution_rules);
+    }
     if (!s.traitors.empty()) {
         text += fmt::format("  traitors   {}\n", fmt::join(s.traitors, ", "));
     }

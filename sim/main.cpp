@@ -205,6 +205,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_option(
         "--members", mix.members_every,
         "Members change in one of so many seeds; 0: never (default: 17, unless another option here chooses the runs)");
+    app.add_flag("--basic", mix.basic,
+                 "No hostile client, old release or operations beyond the basic workload, as in directed tests");
     app.add_flag("--disk-faults", mix.disk_faults,
                  "In every run disks fail one operation in ten, rot, vanish or come back from the past");
 }

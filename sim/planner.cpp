@@ -339,6 +339,32 @@ void Planner::misset_clocks() {
     sort_plan();
 }
 
+void Planner::add_hostile_client(std::size_t episodes, std::uint64_t envelopes_max) {
+    constexpr std::uint64_t few_envelopes = 8;
+    const TimeUs begin = 20 * ms;  // every replica has started
+    for (std::uint16_t number = 0; number < episodes; ++number) {
+        SimFault episode{SimFault::Kind::hostile_episode, number};
+        episode.arg = static_cast<std::int64_t>(random_.one_in(5) ? envelopes_max : few_envelopes);
+        add(random_.between(begin, s_.faults_end_us), episode);
+    }
+    if (random_.one_in(3)) {  // often in the middle of an episode
+        const TimeUs near = s_.plan.empty() ? begin : s_.plan.back().at;
+        add(near + random_.below(60 * ms), SimFault{SimFault::Kind::remove_hostile});
+    }
+    sort_plan();
+}
+
+void Planner::upgrade_replicas() {
+    const std::size_t upgraded = random_.one_in(5) ? random_.below(s_.n) : s_.n;
+    const std::uint16_t first = any();
+    TimeUs now = random_.between(50, s_.faults_end_us / ms / 4) * ms;
+    for (std::size_t i = 0; i < upgraded; ++i) {
+        add(now, SimFault{SimFault::Kind::upgrade, static_cast<std::uint16_t>((first + i) % s_.n)});
+        now += random_.below(s_.faults_end_us / 2 / s_.n);
+    }
+    sort_plan();
+}
+
 void Planner::disk(TimeUs now) {
     using Kind = SimFault::Kind;
     const std::uint16_t victim = any();

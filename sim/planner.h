@@ -20,6 +20,10 @@ class Planner {
     void write();
     // After write(): all machines' clocks are wrong alike, and are put right before or while replicas start again.
     void misset_clocks();
+    // After write(): `episodes` of the hostile client with at most `envelopes_max` envelopes each.
+    void add_hostile_client(std::size_t episodes, std::uint64_t envelopes_max);
+    // After write(): a rolling upgrade, which may stop half-way.
+    void upgrade_replicas();
     // Instead of write(): as many traitors as can break the cluster, who work together (Mix::too_many_traitors).
     void write_betrayal();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kvstore/operation/rights.h"
 #include "sim/planner.h"
 #include "sim/random.h"
 
@@ -19,7 +20,10 @@ enum Stream : std::uint64_t {
     model_shape_stream = 5,
     clocks_stream = 6,
     endurance_stream = 7,
-    newcomer_stream = 8
+    newcomer_stream = 8,
+    hostile_stream = 9,
+    operations_stream = 31,
+    release_stream = 32
 };
 
 constexpr std::array<Timing, 8> timings{Timing::partial,     Timing::partial,     Timing::partial,
@@ -185,6 +189,53 @@ void shape_endurance(Scenario& s) {
     }
 }
 
+// The following three have their own random streams too, and come after the plan is written.
+void add_hostile_client(Scenario& s, const Mix& mix) {
+    Random random(s.seed, hostile_stream);
+    const bool is_the_point = mix.kind == MixKind::hostile_client;
+    if (!random.one_in(10) && !is_the_point) {
+        return;
+    }
+    s.workload.guest_rights = random.one_in(2) ? kvstore::right_read : kvstore::right_read | kvstore::right_write;
+    if (random.one_in(4)) {
+        s.core.pool_bytes_of_client = random.between(1, 16) * 1'024;
+    }
+    std::size_t episodes = is_the_point ? random.between(4, 16) : random.between(1, 4);
+    std::uint64_t envelopes_max = is_the_point ? 100 : 24;
+    // The slow-primary guard (T3) compares three windows of two seconds with the rates of earlier primaries.
+    if (is_the_point && s.plan.empty() && random.one_in(16)) {
+        s.faults_end_us = 14 * second;
+        s.core.tenure_ms = consensus::Options().tenure_ms;
+        s.core.tenure_blocks = random.between(200, 600);
+        episodes = 40;
+        envelopes_max = 800;
+    }
+    Planner(s, random, Theme::calm).add_hostile_client(episodes, envelopes_max);
+}
+
+void add_all_operations(Scenario& s) {
+    Random random(s.seed, operations_stream);
+    if (!random.one_in(3)) {
+        return;
+    }
+    s.workload.mix.any = 50;
+    if (random.one_in(2)) {
+        s.workload.mix.administration = 60;
+        s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
+    }
+}
+
+void begin_with_old_release(Scenario& s) {
+    Random random(s.seed, release_stream);
+    if (!random.one_in(8)) {
+        return;
+    }
+    s.core.execution_rules = static_cast<std::uint8_t>(random.below(consensus::execution_rules_newest));
+    if (s.failures != Failures::crash_stop) {
+        Planner(s, random, Theme::calm).upgrade_replicas();
+    }
+}
+
 void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     if (s.timing == Timing::asynchronous) {
         const bool starve = random.one_in(2);
@@ -211,6 +262,9 @@ const char* conflicting_option(const Mix& mix) {
     if (mix.members_every.value_or(0) != 0) {
         return "--members";
     }
+    if (mix.kind == MixKind::hostile_client && mix.basic) {
+        return "--basic";
+    }
     if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
         return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
     }
@@ -220,15 +274,20 @@ const char* conflicting_option(const Mix& mix) {
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     Scenario scenario;
     scenario.seed = seed;
+    scenario.judges_view_changes = !mix.basic;
     Random shape(seed, shape_stream);
     const Timing timing = shape.pick(timings);
     const Failures failures = shape.pick(failure_models);
-    const Theme theme = pick_theme(shape);
+    Theme theme = pick_theme(shape);
     scenario.timing = mix.timing.value_or(mix.too_many_traitors ? Timing::partial : timing);
     scenario.failures = mix.failures.value_or(failures);
     if (mix.disk_faults) {  // whoever lost its disk comes back, and everything that can be had is had in the end
         scenario.timing = mix.timing.value_or(timing == Timing::asynchronous ? Timing::partial : timing);
         scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
+    }
+    if (mix.kind == MixKind::hostile_client) {  // mostly where every view change can be judged
+        scenario.timing = mix.timing.value_or(shape.one_in(5) ? Timing::partial : Timing::synchronous);
+        theme = shape.one_in(2) ? Theme::calm : theme;
     }
     if (mix.kind == MixKind::steady && scenario.timing == Timing::asynchronous) {
         scenario.timing = Timing::partial;
@@ -272,6 +331,11 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     const bool may_start_again = scenario.timing == Timing::partial && scenario.failures != Failures::crash_stop;
     if (may_start_again && !mix.uniform && !mix.disk_faults && !mix.too_many_traitors && clocks.one_in(6)) {
         Planner(scenario, clocks, theme).misset_clocks();
+    }
+    if (mix.kind != MixKind::steady && !mix.basic && !mix.uniform && !mix.too_many_traitors) {
+        add_hostile_client(scenario, mix);
+        add_all_operations(scenario);
+        begin_with_old_release(scenario);
     }
     return scenario;
 }

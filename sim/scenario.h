@@ -61,8 +61,11 @@ struct SimFault {
         bad_disk,  // each operation of `a`'s disk fails or rots with `arg` ppm, as the bits of `mask` say; 0: no more
         rot,       // one record of a part of `a`'s disk, now; `b` 0: a bit of it flips, 1: it is found no more
         diverge,   // a value in `a`'s state changes as if it had been written so (bad memory)
-        crash_entering,  // each of `mask` dies when it has entered its next view, and is back after `arg` ms
-        cut_client,      // client `a` loses its link to replica `b` until heal_clients; `arg` 1: to all of `mask`
+        crash_entering,   // each of `mask` dies when it has entered its next view, and is back after `arg` ms
+        cut_client,       // client `a` loses its link to replica `b` until heal_clients; `arg` 1: to all of `mask`
+        hostile_episode,  // number `a` begins, with at most `arg` envelopes (hostile_client.h)
+        remove_hostile,   // the operator removes the hostile client
+        upgrade,          // `a` restarts as a release that knows the newest execution rules
         heal_clients,
         cue,  // number `arg` of Scenario::cues
     };
@@ -105,6 +108,8 @@ struct OperationMix {
     std::uint32_t ordered_one_in = 8;  // reads that take their place among the writes; 0: none
     // Percent of all operations, drawn before the others; leases and locks are on keys of their own.
     std::uint32_t txns = 0, leases = 0;
+    // Likewise: any operation or query of the data model (operation_source.h), and the operator's own operations.
+    std::uint32_t any = 0, administration = 0;
 };
 inline constexpr const char* newcomer_name = "newcomer";
 
@@ -130,6 +135,8 @@ struct WorkloadShape {
     std::uint64_t retry_ms = 100;
     // Besides, once the faults are over: one that means no good (greedy_client.h).
     bool greedy = false;
+    // If set, the guests of operation_source.h exist with these permissions, and the first client is an operator.
+    std::optional<std::uint8_t> guest_rights;
 
     [[nodiscard]] std::string key(std::size_t number) const {
         const std::string digits = std::to_string(number);
@@ -181,6 +188,7 @@ struct Scenario {
     TimeUs cut_off_us = 0;                // for so long of it a correct backup hears nobody
     std::uint32_t codec_ppm = 1'000'000;  // so many messages go through encode, decode and all signature checks
     std::size_t changes_of_members = 0;   // such a run has no plan: it draws faults for whoever is a member then
+    bool judges_view_changes = false;     // its timers are known to fit a good network (view_change_checker.h)
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
@@ -191,6 +199,7 @@ struct Scenario {
 enum class MixKind : std::uint8_t {
     ordinary,  // faults of all kinds, then recovery
     steady,    // the same, followed by seconds of steady load (endurance.h); such a seed costs about thirty others
+    hostile_client,  // many episodes of a hostile client, mostly on a good network (hostile_client.h)
 };
 struct MixName {
     MixKind kind;
@@ -199,6 +208,7 @@ struct MixName {
 inline constexpr std::array mix_names{
     MixName{MixKind::ordinary, "ordinary"},
     MixName{MixKind::steady, "steady"},
+    MixName{MixKind::hostile_client, "hostile-client"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 
@@ -214,6 +224,9 @@ struct Mix {
     bool too_many_traitors = false;
     // Every seed has replicas, at most f with the traitors, whose disks fail, rot, vanish or come back from the past.
     bool disk_faults = false;
+    // No hostile client, no operations beyond the basic workload, no old release, and view changes are not judged: for
+    // tests that edit a seed's scenario or depend on its exact schedule.
+    bool basic = false;
     std::optional<std::size_t> watches;  // of each client
     // In one of so many seeds members, keys and settings change among the faults (sim/members/).
     std::optional<std::uint64_t> members_every = {};

@@ -24,6 +24,8 @@ Scenario Reduction::apply(std::uint64_t seed) const {
     scenario.workload.clients = clients.value_or(scenario.workload.clients);
     scenario.workload.operations = operations.value_or(scenario.workload.operations);
     scenario.workload.outstanding = outstanding.value_or(scenario.workload.outstanding);
+    // The newcomer needs another client, with another key, to give it its permissions.
+    scenario.workload.newcomer &= scenario.workload.clients > (scenario.workload.shared_key ? 2U : 1U);
     if (calm_network) {
         scenario.quality = scenario.calm;
     }
@@ -56,6 +58,7 @@ std::string Reduction::command(std::uint64_t seed) const {
     }
     text += mix.uniform ? " --uniform" : "";
     text += mix.too_many_traitors ? " --too-many-traitors" : "";
+    text += mix.basic ? " --basic" : "";
     text += mix.disk_faults ? " --disk-faults" : "";
     text += mix.members_every && *mix.members_every != Mix::members_every_default
                 ? fmt::format(" --members {}", *mix.members_every)

@@ -72,6 +72,11 @@ void SimClient::admit_newcomer() {
     });
 }
 
+void SimClient::submit(Operation operation, client::OnWrite done) {
+    session_->write(std::move(operation), context_.scheduler.now_ms(), std::move(done), {.timeout_ms = UINT64_MAX});
+    pump();
+}
+
 void SimClient::admitted() {
     may_ask_ = true;
     issue();
@@ -242,6 +247,9 @@ void SimClient::issue_one(bool last) {
     Call call = begin(last);
     const Bytes key = bytes_of(call.key);
     const OperationMix& mix = context_.scenario.workload.mix;
+    if (mix.any > 0 && random_.below(100) < mix.any) {
+        return issue_any(std::move(call));
+    }
     if (mix.txns + mix.leases > 0) {
         const std::uint64_t kind = random_.below(100);
         if (kind < mix.txns) {
@@ -353,7 +361,7 @@ void SimClient::ended(const Call& call, bool success, const char* what) {
 
 void SimClient::report(const Call& call, OperationSeen::Status status, bool applied) {
     Observer* observer = context_.world.observer();
-    if (observer == nullptr || call.is_range || call.reads_back || call.on_leases) {
+    if (observer == nullptr || call.is_range || call.reads_back || call.model_only) {
         return;
     }
     OperationSeen seen;
@@ -368,7 +376,7 @@ void SimClient::report(const Call& call, OperationSeen::Status status, bool appl
 }
 
 void SimClient::record(const Call& call, bool known, bool applied) {
-    if (call.on_leases) {
+    if (call.model_only) {
         return;
     }
     RegisterOp op = call.op;

@@ -62,6 +62,8 @@ class SimClient {
     void disconnected(consensus::ReplicaId replica);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message);
     void tick();
+    // An operation outside the workload, without a timeout. The chain checker still judges its execution.
+    void submit(kvstore::Operation operation, client::OnWrite done);
     void run_errand(const Errand& errand);
     // It has rights from now on (WorkloadShape::newcomer).
     void admitted();
@@ -98,7 +100,7 @@ class SimClient {
         RegisterOp op;
         std::string key;
         std::optional<std::pair<std::string, std::string>> also_puts;  // of a transaction that succeeds: key and value
-        bool on_leases = false;  // on keys that end by themselves: judged by the chain checker alone
+        bool model_only = false;  // not on a register with a history: judged by the chain checker alone
         bool is_range = false;
         bool last = false;  // of the last phase
         bool reads_back = false;
@@ -115,6 +117,8 @@ class SimClient {
     void issue_read(Call call, std::uint64_t draw);
     void issue_txn(Call call);
     void issue_lease(Call call);
+    void issue_any(Call call);
+    void ask(Call call, const kvstore::Query& query);
     [[nodiscard]] kvstore::LeaseId some_lease();
     void learn_lease(const kvstore::Operation& operation, const kvstore::Outcome& outcome);
     void read_back_next();

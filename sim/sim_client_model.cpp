@@ -1,6 +1,10 @@
-// What a client asks of the rest of the data model: transactions, leases, locks.
+// What a client asks of the rest of the data model: transactions, leases, locks, the past, clients.
+#include <fmt/format.h>
+
 #include <iterator>
 
+#include "sim/clock.h"
+#include "sim/operation_source.h"
 #include "sim/sim_client.h"
 
 namespace loyal::sim {
@@ -56,7 +60,7 @@ LeaseId SimClient::some_lease() {
 }
 
 void SimClient::issue_lease(Call call) {
-    call.on_leases = true;
+    call.model_only = true;
     call.op.kind = Kind::put;
     const std::uint64_t ttl_ms = random_.between(1'000, 3'000);
     kvstore::Put put{leased_key(random_.below(leased_keys)), bytes_of(new_value())};
@@ -78,6 +82,51 @@ void SimClient::issue_lease(Call call) {
         default: put.ttl_ms = ttl_ms; break;
     }
     write(std::move(call), std::move(put));
+}
+
+void SimClient::issue_any(Call call) {
+    call.model_only = true;
+    call.op.kind = Kind::put;
+    call.key = "m";
+    const OperationSource::Present present{context_.world.chain().model().revision(),
+                                           SimClock::epoch_ms + context_.scheduler.now_ms()};
+    OperationSource source(random_, call.key, present, false);
+    const bool administers = index_ == 0 && random_.below(100) < context_.scenario.workload.mix.administration;
+    kvstore::Operation operation = administers         ? source.administration()
+                                   : random_.one_in(3) ? kvstore::to_operation(source.query())
+                                                       : source.write();
+    if (kvstore::is_query(operation)) {
+        return ask(std::move(call), kvstore::to_query(operation));
+    }
+    write(std::move(call), std::move(operation));
+}
+
+void SimClient::ask(Call call, const kvstore::Query& query) {
+    open_[calls_] = {call.begun, call.op.who + " (query)"};
+    context_.trace.event("query", index_, calls_, query.index());
+    const auto done = [this, number = calls_, call, query](const client::ReadResult& result) {
+        if (abandoned_) {
+            return;
+        }
+        open_.erase(number);
+        context_.trace.event("return", index_, static_cast<std::uint64_t>(result.status), result.revision.value);
+        if (result.denied) {
+            context_.world.violation(fmt::format("client {} was denied a query: {}", index_, result.why));
+        }
+        if (!result.ok && (result.status == kvstore::Status::ok || !ChainChecker::took_part(result.status))) {
+            ++counters_.reads_failed;
+            return ended(call, false, "query failed");
+        }
+        ++counters_.done;
+        if (auto finding = context_.world.chain().query_returned(call.mark, query, {result.status, result.result})) {
+            context_.world.violation(fmt::format("client {}, {}: {}", index_, call.op.who, *finding));
+        }
+        ended(call, true, "query answered");
+    };
+    if (random_.one_in(4)) {
+        return session_->read_in_order(query, context_.scheduler.now_ms(), done);
+    }
+    session_->read(query, context_.scheduler.now_ms(), done);
 }
 
 void SimClient::learn_lease(const kvstore::Operation& operation, const kvstore::Outcome& outcome) {

@@ -53,6 +53,10 @@ void SimReplica::start() {
     replica::NodeOptions options;
     options.core = context_.scenario.core;
     options.core.self = id_;
+    if (upgraded_) {
+        options.core.execution_rules = consensus::execution_rules_newest;
+        options.core.upgrade.under_way = true;
+    }
     options.folder = folder_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;

@@ -81,6 +81,7 @@ class SimReplica final : private replica::NodePort {
     // ---- Life
     void start();  // also after a crash
     void crash();
+    void upgrade() { upgraded_ = true; }  // from its next start on it knows the newest execution rules
     void crash_after_calls(std::uint64_t calls) { calls_left_ = calls; }
     void crash_in_next_sync() { crash_in_sync_ = true; }
     // The next commit to the log or to the state fails, as of a disk that is broken: the process ends itself.
@@ -280,6 +281,7 @@ class SimReplica final : private replica::NodePort {
     bool disk_fails_ = false;  // fail_next_sync
     bool full_ = false;        // the last write found no space
     bool ended_itself_ = false;
+    bool upgraded_ = false;
     std::vector<consensus::Persist> failed_sync_;  // on disk or not
     std::uint64_t syncs_ = 0, signatures_before_ = 0;
     std::optional<std::uint64_t> calls_left_;

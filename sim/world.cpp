@@ -73,7 +73,7 @@ World::World(Scenario scenario, const RunOptions& options)
              is_off(scenario_.state_rules_off, "H5-margin") ? 0 : limits::lease_margin_ms),
       endurance_(scenario_),
       greedy_key_(greedy_key_seed),
-      greedy_links_(scenario_.n),
+      rogue_links_(scenario_.n),
       traitors_(scenario_.traitors.begin(), scenario_.traitors.end()),
       wall_off_ms_(scenario_.wall_off_ms),
       verifications_(scenario_.n),
@@ -128,7 +128,6 @@ void World::make_members() {
     }
     if (scenario_.workload.newcomer) {
         kvstore::add_rights(state_options_.clients.at(client_ids_.front()), {}, kvstore::right_admin);
-        chain_.let_operate(client_ids_.front());
         const crypto::PublicKey& key = client_keys_.back().public_key();
         state_options_.clients.at(client_ids_.back()) = kvstore::client_with(newcomer_name, key, 0);
     }
@@ -137,9 +136,16 @@ void World::make_members() {
         signatures_.learn(greedy_key_);
         membership_.clients.emplace(id, greedy_key_.public_key());
         state_options_.clients[id] = kvstore::client_with("greedy", greedy_key_.public_key(), kvstore::right_write);
-        greedy_ = std::make_unique<GreedyClient>(
-            membership_, greedy_key_, scenario_.core.pool_bytes_of_client,
-            [this](ReplicaId to, const consensus::Envelope& envelope) { greedy_send(to, envelope); });
+        greedy_ = std::make_unique<GreedyClient>(membership_, greedy_key_, scenario_.core.pool_bytes_of_client,
+                                                 [this](ReplicaId to, const consensus::Envelope& envelope) {
+                                                     rogue_send(to, envelope.client, wire::Submit{envelope});
+                                                 });
+    }
+    if (scenario_.workload.guest_rights) {
+        make_guests(*scenario_.workload.guest_rights);
+    }
+    for (const auto& [id, client] : state_options_.clients) {
+        chain_.add_genesis_client(client);
     }
     for (const auto& [name, client] : scenario_.client_names) {
         client_names_.emplace(name, client_ids_.at(client));
@@ -149,6 +155,28 @@ void World::make_members() {
     state_options_.salt = kvstore::salt_of(membership_.context.cluster_id);
     verifier_ = std::make_unique<consensus::MessageVerifier>(membership_, signatures_, scenario_.core.rules_off);
     tree_ = std::make_unique<HeaderTree>(consensus::genesis_block(membership_.context));
+}
+
+void World::make_guests(std::uint8_t rights) {
+    kvstore::add_rights(state_options_.clients.at(client_ids_.front()), {}, kvstore::right_admin);
+    for (std::size_t i = 0; i < guest_keys; ++i) {
+        const SimSigner key = guest_key(i);
+        signatures_.learn(key);
+        if (i < guest_names.size()) {
+            const consensus::ClientId id = consensus::client_id_of(key.public_key());
+            membership_.clients.emplace(id, key.public_key());
+            state_options_.clients[id] = kvstore::client_with(guest_names.at(i), key.public_key(), rights);
+        }
+    }
+    hostile_ = std::make_unique<HostileClient>(HostileClient::Outside{
+        scenario_, membership_, scheduler_, trace_,
+        [this] { return consensus::leader_of(consensus::View(highest_view_), scenario_.n); },
+        [this] {
+            return OperationSource::Present{chain_.model().revision(), SimClock::epoch_ms + scheduler_.now_ms()};
+        },
+        [this](ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
+            rogue_send(to, from, message);
+        }});
 }
 
 // ---- The run
@@ -391,7 +419,7 @@ void World::poll() {
     const bool clients_done = !is_steady() && std::all_of(clients_.begin(), clients_.end(),
                                                           [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
-    if (clients_done && (!must_recover || converged())) {
+    if (clients_done && (!must_recover || converged()) && !awaits_hostile_envelopes()) {
         return finish();
     }
     if (scheduler_.now() > scenario_.faults_end_us + scenario_.recovery_max_us) {
@@ -411,6 +439,16 @@ void World::poll() {
         clients_.front()->one_more();
     }
     scheduler_.after(poll_us, [this] { poll(); });
+}
+
+// An envelope that stays in a pool leads to a timeout within four progress timeouts (T5). The run lasts until then.
+bool World::awaits_hostile_envelopes() const {
+    const auto waits = [this](const auto& replica) {
+        return is_correct(replica->id()) && replica->up() && replica->node().stance().pending_envelopes > 0;
+    };
+    const TimeUs progress_us = std::max(scenario_.core.progress_min_ms, 8 * scenario_.core.order_latency_ms) * ms;
+    return hostile_ && view_changes_.judges() && scheduler_.now() < scenario_.faults_end_us + 6 * progress_us &&
+           std::any_of(replicas_.begin(), replicas_.end(), waits);
 }
 
 // A state that changed behind its replica's back shows at the checkpoint after it, and that only goes as far as there
@@ -532,13 +570,16 @@ void World::on_executed(ReplicaId replica, const consensus::Block& block, const 
         if (finding = changes_.committed(result, chain_.model()); finding) {
             violation(*finding);
         }
-        check_leases();
+        check_leases(block.header);
         witness_.committed(chain_.model(), client_ids_);
     }
 }
 
 // Its holder counts from when it asked, which was before any leader proposed what it asked for.
-void World::check_leases() {
+void World::check_leases(const consensus::Header& header) {
+    if (header.execution_rules == 0) {
+        return;  // these rules have no margin for the error of clocks (H5)
+    }
     for (const ReferenceModel::Expired& lease : chain_.model().expired()) {
         const auto proposed = proposed_.find(lease.kept.packed);
         if (proposed != proposed_.end() && scheduler_.now() < proposed->second + lease.ttl_ms * ms) {
@@ -561,7 +602,8 @@ void World::on_crashed(ReplicaId replica) {
     for (std::size_t client = 0; client < clients_.size(); ++client) {
         drop_link(client, replica.value);
     }
-    greedy_links_[replica.value] = 0;
+    rogue_links_[replica.value].clear();
+    view_changes_.crashed(replica);
 }
 
 // I16: equal roots at equal checkpoints.
@@ -632,7 +674,21 @@ void World::on_step(ReplicaId replica, const consensus::Stance& status) {
     if (is_correct(replica)) {
         note_clock(*replicas_[replica.value]);
         check_bounds(replica, status);
+        check_view(status.entered);
     }
+}
+
+void World::check_view(consensus::View entered) {
+    Finding finding = view_changes_.entered(entered);
+    if (!finding) {
+        return;
+    }
+    for (const auto& replica : replicas_) {
+        const std::string why = replica->up() ? replica->node().status().last_time_out : "";
+        *finding += why.empty() ? "" : fmt::format("; replica {}: {}", replica->id().value, why);
+    }
+    only_slow_ = !failure_;
+    violation(*finding);
 }
 
 // After every step, also when a rule is off and the core does not look itself.

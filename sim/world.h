@@ -17,10 +17,12 @@
 #include "sim/checkers/validity_checker.h"
 #include "sim/endurance.h"
 #include "sim/greedy_client.h"
+#include "sim/hostile_client.h"
 #include "sim/network.h"
 #include "sim/sim_client.h"
 #include "sim/sim_replica.h"
 #include "sim/twin.h"
+#include "sim/view_change_checker.h"
 
 namespace loyal::sim {
 
@@ -114,6 +116,7 @@ class World final : private ReplicaWorld, private ClientWorld {
 
     // world.cpp: the run
     void make_members();
+    void make_guests(std::uint8_t rights);
     void start();
     void run_events();
     void end_faults();
@@ -128,6 +131,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     void finish();
     void check_bounds(consensus::ReplicaId replica, const consensus::Stance& status);
     [[nodiscard]] bool converged() const;
+    [[nodiscard]] bool awaits_hostile_envelopes() const;
     [[nodiscard]] bool is_deceived() const;
     [[nodiscard]] bool has_converged(const SimReplica& replica) const;
     void check_histories(RunNumbers& numbers);
@@ -139,7 +143,8 @@ class World final : private ReplicaWorld, private ClientWorld {
     [[nodiscard]] bool is_stopped(consensus::ReplicaId replica) const { return stopped_.contains(replica.value); }
     [[nodiscard]] std::string lagging() const;
     [[nodiscard]] CostsSeen costs() const;
-    void check_leases();
+    void check_leases(const consensus::Header& header);
+    void check_view(consensus::View entered);
     void note_clock(const SimReplica& replica);
     void observe(Observer::Happening what, std::optional<consensus::ReplicaId> replica, const std::string& text);
 
@@ -163,6 +168,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     void begin_anew(TimeUs later);
     void forget_clock(SimReplica& victim);
     void cut_off_one();
+    void upgrade(SimReplica& victim);
     void arm_entering(const SimFault& fault);
     void crash_if_entering(consensus::ReplicaId replica, const consensus::VotingState& durable);
 
@@ -189,7 +195,8 @@ class World final : private ReplicaWorld, private ClientWorld {
     void deliver_damaged(consensus::ReplicaId from, Bytes frame, std::uint64_t entropy);
     void client_tick(std::size_t client);
     void greedy_tick();
-    void greedy_send(consensus::ReplicaId to, const consensus::Envelope& envelope);
+    // From the greedy or the hostile client, which ignore replies.
+    void rogue_send(consensus::ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message);
     void connect(std::size_t client, std::size_t replica);
     void drop_link(std::size_t client, std::size_t replica);
     void peer_links_tick();
@@ -215,6 +222,7 @@ class World final : private ReplicaWorld, private ClientWorld {
     ChainChecker chain_;
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
+    ViewChangeChecker view_changes_{scenario_};
     Endurance endurance_;
     struct LoneClock {
         consensus::ReplicaId replica;
@@ -232,7 +240,8 @@ class World final : private ReplicaWorld, private ClientWorld {
     replica::LinkId next_link_ = 1;
     SimSigner greedy_key_;
     std::unique_ptr<GreedyClient> greedy_;
-    std::vector<replica::LinkId> greedy_links_;  // to each replica; 0: none
+    std::unique_ptr<HostileClient> hostile_;
+    std::vector<std::map<consensus::ClientId, replica::LinkId>> rogue_links_;  // at each replica
     std::set<std::uint16_t> traitors_, stopped_;
     std::int64_t wall_off_ms_ = 0;                        // of all machines' wall clocks
     std::unordered_map<std::uint64_t, TimeUs> proposed_;  // when a block of this time was first seen

@@ -122,6 +122,7 @@ void World::apply(std::size_t index) {
             options_.observer->injected(scheduler_.now(), index, victim);
         }
     };
+    view_changes_.injected(scenario_.plan[index]);
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
         trace_.event(name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
         observe_injection(ReplicaId(own->a));
@@ -195,7 +196,8 @@ void World::apply(const faults::Machine& machine, SimReplica& victim) {
 
 void World::apply(const SimFault& fault) {
     using Kind = SimFault::Kind;
-    SimReplica& victim = *replicas_.at(fault.kind == Kind::cut_client ? 0 : fault.a);
+    SimReplica& victim =
+        *replicas_.at(fault.kind == Kind::cut_client || fault.kind == Kind::hostile_episode ? 0 : fault.a);
     switch (fault.kind) {
         case Kind::partition: return separate(fault.mask, true);
         case Kind::one_way: return separate(fault.mask, false);
@@ -220,7 +222,19 @@ void World::apply(const SimFault& fault) {
         case Kind::crash_entering: return arm_entering(fault);
         case Kind::cut_client: return cut_client(fault);
         case Kind::heal_clients: return heal_clients();
+        case Kind::hostile_episode: return hostile_->begin_episode(fault.a, static_cast<std::uint64_t>(fault.arg));
+        case Kind::remove_hostile:
+            return clients_.front()->submit(kvstore::ClientRemove{guest_names.front()}, [](const auto&) {});
+        case Kind::upgrade: return upgrade(victim);
         case Kind::cue: return follow(scenario_.cues.at(static_cast<std::size_t>(fault.arg)));
+    }
+}
+
+void World::upgrade(SimReplica& victim) {
+    victim.upgrade();
+    if (victim.up()) {
+        victim.crash();
+        start_replica(victim);
     }
 }
 

@@ -66,6 +66,7 @@ void World::peer_send(ReplicaId from, const std::vector<ReplicaId>& to, const re
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message); vote != nullptr && vote->voter == from) {
         endurance_.voted(*vote);
     }
+    view_changes_.sent(message);
     if (is_correct(from)) {
         if (auto finding = ledgers_[from.value].sent(message); finding && !put_back_.contains(from.value)) {
             violation(*finding);
@@ -200,18 +201,20 @@ void World::greedy_tick() {
     scheduler_.after(random_.between(greedy_tick_us / 2, greedy_tick_us), [this] { greedy_tick(); });
 }
 
-void World::greedy_send(ReplicaId to, const consensus::Envelope& envelope) {
-    scheduler_.after(network_.quality().delay_min_us, [this, to, envelope] {
+// The message goes through the codec, which refuses some of the hostile client's.
+void World::rogue_send(ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
+    scheduler_.after(network_.quality().delay_min_us, [this, to, from, frame = wire::encode(message)] {
         SimReplica& receiver = *replicas_[to.value];
-        if (!receiver.up()) {
+        auto decoded = wire::decode_client(frame);
+        if (!receiver.up() || !decoded) {
             return;
         }
-        replica::LinkId& link = greedy_links_[to.value];
+        replica::LinkId& link = rogue_links_[to.value][from];
         if (link == 0) {
             link = next_link_++;
-            receiver.link_up(link, envelope.client);
+            receiver.link_up(link, from);
         }
-        receiver.receive(link, envelope.client, wire::Submit{envelope});
+        receiver.receive(link, from, std::move(*decoded));
     });
 }
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <deque>
+#include <algorithm>
 
 #include "base/assert.h"
 
@@ -16,20 +16,36 @@ using kvstore::Status;
 
 namespace {
 
-// A retry gets the answer of the first execution. That to a transaction is kept only when it is short, so a retry may
-// be told which branch was taken and no more; an ordered read is executed again (C4).
-bool is_same_answer(const Operation& operation, const Outcome& first, const Outcome& now) {
-    if (std::holds_alternative<kvstore::Txn>(operation) && first.status == Status::ok) {
-        const auto kept = kvstore::decode_txn_result(first.result);
-        Outcome shortened = first;
-        shortened.result =
-            kept ? kvstore::encode_txn_result({kept->succeeded, std::nullopt, kept->path}) : first.result;
-        return now == first || now == shortened;
+// Beyond this many result bytes in one block the state machine may cut results short, which the model does not do.
+constexpr std::size_t whole_results_bytes_max = limits::range_bytes_max * 3 / 4;
+
+std::string excerpt(ByteView bytes) {
+    constexpr std::size_t shown_max = 64;
+    return fmt::format("{} ({} bytes)", to_hex(bytes.first(std::min(bytes.size(), shown_max))), bytes.size());
+}
+
+// C4: returns why no new operation of the envelope executes in a block of that time, or Status::ok.
+Status timeliness(const consensus::Envelope& envelope, consensus::Hlc now) {
+    if (envelope.not_after < now) {
+        return Status::expired;
     }
-    return now == first;
+    const bool too_far = envelope.not_after.packed - now.packed > consensus::Hlc(limits::session_horizon_ms, 0).packed;
+    return too_far ? Status::beyond_horizon : Status::ok;
 }
 
 }  // namespace
+
+// A retry gets the answer of the first execution. That to a transaction is kept only when it is short, so a retry may
+// be told which branch was taken and no more.
+bool ChainChecker::is_same_answer(const Execution& first, const Outcome& now) {
+    if (now == first.outcome || !first.is_txn || first.outcome.status != Status::ok) {
+        return now == first.outcome;
+    }
+    const auto kept = kvstore::decode_txn_result(first.outcome.result);
+    Outcome shortened = first.outcome;
+    shortened.result = kept ? kvstore::encode_txn_result({kept->succeeded, std::nullopt, kept->path}) : Bytes();
+    return kept && now == shortened;
+}
 
 bool ChainChecker::took_part(Status status) {
     switch (status) {
@@ -40,6 +56,9 @@ bool ChainChecker::took_part(Status status) {
         case Status::future_revision:
         case Status::no_lease:
         case Status::fenced:
+        case Status::exhausted:
+        case Status::no_client:
+        case Status::exists:
         case Status::no_lock: return true;
         default: return false;
     }
@@ -70,78 +89,140 @@ Finding ChainChecker::executed(consensus::ReplicaId replica, const consensus::Bl
     if (block.header.hlc <= parent.hlc) {
         return fmt::format("the clock of the chain stands still at height {} (I11)", height);
     }
-    heights_.push_back({block.id, result.digest, block.header.hlc});
+    const std::uint64_t margin_ms = block.header.execution_rules >= 1 ? lease_margin_ms_ : 0;
+    heights_.push_back({block.id, result.digest, block.header.hlc, margin_ms, {}});
     return first_execution(block, result);
 }
 
 Finding ChainChecker::first_execution(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
-    model_.begin_block(block.header.hlc, block.header.execution_rules >= 1 ? lease_margin_ms_ : 0);
-    std::map<OpKey, std::deque<const Outcome*>> outcomes;
-    for (const kvstore::Replies& replies : result.replies) {
-        for (const Outcome& outcome : replies.outcomes) {
-            outcomes[{replies.client, replies.session.value, outcome.seq.value}].push_back(&outcome);
-        }
-    }
+    const std::uint64_t height = block.header.height.value;
+    model_.data().begin_block(block.header.hlc, heights_.back().lease_margin_ms);
+    result_bytes_ = 0;
+    auto replies = result.replies.begin();
     for (const consensus::Envelope& envelope : block.envelopes) {
-        if (kvstore::ready_in(envelope)) {
+        if (kvstore::ready_in(envelope) && block.header.execution_rules >= consensus::execution_rules_members) {
             continue;
         }
-        std::uint64_t& acknowledged = acknowledged_[{envelope.client, envelope.session.value}];
-        acknowledged = std::max(acknowledged, envelope.ack_low.value);
-        const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-        if (!operations) {
-            return fmt::format("height {} orders operations that do not parse", block.header.height.value);
-        }
-        for (std::size_t i = 0; i < operations->size(); ++i) {
-            const OpKey key{envelope.client, envelope.session.value, envelope.seq0.value + i};
-            auto& answers = outcomes[key];
-            if (answers.empty() && std::get<2>(key) < acknowledged) {
-                continue;  // the client has no use for an answer any more: nothing is executed, nothing answered
-            }
-            if (answers.empty()) {
-                return fmt::format("no outcome for seq {} at height {}", std::get<2>(key), block.header.height.value);
-            }
-            if (auto finding = execute_one(key, block, (*operations)[i].operation, *answers.front())) {
-                return fmt::format("height {}, session {:x}, seq {}: {}", block.header.height.value, std::get<1>(key),
-                                   std::get<2>(key), *finding);
-            }
-            if (answers.size() > 1) {
-                answers.pop_front();
-            }
+        if (auto finding = execute_envelope(block.header, envelope, replies, result.replies.end())) {
+            return fmt::format("height {}, session {:x}, {}", height, envelope.session.value, *finding);
         }
     }
-    model_.end_block();
-    if (model_.revision() != result.revision) {
-        return fmt::format("height {} ends at revision {}, the model says {}", block.header.height.value,
-                           result.revision.value, model_.revision().value);
+    if (replies != result.replies.end()) {
+        return fmt::format("height {} has replies that belong to no envelope", height);
+    }
+    model_.data().end_block();
+    if (model().revision() != result.revision) {
+        return fmt::format("height {} ends at revision {}, the model says {}", height, result.revision.value,
+                           model().revision().value);
     }
     return {};
 }
 
-Finding ChainChecker::execute_one(const OpKey& key, const consensus::Block& block, const Operation& operation,
-                                  const Outcome& outcome) {
-    // What becomes of members is judged by who changes them (sim/members/).
-    if (!took_part(outcome.status) || std::holds_alternative<kvstore::MembersStep>(operation)) {
+// Operations below the acknowledged floor are neither executed nor answered. A timely envelope raises that floor.
+Finding ChainChecker::execute_envelope(const consensus::Header& header, const consensus::Envelope& envelope,
+                                       NextReplies& replies, NextReplies end) {
+    const bool is_known = model_.knows(envelope.client);
+    consensus::Seq low =
+        is_known && timeliness(envelope, header.hlc) == Status::ok ? envelope.ack_low : consensus::Seq();
+    if (const auto session = sessions_.find({envelope.client, envelope.session});
+        is_known && session != sessions_.end()) {
+        low = session->second.low = std::max(session->second.low, low);
+    }
+    const std::uint64_t skipped = low.minus(envelope.seq0.value).value;
+    if (skipped >= envelope.count) {
         return {};
     }
-    const auto known = executed_.find(key);
-    if (known != executed_.end()) {
-        if (!kvstore::is_query(operation) && !is_same_answer(operation, known->second.outcome, outcome)) {
-            return fmt::format("DUPLICATE: executed at height {} before", known->second.outcome.height.value);
+    if (replies == end || replies->client != envelope.client || replies->session != envelope.session ||
+        replies->outcomes.size() != envelope.count - skipped) {
+        return fmt::format("seq {}: not one outcome for each operation", envelope.seq0.value + skipped);
+    }
+    const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
+    const bool parses = operations && std::all_of(operations->begin(), operations->end(), [&](const auto& each) {
+                            return kvstore::execution_rules_of(each.operation) <= header.execution_rules;
+                        });
+    std::size_t index = skipped;
+    for (const Outcome& outcome : (replies++)->outcomes) {
+        const Operation* operation = parses ? &(*operations)[index].operation : nullptr;
+        const Finding finding = outcome.seq != envelope.seq0.plus(index++) ? "an outcome out of order"
+                                : is_known ? execute_one(header, envelope, operation, outcome)
+                                           : expect(Status::denied, outcome);
+        if (finding) {
+            return fmt::format("seq {}: {}", outcome.seq.value, *finding);
         }
-        return {};
     }
-    if (outcome.height != block.header.height || outcome.hlc != block.header.hlc) {
+    return {};
+}
+
+Finding ChainChecker::execute_one(const consensus::Header& header, const consensus::Envelope& envelope,
+                                  const Operation* operation, const Outcome& outcome) {
+    const bool is_query = operation != nullptr && kvstore::is_query(*operation);
+    auto session = sessions_.find({envelope.client, envelope.session});
+    if (session != sessions_.end() && session->second.executed.contains(outcome.seq)) {
+        const Execution& first = session->second.executed.at(outcome.seq);
+        if (first.repeatable) {
+            return is_query ? apply(envelope.client, operation, outcome) : expect(Status::invalid, outcome);
+        }
+        return is_same_answer(first, outcome)
+                   ? Finding()
+                   : fmt::format("DUPLICATE: executed at height {} before", first.outcome.height.value);
+    }
+    if (outcome.height != header.height || outcome.hlc != header.hlc) {
         return fmt::format("a first execution claims height {}", outcome.height.value);
     }
-    const Revision before = model_.revision();
-    const ReferenceModel::Answer expected = model_.apply(operation, std::get<0>(key));
-    executed_.emplace(key, Execution{outcome, model_.revision() != before});
-    if (outcome.status != expected.status || outcome.revision != model_.revision()) {
-        return fmt::format("outcome {} at revision {}, the model says {} at {}", to_string(outcome.status),
-                           outcome.revision.value, to_string(expected.status), model_.revision().value);
+    if (const Status refusal = timeliness(envelope, header.hlc); refusal != Status::ok) {
+        return expect(refusal, outcome);
     }
-    return outcome.result == expected.result ? Finding() : "the result of an operation is not what the model says";
+    const consensus::Seq low = session != sessions_.end() ? session->second.low : envelope.ack_low;
+    if (outcome.seq.value - low.value >= limits::session_window) {
+        return expect(Status::window, outcome);
+    }
+    if (outcome.status == Status::no_session) {  // the block is full, which the model does not know
+        return expect(Status::no_session, outcome);
+    }
+    const Revision before = model().revision();
+    const bool repeatable = is_query && model_.allows(envelope.client, *operation);
+    Finding finding = apply(envelope.client, operation, outcome);
+    const bool is_txn = operation != nullptr && std::holds_alternative<kvstore::Txn>(*operation);
+    session = sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}}).first;
+    session->second.executed.emplace(outcome.seq, Execution{outcome, model().revision() != before, is_txn, repeatable});
+    operations_ += took_part(outcome.status) ? 1 : 0;
+    return finding;
+}
+
+Finding ChainChecker::apply(const consensus::ClientId& client, const Operation* operation, const Outcome& outcome) {
+    if (operation == nullptr || !model_.allows(client, *operation)) {
+        return expect(operation == nullptr ? Status::invalid : Status::denied, outcome);
+    }
+    // The model knows no budgets or quotas, but an operation that exceeds one must change nothing.
+    const bool over_quota =
+        outcome.status == Status::exhausted && !std::holds_alternative<kvstore::SnapshotTake>(*operation);
+    if (outcome.status == Status::too_large || over_quota || !model_.predicts(*operation)) {
+        result_bytes_ += outcome.status == Status::too_large ? whole_results_bytes_max : outcome.result.size();
+        return expect(outcome.status, outcome);
+    }
+    const StoreModel::Answer expected = model_.apply(*operation, client);
+    if (!kvstore::is_query(*operation)) {
+        heights_.back().applied.emplace_back(*operation, client);
+    }
+    result_bytes_ += expected.result.size();
+    if (auto finding = expect(expected.status, outcome)) {
+        return finding;
+    }
+    const bool may_be_cut = result_bytes_ > whole_results_bytes_max && outcome.result.size() < expected.result.size();
+    if (outcome.result == expected.result || may_be_cut) {
+        return {};
+    }
+    return fmt::format("the result of operation {} is {}, the model says {}",
+                       excerpt(kvstore::encode_operation(*operation)), excerpt(outcome.result),
+                       excerpt(expected.result));
+}
+
+Finding ChainChecker::expect(Status status, const Outcome& outcome) const {
+    if (outcome.status == status && outcome.revision == model().revision()) {
+        return {};
+    }
+    return fmt::format("outcome {} at revision {}, the model says {} at {}", to_string(outcome.status),
+                       outcome.revision.value, to_string(status), model().revision().value);
 }
 
 Finding ChainChecker::acknowledged(const consensus::ClientId& client, consensus::SessionId session, const Mark& mark,
@@ -150,40 +231,76 @@ Finding ChainChecker::acknowledged(const consensus::ClientId& client, consensus:
     if (!took_part(outcome.status)) {
         return {};
     }
-    const auto known = executed_.find({client, session.value, outcome.seq.value});
-    if (known == executed_.end()) {
+    const auto known = sessions_.find({client, session});
+    if (known == sessions_.end() || !known->second.executed.contains(outcome.seq)) {
         return fmt::format("LOST: seq {} was acknowledged and never executed", outcome.seq.value);
     }
-    const Outcome& truth = known->second.outcome;
-    if (!is_same_answer(operation, truth, outcome)) {
+    const Execution& first = known->second.executed.at(outcome.seq);
+    const Outcome& truth = first.outcome;
+    if (!is_same_answer(first, outcome)) {
         return fmt::format("FALSE ANSWER: seq {} answered {} at height {} revision {}, executed {} at {} revision {}",
                            outcome.seq.value, to_string(outcome.status), outcome.height.value, outcome.revision.value,
                            to_string(truth.status), truth.height.value, truth.revision.value);
     }
-    if (outcome.revision < mark.completed || (known->second.changed && outcome.revision == mark.completed)) {
+    if (outcome.revision < mark.completed || (first.changed && outcome.revision == mark.completed)) {
         return fmt::format("ORDER: revision {} was complete before the operation that got {} began",
                            mark.completed.value, outcome.revision.value);
     }
     completed_ = std::max(completed_, outcome.revision);
+    completed_height_ = std::max(completed_height_, outcome.height);
     return {};
 }
 
 // The revision that a read names is one replica's word, so the answer is judged by its content: it must be the state at
 // some revision between what was complete when the read began and now.
 Finding ChainChecker::read_returned(const Mark& mark, const Range& range, const kvstore::RangeResult& result) {
-    for (Revision at = mark.completed; at <= model_.revision(); at = at.next()) {
-        if (model_.read(range, at) == result) {
+    for (Revision at = mark.completed; at <= model().revision(); at = at.next()) {
+        if (model().read(range, at) == result) {
             completed_ = std::max(completed_, at);
             return {};
         }
     }
     for (Revision at; at < mark.completed; at = at.next()) {
-        if (model_.read(range, at) == result) {
+        if (model().read(range, at) == result) {
             return fmt::format("STALE READ: the state of revision {}, but {} was complete before the read began",
                                at.value, mark.completed.value);
         }
     }
     return "FALSE READ: no state ever was as the answer says";
+}
+
+// Nearly every answer is that of the newest state. For the others the chain is replayed on a second model.
+Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& query,
+                                     const StoreModel::Answer& answer) const {
+    if (model_.query(query) == answer) {
+        return {};
+    }
+    StoreModel past = genesis_;
+    bool was_true = past.query(query) == answer, is_current = was_true && mark.height.value == 0;
+    for (std::size_t height = 1; height < heights_.size() && !is_current; ++height) {
+        const auto compare = [&](bool is_recent_enough) {
+            const bool same = past.query(query) == answer;
+            was_true = was_true || same;
+            is_current = is_current || (same && is_recent_enough);
+        };
+        past.data().begin_block(heights_[height].hlc, heights_[height].lease_margin_ms);
+        compare(height > mark.height.value);  // an ordered query executes in the middle of a block
+        for (const auto& [operation, client] : heights_[height].applied) {
+            (void)past.apply(operation, client);
+            compare(height > mark.height.value);
+        }
+        past.data().end_block();
+        compare(height >= mark.height.value);
+    }
+    if (is_current) {
+        return {};
+    }
+    return was_true
+               ? fmt::format(
+                     "STALE READ: the answer to a query is older than height {}, which was complete "
+                     "before the query began",
+                     mark.height.value)
+               : fmt::format("FALSE READ: no state ever gave that answer ({}) to the query", to_string(answer.status));
 }
 
 }  // namespace loyal::sim

@@ -55,6 +55,7 @@ void ChangingWorld::found() {
         state_options_.clients[id] = kvstore::client_with(
             name, key,
             i == scenario_.workload.clients ? kvstore::rights_all : kvstore::right_read | kvstore::right_write);
+        chain_.add_genesis_client(state_options_.clients[id]);
     }
     consensus::Roster founders;
     founders.previous = truth_.context.cluster_id;

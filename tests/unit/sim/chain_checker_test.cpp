@@ -23,6 +23,7 @@ class ChainCheckerTest : public ::testing::Test {
         consensus::Block block;
         kvstore::ExecutedBlock result;
     };
+    ChainCheckerTest() { checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_write)); }
     // A block with one put of each value to key "k", sequence numbers from `seq`; outcomes as they should be.
     Executed next(std::vector<std::string> values, std::uint64_t seq) {
         Executed made;
@@ -33,6 +34,8 @@ class ChainCheckerTest : public ::testing::Test {
         consensus::EnvelopeContent content;
         content.session = session_;
         content.seq0 = Seq(seq);
+        content.ack_low = ack_low_;
+        content.not_after = not_after_;
         content.count = static_cast<std::uint16_t>(values.size());
         content.operations = kvstore::encode_operations(operations);
         const auto bytes = std::make_shared<const Bytes>(consensus::make_envelope(content, {}, {}, nullptr));
@@ -73,6 +76,8 @@ class ChainCheckerTest : public ::testing::Test {
     consensus::SessionId session_{7};
     consensus::BlockRef head_ = consensus::genesis_block({});
     std::uint64_t revision_ = 0;
+    Seq ack_low_;
+    consensus::Hlc not_after_{10'000, 0};
     ChainChecker checker_{head_};
 };
 
@@ -130,6 +135,42 @@ TEST_F(ChainCheckerTest, an_outcome_that_the_model_contradicts_is_found) {
     auto one = next({"a"}, 1);
     one.result.replies.front().outcomes.front().revision = Revision(9);
     EXPECT_THAT(execute(one), Optional(HasSubstr("model")));
+}
+
+TEST_F(ChainCheckerTest, an_expired_envelope_that_executes_is_found) {
+    not_after_ = consensus::Hlc(99, 0);
+    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model says expired")));
+}
+
+TEST_F(ChainCheckerTest, an_operation_beyond_the_window_that_executes_is_found) {
+    ASSERT_EQ(execute(next({"a"}, limits::session_window - 1)), nothing);
+    EXPECT_THAT(execute(next({"b"}, limits::session_window)), Optional(HasSubstr("window")));
+}
+
+TEST_F(ChainCheckerTest, an_operation_below_the_acknowledged_floor_that_executes_is_found) {
+    ack_low_ = Seq(5);
+    ASSERT_EQ(execute(next({"a"}, 5)), nothing);
+    ack_low_ = Seq(0);
+    EXPECT_THAT(execute(next({"b"}, 4)), Optional(HasSubstr("belong to no envelope")));
+}
+
+TEST_F(ChainCheckerTest, a_write_without_permission_that_executes_is_found) {
+    checker_.add_genesis_client(kvstore::client_with("c", {}, kvstore::right_read));
+    EXPECT_THAT(execute(next({"a"}, 1)), Optional(HasSubstr("the model says denied")));
+}
+
+TEST_F(ChainCheckerTest, a_query_gets_an_answer_that_was_true_while_it_ran) {
+    kvstore::Range history{bytes_of("k")};
+    history.history = true;
+    ASSERT_EQ(execute(next({"a"}, 1)), nothing);
+    const StoreModel::Answer old = checker_.model().query(history);
+    const auto early = checker_.begin();
+    const auto two = next({"b"}, 2);
+    ASSERT_EQ(execute(two), nothing);
+    ASSERT_EQ(acknowledge(two.result.replies.front().outcomes.front()), nothing);
+    EXPECT_EQ(checker_.query_returned(early, history, old), nothing);
+    EXPECT_THAT(checker_.query_returned(checker_.begin(), history, old), Optional(HasSubstr("STALE")));
+    EXPECT_THAT(checker_.query_returned(early, history, {Status::compacted, {}}), Optional(HasSubstr("FALSE READ")));
 }
 
 TEST_F(ChainCheckerTest, an_acknowledged_operation_that_was_never_executed_is_found) {

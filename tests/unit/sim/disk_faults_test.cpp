@@ -21,6 +21,7 @@ class DiskFaultsTest : public ::testing::TestWithParam<consensus::FaultModel> {
     // Nothing goes wrong in it. A checkpoint every four blocks, which the work makes many of.
     [[nodiscard]] static Scenario quiet(std::size_t n = 4) {
         Mix mix;
+        mix.basic = true;
         mix.timing = Timing::partial;
         mix.failures = GetParam() == consensus::FaultModel::byzantine ? Failures::byzantine : Failures::crash_recovery;
         mix.disk_faults = true;

@@ -30,6 +30,7 @@ TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
     options.jobs = 1;  // the first failing seed is then always the same
     options.failures_max = 1;
     options.mix.kind = GetParam().mix;
+    options.mix.basic = true;
     options.mix.disk_faults = GetParam().disk_faults;
     options.edit = [](Scenario& scenario) {
         scenario.core.rules_off = GetParam().rules_off;
@@ -81,6 +82,7 @@ TEST_P(FoundSeeds, pass) {
     options.first = GetParam().seed;
     options.mix.kind = GetParam().mix;
     options.seeds = 1;
+    options.mix.basic = true;
     const SwarmReport report = run_swarm(options);
     EXPECT_EQ(report.ran, 1U);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().reason;

@@ -137,8 +137,8 @@ TEST(ScenarioTest, whoever_never_returns_counts_against_what_the_cluster_tolerat
 // A bound that always holds: nothing is lost, nothing is late, nobody is slow and no clock is wrong.
 TEST(ScenarioTest, synchronous_scenarios_have_faults_of_processes_only) {
     using Own = SimFault::Kind;
-    const std::set<Own> allowed{Own::crash_midway, Own::crash_in_sync, Own::crash_for_good, Own::fail_sync,
-                                Own::crash_entering};
+    const std::set<Own> allowed{Own::crash_midway,   Own::crash_in_sync,   Own::crash_for_good, Own::fail_sync,
+                                Own::crash_entering, Own::hostile_episode, Own::remove_hostile, Own::upgrade};
     const std::set<std::string> allowed_orders{"kill", "power-cut", "start", "fault", "fault none", "disk"};
     Mix mix;
     mix.timing = Timing::synchronous;

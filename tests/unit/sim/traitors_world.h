@@ -21,6 +21,7 @@ class TraitorsTest : public ::testing::Test {
     [[nodiscard]] static Scenario betrayed(std::uint64_t seed, std::size_t n, const std::vector<Traitor>& traitors,
                                            consensus::FaultModel model = consensus::FaultModel::byzantine) {
         Mix mix;
+        mix.basic = true;
         mix.timing = Timing::partial;
         mix.failures = model == consensus::FaultModel::byzantine ? Failures::byzantine : Failures::crash_recovery;
         Scenario scenario = make_scenario(seed, mix);

@@ -19,6 +19,7 @@ class WorldTest : public ::testing::Test {
     // Nothing goes wrong in it.
     [[nodiscard]] static Scenario quiet(consensus::FaultModel model, std::size_t n) {
         Mix mix;
+        mix.basic = true;
         mix.timing = Timing::partial;
         mix.failures = model == consensus::FaultModel::byzantine ? Failures::byzantine : Failures::crash_recovery;
         Scenario scenario = make_scenario(1, mix);

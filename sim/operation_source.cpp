@@ -1,0 +1,212 @@
+// Draws that are arguments of one call are separate statements or a braced list: C++ does not fix their order
+// otherwise.
+#include "sim/operation_source.h"
+
+#include "base/limits.h"
+
+namespace loyal::sim {
+
+SimSigner guest_key(std::size_t number) {
+    constexpr std::uint64_t guest_key_base = 3'100;
+    return SimSigner(guest_key_base + number);
+}
+
+Bytes OperationSource::key() {
+    Bytes key = bytes_of(prefix_ + std::to_string(random_.below(4)));
+    if (extreme()) {
+        key.resize(limits::key_bytes_max, 0xFF);
+    }
+    return key;
+}
+
+// May lie before the beginning of its range.
+Bytes OperationSource::end() {
+    return random_.one_in(3) ? key() : kvstore::end_of_prefix(view_of(prefix_));
+}
+
+Bytes OperationSource::value() {
+    if (extreme()) {
+        return Bytes(random_.one_in(2) ? 0 : limits::lock_value_bytes_max, 0xFF);
+    }
+    return bytes_of(std::to_string(random_.below(4)));
+}
+
+kvstore::Revision OperationSource::revision() {
+    return kvstore::Revision(extreme() ? UINT64_MAX : random_.between(1, present_.revision.value + 2));
+}
+
+kvstore::LeaseId OperationSource::lease() {
+    return kvstore::LeaseId(extreme() ? UINT64_MAX : random_.between(1, 3));
+}
+
+std::uint64_t OperationSource::ttl_ms() {
+    return extreme() ? random_.pick(std::array{limits::lease_ttl_ms_min, limits::lease_ttl_ms_max})
+                     : random_.between(1'000, 3'000);
+}
+
+std::optional<kvstore::Fence> OperationSource::fence() {
+    if (!random_.one_in(12)) {
+        return std::nullopt;
+    }
+    return kvstore::Fence{key(), extreme() ? UINT64_MAX : random_.between(1, 2)};
+}
+
+kvstore::Put OperationSource::put() {
+    kvstore::Put put{key(), value()};
+    put.fence = fence();
+    switch (random_.below(12)) {
+        case 0: put.lease = lease(); break;
+        case 1: put.ttl_ms = ttl_ms(); break;
+        case 2: put.keep_lease = true; break;
+        case 3:
+            put.keep_value = true;
+            put.value.clear();
+            break;
+        default: break;
+    }
+    return put;
+}
+
+kvstore::Delete OperationSource::erase() {
+    return {key(), random_.one_in(3) ? std::optional(end()) : std::nullopt, fence()};
+}
+
+kvstore::CompareAndSet OperationSource::compare_and_set() {
+    return {key(), random_.one_in(3) ? std::nullopt : std::optional(value()),
+            random_.one_in(4) ? std::nullopt : std::optional(value()), fence()};
+}
+
+kvstore::Range OperationSource::range() {
+    kvstore::Range range{key()};
+    range.limit = static_cast<std::uint32_t>(extreme() ? limits::range_items_max : random_.below(4));
+    range.keys_only = random_.one_in(5);
+    if (random_.one_in(2)) {
+        range.revision = revision();
+    }
+    if (random_.one_in(4)) {
+        range.history = true;
+        return range;
+    }
+    if (!range.revision && random_.one_in(3)) {
+        range.at = extreme() ? consensus::Hlc(UINT64_MAX) : consensus::Hlc(present_.wall_ms - random_.below(1'500), 0);
+    }
+    if (!random_.one_in(4)) {
+        range.end = random_.one_in(3) ? Bytes() : end();  // to the last key: reads may leave the prefix
+    }
+    range.reverse = random_.one_in(3);
+    range.count_only = random_.one_in(6);
+    if (random_.one_in(3)) {
+        range.selection.emplace().order = static_cast<kvstore::SortBy>(random_.below(5));
+        if (random_.one_in(2)) {
+            kvstore::Revisions& filter = random_.one_in(2) ? range.selection->created : range.selection->modified;
+            (random_.one_in(2) ? filter.first : filter.last) = kvstore::Revision(present_.revision.value / 2 + 1);
+        }
+    }
+    return range;
+}
+
+kvstore::Compare OperationSource::compare() {
+    kvstore::Compare compare;
+    compare.key = key();
+    compare.target = static_cast<kvstore::CompareTarget>(random_.between(1, 5));
+    compare.relation = static_cast<kvstore::Relation>(random_.between(1, 4));
+    if (compare.target == kvstore::CompareTarget::value) {
+        compare.value = value();
+    } else {
+        compare.number = random_.one_in(2) ? random_.below(3) : revision().value;
+    }
+    if (random_.one_in(4)) {
+        compare.end = end();
+    }
+    return compare;
+}
+
+kvstore::TxnOperation OperationSource::step(bool may_nest) {
+    const std::uint64_t kind = random_.below(may_nest ? 7 : 5);
+    if (kind < 2) {
+        kvstore::Put made = put();
+        made.want_previous = random_.one_in(3);
+        return made;
+    }
+    if (kind == 2) {
+        kvstore::Delete made = erase();
+        made.want_previous = random_.one_in(3);
+        return made;
+    }
+    return kind < 5 ? kvstore::TxnOperation(range()) : kvstore::TxnOperation(txn(false));
+}
+
+kvstore::Txn OperationSource::txn(bool is_outer) {
+    kvstore::Txn txn;
+    for (std::uint64_t left = random_.below(3); left > 0; --left) {
+        txn.compares.push_back(compare());
+    }
+    for (auto* branch : {&txn.then, &txn.otherwise}) {
+        for (std::uint64_t left = random_.below(is_outer ? 4 : 3); left > 0; --left) {
+            branch->push_back(step(is_outer));
+        }
+    }
+    txn.want_path = is_outer && random_.one_in(3);
+    return txn;
+}
+
+kvstore::Txn OperationSource::largest_txn() {
+    kvstore::Txn txn;
+    const kvstore::Compare repeated = compare();
+    txn.compares.assign(limits::txn_parts_max, repeated);
+    for (auto* branch : {&txn.then, &txn.otherwise}) {
+        const kvstore::Range read = range();
+        branch->assign(limits::txn_parts_max, read);
+    }
+    return txn;
+}
+
+kvstore::Operation OperationSource::write() {
+    switch (random_.below(16)) {
+        case 0: return erase();
+        case 1: return compare_and_set();
+        case 2: return kvstore::LeaseGrant{ttl_ms()};
+        case 3:
+            return random_.one_in(2) ? kvstore::Operation(kvstore::LeaseRevoke{lease()})
+                                     : kvstore::Operation(kvstore::LeaseKeepAlive{lease()});
+        case 4:
+            return random_.one_in(3) ? kvstore::Operation(kvstore::LockRelease{key(), lease()})
+                                     : kvstore::Operation(kvstore::LockAcquire{key(), lease(), value()});
+        case 5: return kvstore::Compact{revision()};
+        case 6:
+        case 7:
+        case 8:
+        case 9:
+        case 10: return txn(true);
+        default: return put();
+    }
+}
+
+kvstore::Query OperationSource::query() {
+    switch (random_.below(10)) {
+        case 0: return kvstore::LockQuery{key()};
+        case 1: return kvstore::LeaseQuery{lease(), {}, 0, random_.one_in(2) ? key() : Bytes()};
+        case 2: return kvstore::LeaseQuery{{}, random_.one_in(2) ? lease() : kvstore::LeaseId()};
+        default: return range();
+    }
+}
+
+kvstore::Operation OperationSource::administration() {
+    const std::string name = random_.pick(guest_names);
+    const Bytes prefix = random_.one_in(2) ? Bytes() : bytes_of("h");
+    const auto rights = static_cast<std::uint8_t>(random_.between(1, kvstore::right_read | kvstore::right_write));
+    switch (random_.below(12)) {
+        case 0: return kvstore::SnapshotTake{};
+        case 1: return kvstore::RightGrant{name, prefix, rights};
+        case 2: return kvstore::RightRevoke{name, prefix, rights};
+        case 3:
+        case 4:
+            return kvstore::ClientQuery{random_.one_in(2) ? name : "", static_cast<std::uint32_t>(random_.below(3))};
+        case 5:
+        case 6:
+        case 7: return kvstore::ClientRemove{name};
+        default: return kvstore::ClientAdd{name, guest_key(random_.below(guest_keys)).public_key()};
+    }
+}
+
+}  // namespace loyal::sim
