@@ -99,8 +99,8 @@ FORBIDDEN = (
 )
 
 # The parser of faults asks which behaviours there are, and these implement an interface of its folder.
-# A seed chooses between two worlds, of which the changing one is made of the other's parts.
-ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/members -> sim"}
+# The simulated world holds its clients, which use its scenario, scheduler and random numbers.
+ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/clients -> sim"}
 
 FILES_OF_A_KIND_MAX = 30
 

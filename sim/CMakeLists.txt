@@ -6,13 +6,14 @@ loyal_library(loyal_reference_model
 # loyal_sim: the deterministic simulator. The production core, node, state machine, log and client session over its own
 # network, clock, disk and signatures; nothing of the real transport.
 loyal_library(loyal_sim
-    SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/linearizability.cpp checkers/signing_ledger.cpp
-            checkers/store_model.cpp checkers/validity_checker.cpp view_change_checker.cpp
-            members/changing_world.cpp members/changing_world_links.cpp members/machine.cpp members/random_changes.cpp
-            adversary.cpp describe.cpp endurance.cpp fault_mix.cpp greedy_client.cpp network.cpp planner.cpp planner_disks.cpp scenario.cpp shrink.cpp
-            sim_client.cpp sim_client_model.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp sim_store.cpp sim_watch.cpp swarm.cpp trace.cpp
-            world.cpp world_faults.cpp world_messages.cpp sim_client_errands.cpp witness.cpp world_cues.cpp
-            hostile_client.cpp operation_source.cpp
+    SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp checkers/linearizability.cpp
+            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/validity_checker.cpp
+            clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
+            clients/sim_client_errands.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
+            adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp
+            random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
+            sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
+            world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp world_faults.cpp world_messages.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
     PRIVATE fmt::fmt)
 

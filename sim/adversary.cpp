@@ -42,7 +42,7 @@ void Adversary::leave() {
 // need no proposal.
 Adversary::Target Adversary::target_in(View view) const {
     Random draw(salt_, view.value);
-    return static_cast<Target>(draw.below(view.value == 0 ? 2 : 3));
+    return static_cast<Target>(draw.below(consensus::opens_epoch(view) ? 2 : 3));
 }
 
 std::optional<Adversary::Wanted> Adversary::wanted(const PeerMessage& message) const {

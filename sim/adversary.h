@@ -8,7 +8,7 @@
 // itself waits.
 // `shuffle` explores: kinds of messages on single links are delayed for a while, by anything up to seconds.
 //
-// Deterministic; single-threaded.
+// Replicas are named by their network addresses here. Deterministic; single-threaded.
 #pragma once
 
 #include <functional>

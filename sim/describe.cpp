@@ -170,8 +170,8 @@ std::string describe(const Scenario& s) {
         text += fmt::format("  clocks     all machines' are {} ms ahead at first\n", s.wall_off_ms);
     }
     if (s.changes_of_members > 0) {
-        return text + fmt::format("  members    up to {} changes, among faults drawn on the way, until {} ms\n",
-                                  s.changes_of_members, s.faults_end_us / ms);
+        text += fmt::format("  members    up to {} changes, with further faults that are drawn during the run\n",
+                            s.changes_of_members);
     }
     text += fmt::format("  faults     {} until {} ms\n", s.plan.size(), s.faults_end_us / ms);
     for (const PlannedFault& planned : s.plan) {

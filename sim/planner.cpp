@@ -13,7 +13,7 @@ void Planner::write() {
     const bool lied_to = theme_ == Theme::traitors || (theme_ == Theme::everything && !random_.one_in(4));
     // Under a steady load liars have time; a greedy client is bad enough alone.
     const bool betrayed = s_.steady_us == 0 ? lied_to : !s_.workload.greedy && !random_.one_in(3);
-    if (fb > 0 && betrayed) {
+    if (fb > 0 && betrayed && !s_.is_reconfigurable()) {  // otherwise RandomChanges chooses them
         choose_traitors(random_.between(1, fb));
         turn_traitors();
     }
@@ -240,7 +240,8 @@ void Planner::crash(TimeUs now) {
 void Planner::crash_for_good(TimeUs now) {
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
     const bool is_traitor = std::find(s_.traitors.begin(), s_.traitors.end(), victim) != s_.traitors.end();
-    if (down_until_[victim] > now || is_traitor || stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
+    if (down_until_[victim] > now || is_traitor || s_.is_reconfigurable() ||
+        stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
         return synchronous() ? void() : pause(now);
     }
     if (random_.one_in(2)) {

@@ -13,7 +13,7 @@ constexpr std::int64_t one_in_ten_ppm = 100'000;
 }  // namespace
 
 void Planner::choose_weak() {
-    const std::size_t f = s_.quorum().f;
+    const std::size_t f = s_.is_reconfigurable() ? 1 : s_.quorum().f;  // the cluster may shrink
     const std::size_t room = f - std::min(f, s_.traitors.size());
     const std::size_t wanted = room == 0 ? 0 : random_.between(1, room);
     while (weak_.size() < wanted) {

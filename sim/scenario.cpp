@@ -168,7 +168,8 @@ void shape_model(Scenario& s, const Mix& mix) {
 void shape_newcomer(Scenario& s, const Mix& mix) {
     Random random(s.seed, newcomer_stream);
     const std::size_t others = s.workload.shared_key ? 2 : 1;
-    s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors;
+    s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors &&
+                          !s.is_reconfigurable();
 }
 
 void shape_endurance(Scenario& s) {
@@ -227,7 +228,7 @@ void add_all_operations(Scenario& s) {
 
 void begin_with_old_release(Scenario& s) {
     Random random(s.seed, release_stream);
-    if (!random.one_in(8)) {
+    if (!random.one_in(8) || s.is_reconfigurable()) {
         return;
     }
     s.core.execution_rules = static_cast<std::uint8_t>(random.below(consensus::execution_rules_newest));
@@ -244,6 +245,19 @@ void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     }
 }
 
+void shape_membership_changes(Scenario& s, Random& random, const Mix& mix) {
+    s.timing = s.timing == Timing::synchronous ? Timing::partial : s.timing;
+    s.failures = s.failures == Failures::crash_stop ? Failures::crash_recovery : s.failures;
+    s.scheming = s.timing == Timing::asynchronous ? Scheming::shuffle : Scheming::none;
+    s.ending = Ending::recover;  // the adversary leaves, and the change must complete
+    s.changes_of_members = random.between(1, 4);
+    s.has_weak_disk = mix.disk_faults;
+    s.judges_view_changes = false;
+    s.core.recovery_rotation_ms = 500;
+    s.workload.operations *= 2;
+    s.faults_end_us = std::min(2 * s.faults_end_us, 5 * second);
+}
+
 bool is_of_clocks(const PlannedFault& planned) {
     const auto* order = std::get_if<faults::Order>(&planned.what);
     const auto* fault = order == nullptr ? nullptr : std::get_if<faults::Fault>(&order->what);
@@ -258,9 +272,6 @@ const char* conflicting_option(const Mix& mix) {
     }
     if (mix.uniform || mix.too_many_traitors) {
         return mix.uniform ? "--uniform" : "--too-many-traitors";
-    }
-    if (mix.members_every.value_or(0) != 0) {
-        return "--members";
     }
     if (mix.kind == MixKind::hostile_client && mix.basic) {
         return "--basic";
@@ -300,15 +311,8 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     shape_watches(scenario, mix);
     shape_model(scenario, mix);
     if (mix.members_every.value_or(0) != 0 && seed % *mix.members_every == 0) {
-        scenario.timing = Timing::partial;
-        scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
-        scenario.scheming = Scheming::none;
-        scenario.ending = Ending::recover;
-        scenario.changes_of_members = shape.between(1, 4);
-        scenario.core.recovery_rotation_ms = 500;
-        scenario.workload.operations *= 2;
-        scenario.faults_end_us *= 2;
-        return scenario;
+        shape_membership_changes(scenario, shape, mix);
+        theme = theme == Theme::traitors ? Theme::everything : theme;
     }
     if (mix.kind == MixKind::steady) {
         shape_endurance(scenario);
@@ -328,7 +332,8 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     }
     // With randomness of its own, as watches.
     Random clocks(seed, clocks_stream);
-    const bool may_start_again = scenario.timing == Timing::partial && scenario.failures != Failures::crash_stop;
+    const bool may_start_again = scenario.timing == Timing::partial && scenario.failures != Failures::crash_stop &&
+                                 !scenario.is_reconfigurable();
     if (may_start_again && !mix.uniform && !mix.disk_faults && !mix.too_many_traitors && clocks.one_in(6)) {
         Planner(scenario, clocks, theme).misset_clocks();
     }

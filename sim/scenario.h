@@ -180,18 +180,21 @@ struct Scenario {
     std::vector<std::uint16_t> traitors;
     std::vector<PlannedFault> plan;  // in order of time
     std::vector<Cue> cues;
-    std::vector<std::uint16_t> twins;  // traitors that run twice (twin.h)
+    std::vector<std::uint16_t> twins;  // traitors that run twice (host.h)
     TimeUs faults_end_us = 2 * second;
     TimeUs recovery_max_us = 60 * second;  // everything completes within this time after the faults
     // So long clients go on with a steady load after the faults, while traitors go on lying (endurance.h).
     TimeUs steady_us = 0;
     TimeUs cut_off_us = 0;                // for so long of it a correct backup hears nobody
     std::uint32_t codec_ppm = 1'000'000;  // so many messages go through encode, decode and all signature checks
-    std::size_t changes_of_members = 0;   // such a run has no plan: it draws faults for whoever is a member then
+    std::size_t changes_of_members = 0;   // at most; drawn during the run (random_changes.h)
+    bool members_may_change = false;      // also without those: a test proposes the changes
+    bool has_weak_disk = false;           // the plan damages a founder's disk, so no other member may fail for good
     bool judges_view_changes = false;     // its timers are known to fit a good network (view_change_checker.h)
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
+    [[nodiscard]] bool is_reconfigurable() const { return members_may_change || changes_of_members > 0; }
     [[nodiscard]] consensus::Quorum quorum() const { return consensus::Quorum::of(fault_model, n); }
 };
 
@@ -228,7 +231,7 @@ struct Mix {
     // tests that edit a seed's scenario or depend on its exact schedule.
     bool basic = false;
     std::optional<std::size_t> watches;  // of each client
-    // In one of so many seeds members, keys and settings change among the faults (sim/members/).
+    // In one of so many seeds members, keys and settings change among the faults (random_changes.h).
     std::optional<std::uint64_t> members_every = {};
     static constexpr std::uint64_t members_every_default = 17;
 };

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "replica/node/refused_frames.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::sim {
@@ -341,12 +340,6 @@ bool SimReplica::alive_for_call() {
 
 void SimReplica::receive(ReplicaId from, crypto::Verified<PeerMessage> message) {
     post([this, from, message = std::move(message)] { node_->peer_message(from, message); });
-}
-
-void SimReplica::refused(ByteView frame) {
-    if (const auto proof = replica::proof_in_refused(context_.verifier, frame)) {
-        post([this, proof = *proof] { node_->refused_peer_message(proof); });
-    }
 }
 
 void SimReplica::receive_proof(consensus::Evidence proof) {

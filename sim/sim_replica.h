@@ -66,11 +66,6 @@ struct ReplicaContext {  // all outlive the replica
     const std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>>& traitors_keys;
     const std::map<std::string, consensus::ClientId>& client_names;
     const std::int64_t& wall_off_ms;  // of all machines' wall clocks, now
-
-    [[nodiscard]] ReplicaContext within(ReplicaWorld& other) const {
-        return {scenario, membership, verifier,      state_options, scheduler,
-                trace,    other,      traitors_keys, client_names,  wall_off_ms};
-    }
 };
 
 class SimReplica final : private replica::NodePort {
@@ -121,7 +116,6 @@ class SimReplica final : private replica::NodePort {
     // ---- Inputs
     [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return node_->expects_blocks(from); }
     void receive(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message);
-    void refused(ByteView frame);                   // a peer's, that did not decode or verify
     void receive_proof(consensus::Evidence proof);  // found in a frame that was refused
     void peer_up(consensus::ReplicaId peer);        // the link to it
     void receive(replica::LinkId link, const consensus::ClientId& client, wire::ClientMessage message);

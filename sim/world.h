@@ -1,12 +1,13 @@
 // World: one run of a scenario: replicas, clients, network, plan of faults and checkers on one virtual clock.
-// Everything follows from the scenario; two runs of it are equal to the last event.
+// Everything follows from the scenario; two runs of it are equal to the last event. If the scenario is reconfigurable,
+// members, keys and settings can change, and each host and each client learns of new epochs by itself.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -15,14 +16,14 @@
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/validity_checker.h"
+#include "sim/clients/greedy_client.h"
+#include "sim/clients/hostile_client.h"
+#include "sim/clients/sim_client.h"
 #include "sim/endurance.h"
-#include "sim/greedy_client.h"
-#include "sim/hostile_client.h"
+#include "sim/host.h"
 #include "sim/network.h"
-#include "sim/sim_client.h"
-#include "sim/sim_replica.h"
-#include "sim/twin.h"
 #include "sim/view_change_checker.h"
+#include "sim/witness.h"
 
 namespace loyal::sim {
 
@@ -41,7 +42,7 @@ struct RunNumbers {  // trivially copyable: they travel between processes as the
     std::uint64_t unknown = 0;     // timed out at a client: may have taken effect
     std::uint64_t reads_fast = 0, reads_ordered = 0, reads_failed = 0;
     std::uint64_t changes_told = 0;  // by watches
-    std::uint64_t view = 0;          // highest entered
+    std::uint64_t view = 0;          // highest entered, counted from the beginning of its epoch
     std::uint64_t view_changes = 0;  // the same; sums do not lose it
     std::uint64_t completed = 0;     // 1: everything that was asked got a definite answer
     std::uint64_t disagreed = 0;     // 1: correct replicas executed different blocks, or came to different states
@@ -55,8 +56,6 @@ struct RunNumbers {  // trivially copyable: they travel between processes as the
     std::uint64_t undecided = 0;    // keys whose history was too much for the checker's bound
     Endurance::Longest steady;      // under a steady load after the faults
 };
-
-void count_client(RunNumbers& numbers, const SimClient& client);
 
 struct RunResult {
     bool passed = false;
@@ -73,41 +72,80 @@ struct RunOptions {
 
 [[nodiscard]] RunResult run_scenario(const Scenario& scenario, const RunOptions& options = {});
 
-class World final : private ReplicaWorld, private ClientWorld {
+class World final : private ClientWorld {
  public:
-    World(Scenario scenario, const RunOptions& options);
+    explicit World(Scenario scenario, const RunOptions& options = {});
     ~World() override;
     World(const World&) = delete;
     World& operator=(const World&) = delete;
 
+    // Runs to the end of the scenario.
     [[nodiscard]] RunResult run();
 
+    // ---- Step by step, for directed tests
+    // Returns false if the time was up or a check failed.
+    bool run_until(const std::function<bool()>& done, TimeUs at_most = 60 * second);
+    void run_for(TimeUs time) {
+        run_until([] { return false; }, time);
+    }
+    // Ends the faults now instead of at the scenario's time, and runs to the end.
+    [[nodiscard]] RunResult finish();
+    // Sees every message between replicas; the message is lost if it returns true.
+    std::function<bool(const Host& from, const Host& to, const consensus::PeerMessage& message)> drops;
+    // If it returns true, the client neither connects to the host nor learns of epochs from it.
+    std::function<bool(std::size_t client, const Host& host)> parts;
+    // Delivers the message as if `from` had sent it. Returns false if it was refused.
+    bool inject(const Host& from, Host& to, const consensus::PeerMessage& message);
+
+    // ---- Membership changes (world_epochs.cpp)
+    [[nodiscard]] const consensus::Membership& membership() const { return membership_; }  // the newest of any host
+    [[nodiscard]] consensus::Roster next_roster() const;
+    void propose(const consensus::Roster& roster);
+    [[nodiscard]] bool is_changing() const { return proposed_epoch_ > membership_.epoch(); }
+    [[nodiscard]] std::optional<consensus::Height> end_of(std::uint32_t epoch) const;  // once it is decided
+    [[nodiscard]] bool has_free_address() const { return hosts_.size() < addresses_; }
+    // Neither starts the new host.
+    Host& add_host();
+    Host& add_twin(const Host& liar);
+    [[nodiscard]] SimSigner new_key();
+    [[nodiscard]] crypto::Digest new_directory();
+
+    // ---- Its parts
+    [[nodiscard]] Host& host(std::size_t number) { return hosts_.at(number); }
+    [[nodiscard]] std::deque<Host>& hosts() { return hosts_; }
+    [[nodiscard]] Host* holder_of(const crypto::PublicKey& key);  // null if the key was replaced
+    [[nodiscard]] Network& network() { return network_; }
+    [[nodiscard]] ProcessIndex client_address(std::size_t client) const { return addresses_ + client; }
+    void isolate(const Host& host, bool isolated = true);
+    [[nodiscard]] const Scenario& scenario() const { return scenario_; }
+    [[nodiscard]] Scheduler& scheduler() { return scheduler_; }
+    [[nodiscard]] TimeUs now() const { return scheduler_.now(); }
+    [[nodiscard]] const std::optional<std::string>& failure() const { return failure_; }
+    ChainChecker& chain() override { return chain_; }
+
  private:
+    friend class Host;
+
     struct ClientLink {
         replica::LinkId id = 0;
+        Host* server = nullptr;
         TimeUs next_attempt = 0;
         [[nodiscard]] bool up() const { return id != 0; }
     };
+    // Of a connection between two hosts: the index by which each end knows the other.
+    using PeerLink = std::optional<std::pair<consensus::ReplicaId, consensus::ReplicaId>>;
+    struct Sent {  // a frame, and what its sender was when it sent it
+        replica::OutgoingFrame frame;
+        const Host* from = nullptr;
+        crypto::PublicKey key;
+        std::uint32_t epoch = 0;
+        bool by_member = false;
+    };
     static constexpr TimeUs client_tick_us = 10 * ms;
+    static constexpr std::size_t hosts_max = 32;  // of a reconfigurable scenario
 
-    // ReplicaWorld
-    void peer_send(consensus::ReplicaId from, const std::vector<consensus::ReplicaId>& to,
-                   const replica::OutgoingFrame& frame) override;
-    void client_send(consensus::ReplicaId from, replica::LinkId link, const wire::ReplicaMessage& message) override;
-    void on_durable(consensus::ReplicaId replica, const std::vector<consensus::Persist>& group) override;
-    void on_recovered(consensus::ReplicaId replica, const consensus::Recovered& recovered) override;
-    void on_executed(consensus::ReplicaId replica, const consensus::Block& block,
-                     const kvstore::ExecutedBlock& result) override;
-    void on_crashed(consensus::ReplicaId replica) override;
-    void on_ended_itself(consensus::ReplicaId replica) override;
-    void on_root(consensus::ReplicaId replica, const consensus::StateRoot& root) override;
-    void on_installed(consensus::ReplicaId replica, const consensus::Recovered& recovered) override;
-    void on_dropped(consensus::ReplicaId by, consensus::ReplicaId peer, const std::string& why) override;
-    void on_step(consensus::ReplicaId replica, const consensus::Stance& status) override;
-    void on_accused(consensus::ReplicaId by, const consensus::Accuse& evidence) override;
     // ClientWorld
     void client_request(std::size_t client, consensus::ReplicaId to, const wire::ClientMessage& message) override;
-    ChainChecker& chain() override { return chain_; }
     const ChangeLedger& changes() override { return changes_; }
     std::uint64_t moment() override { return ++moments_; }
     void violation(const std::string& what) override;
@@ -115,12 +153,13 @@ class World final : private ReplicaWorld, private ClientWorld {
     void newcomer_admitted() override { clients_.back()->admitted(); }
 
     // world.cpp: the run
-    void make_members();
+    void make_clients();
     void make_guests(std::uint8_t rights);
+    void make_founders();
     void start();
-    void run_events();
     void end_faults();
     void recover();
+    void begin_steady_load();
     void read_back();
     void read_back_when_idle();
     void poll();  // after the faults: is everything done?
@@ -128,146 +167,171 @@ class World final : private ReplicaWorld, private ClientWorld {
     void keep_load();
     void adversary_tick();
     void sample();
-    void finish();
-    void check_bounds(consensus::ReplicaId replica, const consensus::Stance& status);
+    void stop();
     [[nodiscard]] bool converged() const;
+    [[nodiscard]] bool has_converged(const Host& host) const;
     [[nodiscard]] bool awaits_hostile_envelopes() const;
     [[nodiscard]] bool is_deceived() const;
-    [[nodiscard]] bool has_converged(const SimReplica& replica) const;
     void check_histories(RunNumbers& numbers);
     void count(RunNumbers& numbers) const;
-    [[nodiscard]] bool is_correct(consensus::ReplicaId replica) const { return !traitors_.contains(replica.value); }
-    [[nodiscard]] bool is_deceived(consensus::ReplicaId replica) const {
-        return put_back_.contains(replica.value) || diverged_.contains(replica.value);
-    }
-    [[nodiscard]] bool is_stopped(consensus::ReplicaId replica) const { return stopped_.contains(replica.value); }
     [[nodiscard]] std::string lagging() const;
     [[nodiscard]] CostsSeen costs() const;
-    void check_leases(const consensus::Header& header);
-    void check_view(consensus::View entered);
-    void note_clock(const SimReplica& replica);
     void observe(Observer::Happening what, std::optional<consensus::ReplicaId> replica, const std::string& text);
+    void observe(Observer::Happening what, const Host& host, const std::string& text);
+    // Observers, checkers and the adversary name a replica by the address of its host.
+    [[nodiscard]] static consensus::ReplicaId name_of(const Host& host) {
+        return consensus::ReplicaId(static_cast<std::uint16_t>(host.address));
+    }
+    [[nodiscard]] consensus::ReplicaId primary() const {
+        return consensus::leader_of(highest_view_, membership_.replicas.size());
+    }
+    [[nodiscard]] Host& member_at(consensus::ReplicaId index) {
+        return *holder_of(membership_.replicas.at(index.value));
+    }
+    [[nodiscard]] bool is_current_member(const Host& host) const {
+        return host.is_member() && !host.is_twin && host.membership.epoch() == membership_.epoch();
+    }
+
+    // world_checks.cpp: what hosts report
+    void on_starting(Host& host);
+    void on_recovered(Host& host, const consensus::Recovered& recovered);
+    void on_durable(Host& host, const std::vector<consensus::Persist>& group);
+    void on_crashed(Host& host);
+    void on_ended_itself(Host& host);
+    void on_executed(Host& host, const consensus::Block& block, const kvstore::ExecutedBlock& result);
+    void on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result);
+    void on_root(Host& host, const consensus::StateRoot& root);
+    void on_installed(Host& host, const consensus::Recovered& recovered);
+    void on_dropped(Host& by, consensus::ReplicaId peer, const std::string& why);
+    void on_step(Host& host, const consensus::Stance& status);
+    void on_accused(Host& by, const consensus::Accuse& accusation);
+    void check_sent(Host& from, const consensus::PeerMessage& message);
+    void check_step(const Host& host, const consensus::Stance& status);
+    void check_view(consensus::View entered);
+    void check_leases(const consensus::Header& header);
+    void note_clock(const Host& host);
+    void report(const Finding& finding);
+
+    // world_epochs.cpp
+    void make_reconfigurable();
+    void on_handovers(ByteView handovers);
+    void hosts_follow_epochs();
+    void client_follows_epochs(std::size_t client);
 
     // world_faults.cpp
     void apply(std::size_t index);  // of the plan
-    void apply(const faults::Order& order, const std::vector<consensus::ReplicaId>& victims);
-    void apply(const faults::Fault& fault, SimReplica& victim);
-    void apply(const faults::Machine& machine, SimReplica& victim);
+    void apply(const faults::Order& order, const std::vector<Host*>& victims);
+    void apply(const faults::Fault& fault, Host& victim);
+    void apply(const faults::Machine& machine, Host& victim);
     void apply(const SimFault& fault);
-    void apply_to_disk(const SimFault& fault, SimReplica& victim);
-    void lose_disk(SimReplica& victim, DiskPart part);
-    void roll_back(SimReplica& victim, DiskPart part);
-    [[nodiscard]] std::vector<consensus::ReplicaId> ids_of(const faults::Who& who) const;
-    void start_replica(SimReplica& replica);
+    void apply_to_disk(const SimFault& fault, Host& victim);
+    [[nodiscard]] Host& planned_host(std::uint16_t id);
+    [[nodiscard]] bool is_among(std::uint32_t mask, const Host& host) const;
+    [[nodiscard]] std::vector<Host*> hosts_of(const faults::Order& order);
     void separate(std::uint32_t mask, bool both_ways);
-    void spoil_links(const faults::Links& links, consensus::ReplicaId from);
+    void cut(ProcessIndex a, ProcessIndex b, bool is_cut = true);
+    void spoil_links(const faults::Links& links, const Host& from);
     void heal_peers();
     void heal_clients();
     void heal_all();
     void cut_client(const SimFault& fault);
     void begin_anew(TimeUs later);
-    void forget_clock(SimReplica& victim);
+    void forget_clock(Host& victim);
     void cut_off_one();
-    void upgrade(SimReplica& victim);
     void arm_entering(const SimFault& fault);
-    void crash_if_entering(consensus::ReplicaId replica, const consensus::VotingState& durable);
+    void crash_if_entering(Host& host, const consensus::VotingState& durable);
 
-    // world_cues.cpp; parties are numbered as in cue.h
+    // world_cues.cpp
     void follow(const Cue& cue);
-    void make_twins(const ReplicaContext& context);
-    [[nodiscard]] SimReplica& process(std::uint16_t party);
-    // Clients with odd numbers reach a replica's twin in its place.
-    [[nodiscard]] std::uint16_t server_of(std::size_t client, std::size_t replica) const;
-    void send_to_copies(std::uint16_t sender, consensus::ReplicaId to,
-                        const std::shared_ptr<const replica::OutgoingFrame>& frame);
-    [[nodiscard]] bool is_split(std::uint16_t sender, std::uint16_t receiver, const consensus::PeerMessage& message);
+    void make_twins();
+    [[nodiscard]] bool is_split(const Host& from, const Host& to, const consensus::PeerMessage& message) const;
 
     // world_messages.cpp
     template <class Message>
     [[nodiscard]] std::uint64_t observe_sent(std::uint16_t from, std::uint16_t to, const Message& message);
     void observe_received(std::uint64_t id);
-    void observe_cost(consensus::ReplicaId from, std::size_t bytes);
-    void send_frame(std::uint16_t sender, std::uint16_t receiver,
-                    const std::shared_ptr<const replica::OutgoingFrame>& frame);
-    void deliver_to_peer(consensus::ReplicaId from, SimReplica& receiver, const replica::OutgoingFrame& frame,
-                         const Arrival& arrival, std::uint64_t id);
-    void deliver_frame(consensus::ReplicaId from, SimReplica& receiver, ByteView frame, std::uint64_t id);
-    void deliver_damaged(consensus::ReplicaId from, Bytes frame, std::uint64_t entropy);
+    void observe_cost(const Host& from, std::size_t bytes);
+    void peer_send(Host& from, const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame);
+    void send_frame(const std::shared_ptr<const Sent>& sent, Host& to);
+    void deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id);
+    bool deliver_frame(const Host& from, consensus::ReplicaId index, Host& to, ByteView frame, std::uint64_t id);
+    void peer_links_tick();
+    void break_peer_links();  // all: they come up again one after the other
+    [[nodiscard]] static PeerLink link_between(const Host& a, const Host& b);
+    [[nodiscard]] bool hear(ProcessIndex a, ProcessIndex b) const {
+        return !network_.blocked(a, b) && !network_.blocked(b, a);
+    }
     void client_tick(std::size_t client);
     void greedy_tick();
     // From the greedy or the hostile client, which ignore replies.
     void rogue_send(consensus::ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message);
-    void connect(std::size_t client, std::size_t replica);
-    void drop_link(std::size_t client, std::size_t replica);
-    void peer_links_tick();
-    void break_peer_links();  // all: they come up again one after the other
-    [[nodiscard]] bool may_link(std::size_t a, std::size_t b) const;
-    [[nodiscard]] ProcessIndex client_process(std::size_t client) const { return scenario_.n + client; }
+    [[nodiscard]] bool reaches(std::size_t client, const Host& host) const;
+    [[nodiscard]] Host* server_of(std::size_t client, std::size_t index);
+    void connect(std::size_t client, std::size_t index);
+    void close(ClientLink& link);
+    void drop_link(std::size_t client, std::size_t index);
+    void drop_link(replica::LinkId link);  // unless it is closed
+    void drop_links(std::size_t client, const Host& host);
+    void client_send(const Host& from, replica::LinkId link, const wire::ReplicaMessage& message);
 
     Scenario scenario_;
     RunOptions options_;
+    std::size_t addresses_;  // for hosts; those of the clients follow
     Scheduler scheduler_;
     Trace trace_;
     Random random_;
     Network network_;
     Adversary adversary_;
+    std::vector<SimSigner> founder_keys_, client_keys_;
     consensus::Membership membership_;
-    std::vector<SimSigner> replica_keys_, client_keys_;
     std::vector<consensus::ClientId> client_ids_;
     std::map<std::string, consensus::ClientId> client_names_;  // c0, c1, ...
     SimVerifier signatures_;
-    std::unique_ptr<consensus::MessageVerifier> verifier_;
     kvstore::StateMachineOptions state_options_;
-    std::unique_ptr<HeaderTree> tree_;
+    std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>> traitors_keys_;
+    std::int64_t wall_off_ms_ = 0;  // of all machines' wall clocks
+
+    // Checkers
+    HeaderTree tree_;
     ChainChecker chain_;
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
     ViewChangeChecker view_changes_{scenario_};
     Endurance endurance_;
     struct LoneClock {
-        consensus::ReplicaId replica;
+        const Host* host = nullptr;
         consensus::Height since;   // the chain was so high
         std::uint64_t blocks = 0;  // with a time of a clock, that it has executed since its own began anew
     };
-    std::optional<LoneClock> lone_clock_;  // the last one
-    TimeUs steady_until_ = 0;
-    std::vector<SigningLedger> ledgers_;
-    std::vector<std::unique_ptr<SimReplica>> replicas_;
+    std::optional<LoneClock> lone_clock_;                 // the last one
+    std::unordered_map<std::uint64_t, TimeUs> proposed_;  // when a block of this time was first seen
+    std::map<consensus::Height, crypto::Digest> roots_;   // of correct replicas
+    std::map<std::uint32_t, consensus::Height> epoch_ends_;
+
+    // Parties and their connections
+    std::deque<Host> hosts_;
+    std::vector<std::vector<PeerLink>> peer_links_;  // [a][b] by address, a < b
+    std::deque<consensus::Membership> client_memberships_;
     std::vector<std::unique_ptr<SimClient>> clients_;
-    std::vector<std::vector<ClientLink>> links_;  // [client][replica]
-    std::map<replica::LinkId, std::pair<std::size_t, std::size_t>> link_ends_;
-    std::vector<std::vector<bool>> peer_links_;  // [a][b], a < b: up
+    std::vector<std::vector<ClientLink>> links_;                                // [client][index in its epoch]
+    std::map<replica::LinkId, std::pair<std::size_t, std::size_t>> link_ends_;  // the same two, of open links
     replica::LinkId next_link_ = 1;
     SimSigner greedy_key_;
     std::unique_ptr<GreedyClient> greedy_;
     std::unique_ptr<HostileClient> hostile_;
-    std::vector<std::map<consensus::ClientId, replica::LinkId>> rogue_links_;  // at each replica
-    std::set<std::uint16_t> traitors_, stopped_;
-    std::int64_t wall_off_ms_ = 0;                        // of all machines' wall clocks
-    std::unordered_map<std::uint64_t, TimeUs> proposed_;  // when a block of this time was first seen
-    // Correct replicas whose disk or memory deceives them count among the faulty: an old image is there, until they
-    // know that votes are lost, or a state that is a wrong one, until another is in its place.
-    std::set<std::uint16_t> put_back_, diverged_, diverged_images_, ever_deceived_;
-    struct Entering {
-        consensus::View view;  // that it had entered when this was planned
-        TimeUs down = 0;
-    };
-    std::map<std::uint16_t, Entering> entering_;
-    std::set<std::uint16_t> unaware_;  // of those put back: no disk says yet that they are amnesiac
-    std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>> traitors_keys_;
+    std::vector<Split> splits_;
+
+    // The run
+    consensus::Epoch proposed_epoch_;
+    consensus::View highest_view_;
+    TimeUs steady_until_ = 0;
     std::optional<std::string> failure_;
     bool finished_ = false, completed_ = false, only_slow_ = false, disagreed_ = false;
     std::uint64_t crashes_ = 0, accusations_ = 0, moments_ = 0;
     std::uint64_t installs_ = 0, amnesias_ = 0;
-    std::map<consensus::Height, crypto::Digest> roots_;  // of correct replicas
-    std::set<std::uint16_t> amnesiac_;
-    std::uint64_t highest_view_ = 0, messages_seen_ = 0;
+    std::uint64_t messages_seen_ = 0;
     std::uint64_t bytes_sent_ = 0, messages_sent_ = 0;  // by correct replicas; counted for an observer
-    std::vector<std::uint64_t> verifications_;          // by receiver
-    std::vector<Adversary::Views> views_;               // by replica, as of its last step
     Witness witness_{scheduler_, options_.observer};
-    std::map<std::uint16_t, std::unique_ptr<Twin>> twins_;
-    std::vector<Split> splits_;
 };
 
 }  // namespace loyal::sim

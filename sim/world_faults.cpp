@@ -13,14 +13,6 @@ using consensus::ReplicaId;
 
 namespace {
 
-void set_member(std::set<std::uint16_t>& members, ReplicaId replica, bool member) {
-    if (member) {
-        members.insert(replica.value);
-    } else {
-        members.erase(replica.value);
-    }
-}
-
 struct Traced {
     const char* what = "";
     std::int64_t detail = 0;
@@ -79,41 +71,48 @@ Traced traced(const faults::Order& order) {
     return {"heal all"};
 }
 
-}  // namespace
-
-std::vector<ReplicaId> World::ids_of(const faults::Who& who) const {
-    const ReplicaId primary = consensus::leader_of(consensus::View(highest_view_), scenario_.n);
-    std::vector<ReplicaId> ids;
-    for (const auto& replica : replicas_) {
-        const ReplicaId id = replica->id();
-        const bool is_named = std::find(who.ids.begin(), who.ids.end(), id.value) != who.ids.end();
-        switch (who.role) {
-            case faults::Who::Role::ids: break;
-            case faults::Who::Role::primary: return {primary};
-            case faults::Who::Role::backup:
-                if (id != primary && replica->up() && is_correct(id)) {
-                    return {id};
-                }
-                continue;
-            case faults::Who::Role::dead:
-                if (!replica->up()) {
-                    ids.push_back(id);
-                }
-                continue;
-        }
-        if (is_named || who.everybody()) {
-            ids.push_back(id);
-        }
-    }
-    return who.role == faults::Who::Role::backup ? std::vector{primary} : ids;  // nobody else is left
+bool damages_disk(const faults::Order& order) {
+    using Kind = faults::Machine::Kind;
+    const auto* machine = std::get_if<faults::Machine>(&order.what);
+    return machine != nullptr && (machine->kind == Kind::save_disk || machine->kind == Kind::lose_disk ||
+                                  machine->kind == Kind::roll_back_disk);
 }
 
-void World::start_replica(SimReplica& replica) {
-    if (!replica.up() && !is_stopped(replica.id())) {
-        views_[replica.id().value] = {};
-        observe(Observer::Happening::restart, replica.id(), "started");
-        replica.start();
+}  // namespace
+
+// A plan names founders. Once a founder has retired, its faults go to a current member. Damage to disks does not: it
+// must stay with one replica.
+Host& World::planned_host(std::uint16_t id) {
+    Host& founder = hosts_.at(id);
+    return founder.retired ? member_at(ReplicaId(static_cast<std::uint16_t>(id % membership_.replicas.size())))
+                           : founder;
+}
+
+// A mask has one bit per founder; later hosts share these bits.
+bool World::is_among(std::uint32_t mask, const Host& host) const {
+    return host.has_own_address() && (mask >> (host.number % scenario_.n) & 1U) == 1;
+}
+
+std::vector<Host*> World::hosts_of(const faults::Order& order) {
+    using Role = faults::Who::Role;
+    const faults::Who& who = order.who;
+    Host& leader = member_at(primary());
+    std::vector<Host*> found;
+    for (Host& host : hosts_) {
+        const bool is_named = std::find(who.ids.begin(), who.ids.end(), host.number) != who.ids.end();
+        if (!host.has_own_address()) {
+            continue;
+        }
+        if (who.role == Role::backup && &host != &leader && host.up() && host.is_correct()) {
+            return {&host};
+        }
+        if (who.role == Role::dead ? !host.up() : who.role == Role::ids && who.everybody()) {
+            found.push_back(&host);
+        } else if (who.role == Role::ids && is_named) {
+            found.push_back(damages_disk(order) ? &host : &planned_host(host.party));
+        }
     }
+    return who.role == Role::primary || who.role == Role::backup ? std::vector{&leader} : found;  // no backup is left
 }
 
 void World::apply(std::size_t index) {
@@ -124,98 +123,94 @@ void World::apply(std::size_t index) {
     };
     view_changes_.injected(scenario_.plan[index]);
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
-        trace_.event(name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
+        trace_.event(sim::name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
         observe_injection(ReplicaId(own->a));
         return apply(*own);
     }
     const auto& order = std::get<faults::Order>(scenario_.plan[index].what);
-    const std::vector<ReplicaId> victims = ids_of(order.who);
-    const ReplicaId first = victims.empty() ? ReplicaId(0) : victims.front();
+    const std::vector<Host*> victims = hosts_of(order);
+    const ReplicaId first = victims.empty() ? ReplicaId(0) : name_of(*victims.front());
     const Traced words = traced(order);
     trace_.event(words.what, first.value, 0, static_cast<std::uint64_t>(words.detail));
     observe_injection(first);
     apply(order, victims);
 }
 
-void World::apply(const faults::Order& order, const std::vector<ReplicaId>& victims) {
+void World::apply(const faults::Order& order, const std::vector<Host*>& victims) {
     if (order.what == decltype(order.what)(faults::Machine{faults::Machine::Kind::heal})) {
         return heal_all();
     }
     if (order.what == decltype(order.what)(faults::Mend{faults::Mend::Part::links})) {
         return heal_peers();
     }
-    for (const ReplicaId id : victims) {
-        std::visit([&](const auto& what) { apply(what, *replicas_.at(id.value)); }, order.what);
+    for (Host* victim : victims) {
+        std::visit([&](const auto& what) { apply(what, *victim); }, order.what);
     }
 }
 
-void World::apply(const faults::Fault& fault, SimReplica& victim) {
+void World::apply(const faults::Fault& fault, Host& victim) {
+    SimReplica& process = victim.process;
     if (const auto* mend = std::get_if<faults::Mend>(&fault)) {
         if (mend->part == faults::Mend::Part::clock) {
-            victim.clock().mend();
+            process.clock().mend();
         } else if (mend->part == faults::Mend::Part::disk) {
-            victim.delay_disk(0);
-            victim.refuse_writes(false);
-        } else if (!is_correct(victim.id())) {
-            victim.behave(fault);
+            process.delay_disk(0);
+            process.refuse_writes(false);
+        } else if (victim.is_traitor) {
+            process.behave(fault);
         }
     } else if (std::holds_alternative<faults::Lies>(fault)) {
-        LOYAL_ASSERT(!is_correct(victim.id()), "only traitors misbehave");
-        victim.behave(fault);
+        LOYAL_ASSERT(victim.is_traitor, "only traitors misbehave");
+        process.behave(fault);
     } else if (const auto* links = std::get_if<faults::Links>(&fault)) {
-        spoil_links(*links, victim.id());
+        spoil_links(*links, victim);
     } else if (const auto* clock = std::get_if<faults::Clock>(&fault)) {
-        victim.clock().set(*clock, scheduler_.now());
+        process.clock().set(*clock, scheduler_.now());
     } else if (const auto* disk = std::get_if<faults::Disk>(&fault)) {
         switch (disk->kind) {
-            case faults::Disk::Kind::slow: return victim.delay_disk(disk->value * ms);
-            case faults::Disk::Kind::full: return victim.refuse_writes(true);
-            case faults::Disk::Kind::fail_sync: return victim.fail_next_sync(false);
+            case faults::Disk::Kind::slow: return process.delay_disk(disk->value * ms);
+            case faults::Disk::Kind::full: return process.refuse_writes(true);
+            case faults::Disk::Kind::fail_sync: return process.fail_next_sync(false);
             case faults::Disk::Kind::rot: LOYAL_ASSERT(false, "bits rot here by SimFault, one by one");
         }
     } else if (const auto* pause = std::get_if<faults::Pause>(&fault)) {
-        victim.pause_until(scheduler_.now() + pause->ms * ms);
+        process.pause_until(scheduler_.now() + pause->ms * ms);
     } else {
         LOYAL_ASSERT(false, "a plan says when each crash is, and each start");
     }
 }
 
-void World::apply(const faults::Machine& machine, SimReplica& victim) {
+void World::apply(const faults::Machine& machine, Host& victim) {
     switch (machine.kind) {
         case faults::Machine::Kind::kill:
-        case faults::Machine::Kind::power_cut: return victim.crash();
-        case faults::Machine::Kind::start: return start_replica(victim);
-        case faults::Machine::Kind::save_disk:
-            set_member(diverged_images_, victim.id(), diverged_.contains(victim.id().value));
-            return victim.keep_image();
-        case faults::Machine::Kind::lose_disk: return lose_disk(victim, machine.part);
-        case faults::Machine::Kind::roll_back_disk: return roll_back(victim, machine.part);
+        case faults::Machine::Kind::power_cut: return victim.process.crash();
+        case faults::Machine::Kind::start: return victim.start();
+        case faults::Machine::Kind::save_disk: return victim.keep_image();
+        case faults::Machine::Kind::lose_disk: return victim.lose_disk(machine.part);
+        case faults::Machine::Kind::roll_back_disk: return victim.roll_back(machine.part);
         case faults::Machine::Kind::heal: return heal_all();
     }
 }
 
 void World::apply(const SimFault& fault) {
     using Kind = SimFault::Kind;
-    SimReplica& victim =
-        *replicas_.at(fault.kind == Kind::cut_client || fault.kind == Kind::hostile_episode ? 0 : fault.a);
+    Host& victim = planned_host(fault.kind == Kind::cut_client || fault.kind == Kind::hostile_episode ? 0 : fault.a);
+    SimReplica& process = victim.process;
     switch (fault.kind) {
         case Kind::partition: return separate(fault.mask, true);
         case Kind::one_way: return separate(fault.mask, false);
-        case Kind::cut_links:
-            network_.block(fault.a, fault.b);
-            network_.block(fault.b, fault.a);
-            return;
+        case Kind::cut_links: return cut(victim.address, planned_host(fault.b).address);
         case Kind::storm: return network_.set_quality(fault.arg != 0 ? scenario_.storm : scenario_.quality);
-        case Kind::crash_midway: return victim.crash_after_calls(static_cast<std::uint64_t>(fault.arg));
-        case Kind::crash_in_sync: return victim.crash_in_next_sync();
-        case Kind::crash_for_good: stopped_.insert(fault.a); return victim.crash();
-        case Kind::fail_sync: return victim.fail_next_sync(true);
-        case Kind::slow_disk: return victim.slow_disk(static_cast<std::uint64_t>(fault.arg));
-        case Kind::disk_in_time: return victim.delay_disk(0);
-        case Kind::disk_has_space: return victim.refuse_writes(false);
+        case Kind::crash_midway: return process.crash_after_calls(static_cast<std::uint64_t>(fault.arg));
+        case Kind::crash_in_sync: return process.crash_in_next_sync();
+        case Kind::crash_for_good: victim.gone = true; return process.crash();
+        case Kind::fail_sync: return process.fail_next_sync(true);
+        case Kind::slow_disk: return process.slow_disk(static_cast<std::uint64_t>(fault.arg));
+        case Kind::disk_in_time: return process.delay_disk(0);
+        case Kind::disk_has_space: return process.refuse_writes(false);
         case Kind::bad_disk:
         case Kind::rot:
-        case Kind::diverge: return apply_to_disk(fault, victim);
+        case Kind::diverge: return apply_to_disk(fault, hosts_.at(fault.a));
         case Kind::set_time: wall_off_ms_ = 0; return;
         case Kind::begin_anew: return begin_anew(static_cast<TimeUs>(fault.arg) * ms);
         case Kind::forget_clock: return forget_clock(victim);
@@ -225,16 +220,14 @@ void World::apply(const SimFault& fault) {
         case Kind::hostile_episode: return hostile_->begin_episode(fault.a, static_cast<std::uint64_t>(fault.arg));
         case Kind::remove_hostile:
             return clients_.front()->submit(kvstore::ClientRemove{guest_names.front()}, [](const auto&) {});
-        case Kind::upgrade: return upgrade(victim);
+        case Kind::upgrade:
+            process.upgrade();
+            if (victim.up()) {
+                process.crash();
+                victim.start();
+            }
+            return;
         case Kind::cue: return follow(scenario_.cues.at(static_cast<std::size_t>(fault.arg)));
-    }
-}
-
-void World::upgrade(SimReplica& victim) {
-    victim.upgrade();
-    if (victim.up()) {
-        victim.crash();
-        start_replica(victim);
     }
 }
 
@@ -242,146 +235,126 @@ void World::upgrade(SimReplica& victim) {
 
 void World::begin_anew(TimeUs later) {
     wall_off_ms_ = 0;
-    for (const auto& replica : replicas_) {
-        replica->crash();
-        replica->forget_clock();
-        scheduler_.after(later, [this, &replica] { start_replica(*replica); });
+    for (Host& host : hosts_) {
+        host.process.crash();
+        host.process.forget_clock();
+        scheduler_.after(later, [&host] { host.start(); });
     }
 }
 
 // As many as f may be wrong at a time: it is the first, or those before it have learned the time from what was
 // committed. A few blocks are enough for that (H4).
-void World::forget_clock(SimReplica& victim) {
+void World::forget_clock(Host& victim) {
     constexpr std::uint64_t learned_after_blocks = 6;
     const auto precision_us = static_cast<std::int64_t>(scenario_.core.precision_ms * ms);
-    const auto is_right = [&](const auto& replica) {
-        const auto off_us = static_cast<std::int64_t>(replica->wall_us()) - static_cast<std::int64_t>(victim.wall_us());
-        return replica->up() && std::abs(off_us) <= 3 * precision_us;
+    const auto is_right = [&](Host& host) {
+        const auto off_us =
+            static_cast<std::int64_t>(host.process.wall_us()) - static_cast<std::int64_t>(victim.process.wall_us());
+        return host.up() && std::abs(off_us) <= 3 * precision_us;
     };
-    if (std::all_of(replicas_.begin(), replicas_.end(), is_right)) {
-        lone_clock_ = {victim.id(), chain_.height()};
-        victim.crash();
-        victim.forget_clock();
-        start_replica(victim);
+    if (std::all_of(hosts_.begin(), hosts_.end(), is_right)) {
+        lone_clock_ = {&victim, chain_.height()};
+        victim.process.crash();
+        victim.process.forget_clock();
+        victim.start();
     } else if (lone_clock_ && lone_clock_->blocks >= learned_after_blocks) {
         violation(fmt::format("CLOCK: replica {} is alone with its time, {} blocks after its clock began anew",
-                              lone_clock_->replica.value, lone_clock_->blocks));
+                              lone_clock_->host->number, lone_clock_->blocks));
     }
 }
 
 // ---- The worst moment: a view has begun, and nothing is committed in it
 
 void World::arm_entering(const SimFault& fault) {
-    for (std::uint16_t id = 0; id < scenario_.n; ++id) {
-        if ((fault.mask >> id & 1U) == 1) {
-            entering_[id] = {consensus::View(highest_view_), static_cast<TimeUs>(fault.arg) * ms};
+    for (Host& host : hosts_) {
+        if (is_among(fault.mask, host)) {
+            host.record.crashes_entering = {highest_view_, static_cast<TimeUs>(fault.arg) * ms};
         }
     }
 }
 
-void World::crash_if_entering(ReplicaId replica, const consensus::VotingState& durable) {
-    const auto planned = entering_.find(replica.value);
-    if (planned == entering_.end() || durable.entered <= planned->second.view) {
+void World::crash_if_entering(Host& host, const consensus::VotingState& durable) {
+    auto& planned = host.record.crashes_entering;
+    if (!planned || durable.entered <= planned->view) {
         return;
     }
-    const TimeUs down = planned->second.down;
-    entering_.erase(planned);
-    scheduler_.after(0, [this, replica, down] {
-        trace_.event("crash entering", replica.value);
-        replicas_[replica.value]->crash();
-        scheduler_.after(down, [this, replica] { start_replica(*replicas_[replica.value]); });
+    scheduler_.after(0, [this, &host, down = planned->down] {
+        trace_.event("crash entering", host.number);
+        host.process.crash();
+        scheduler_.after(down, [&host] { host.start(); });
     });
+    planned.reset();
 }
 
 // ---- Disks
 
-void World::apply_to_disk(const SimFault& fault, SimReplica& victim) {
+void World::apply_to_disk(const SimFault& fault, Host& victim) {
     if (fault.kind == SimFault::Kind::diverge) {
-        if (victim.diverge()) {
-            diverged_.insert(fault.a);
-            ever_deceived_.insert(fault.a);
+        if (victim.process.diverge()) {
+            victim.record.diverged = victim.record.ever_deceived = true;
         }
         return;
     }
     if (fault.arg != 0 || fault.kind == SimFault::Kind::rot) {
-        ledgers_[fault.a].disk_may_lie();
+        victim.record.signatures.disk_may_lie();
     }
     if (fault.kind == SimFault::Kind::rot) {
-        return victim.rot(static_cast<DiskPart>(fault.arg), fault.b != 0);
+        return victim.process.rot(static_cast<DiskPart>(fault.arg), fault.b != 0);
     }
     const auto share = [&fault](DiskTrouble kind) {
         return (fault.mask & kind) != 0 ? static_cast<std::uint32_t>(fault.arg) : 0U;
     };
-    victim.set_disk_faults(
+    victim.process.set_disk_faults(
         {share(trouble_error), share(trouble_full), share(trouble_sync), share(trouble_flip), share(trouble_hide)});
-}
-
-void World::lose_disk(SimReplica& victim, DiskPart part) {
-    ledgers_[victim.id().value].disk_may_lie();
-    victim.lose_disk(part);
-    if (part != DiskPart::log) {
-        diverged_.erase(victim.id().value);
-    }
-    if (part != DiskPart::state) {
-        ledgers_[victim.id().value].disk_lost();
-    }
-}
-
-// A state that had diverged when its image was made has diverged again.
-void World::roll_back(SimReplica& victim, DiskPart part) {
-    ledgers_[victim.id().value].disk_may_lie();
-    if (!victim.roll_back(part)) {
-        return;
-    }
-    if (part != DiskPart::log) {
-        set_member(diverged_, victim.id(), diverged_images_.contains(victim.id().value));
-    }
-    if (part != DiskPart::state) {
-        ledgers_[victim.id().value].disk_put_back();
-        put_back_.insert(victim.id().value);
-        unaware_.insert(victim.id().value);
-        ever_deceived_.insert(victim.id().value);
-    }
 }
 
 // ---- The network
 
+void World::cut(ProcessIndex a, ProcessIndex b, bool is_cut) {
+    is_cut ? network_.block(a, b) : network_.unblock(a, b);
+    is_cut ? network_.block(b, a) : network_.unblock(b, a);
+}
+
+void World::isolate(const Host& host, bool isolated) {
+    for (ProcessIndex other = 0; other < client_address(clients_.size()); ++other) {
+        cut(host.address, other, isolated);
+    }
+}
+
 void World::separate(std::uint32_t mask, bool both_ways) {
-    for (std::size_t a = 0; a < scenario_.n; ++a) {
-        for (std::size_t b = 0; b < scenario_.n; ++b) {
-            if ((mask >> a & 1U) == 1 && (mask >> b & 1U) == 0) {
-                network_.block(a, b);
-                if (both_ways) {
-                    network_.block(b, a);
-                }
+    for (const Host& a : hosts_) {
+        for (const Host& b : hosts_) {
+            if (is_among(mask, a) && is_among(~mask, b)) {
+                both_ways ? cut(a.address, b.address) : network_.block(a.address, b.address);
             }
         }
     }
 }
 
-void World::spoil_links(const faults::Links& links, ReplicaId from) {
+void World::spoil_links(const faults::Links& links, const Host& from) {
     for (std::size_t client = 0; links.clients && client < clients_.size(); ++client) {
         if (links.requests) {
-            network_.set_fault(client_process(client), from.value, links.fault);
+            network_.set_fault(client_address(client), from.address, links.fault);
         } else {
-            network_.set_fault(from.value, client_process(client), links.fault);
+            network_.set_fault(from.address, client_address(client), links.fault);
         }
     }
-    for (std::uint16_t to = 0; !links.clients && to < scenario_.n; ++to) {
-        const bool is_named = links.to.empty() || std::find(links.to.begin(), links.to.end(), to) != links.to.end();
-        if (is_named && to != from.value) {
-            network_.set_fault(from.value, to, links.fault);
+    for (ProcessIndex to = 0; !links.clients && to < addresses_; ++to) {
+        const bool is_named =
+            links.to.empty() || std::find(links.to.begin(), links.to.end(), to % scenario_.n) != links.to.end();
+        if (is_named && to != from.address) {
+            network_.set_fault(from.address, to, links.fault);
         }
     }
 }
 
 void World::heal_peers() {
     splits_.clear();
-    for (std::size_t a = 0; a < scenario_.n; ++a) {
-        for (std::size_t b = 0; b < scenario_.n; ++b) {
+    for (ProcessIndex a = 0; a < addresses_; ++a) {
+        for (ProcessIndex b = 0; b < addresses_; ++b) {
             network_.unblock(a, b);
         }
-        for (std::size_t to = 0; to < scenario_.n + clients_.size(); ++to) {
+        for (ProcessIndex to = 0; to < client_address(clients_.size()); ++to) {
             network_.set_fault(a, to, {});
             network_.set_fault(to, a, {});
         }
@@ -390,9 +363,8 @@ void World::heal_peers() {
 
 void World::heal_clients() {
     for (std::size_t client = 0; client < clients_.size(); ++client) {
-        for (std::size_t replica = 0; replica < scenario_.n; ++replica) {
-            network_.unblock(client_process(client), replica);
-            network_.unblock(replica, client_process(client));
+        for (ProcessIndex host = 0; host < addresses_; ++host) {
+            cut(client_address(client), host, false);
         }
     }
 }
@@ -403,39 +375,31 @@ void World::heal_all() {
     splits_.clear();
     network_.set_quality(scenario_.quality);
     break_peer_links();  // what a storm took from one that stayed up is said again
-    for (const auto& replica : replicas_) {
-        replica->clock().mend();
-        replica->slow_disk(1);
-        replica->delay_disk(0);
-        replica->refuse_writes(false);
-        replica->set_disk_faults({});
+    for (Host& host : hosts_) {
+        host.process.clock().mend();
+        host.process.slow_disk(1);
+        host.process.delay_disk(0);
+        host.process.refuse_writes(false);
+        host.process.set_disk_faults({});
     }
 }
 
 // Under a steady load a correct backup is cut off once more. It has to find its way back while the others go on.
 void World::cut_off_one() {
-    const ReplicaId primary = consensus::leader_of(consensus::View(highest_view_), scenario_.n);
-    std::vector<ReplicaId> backups;
-    for (const auto& replica : replicas_) {
-        if (replica->up() && is_correct(replica->id()) && replica->id() != primary) {
-            backups.push_back(replica->id());
+    std::vector<const Host*> backups;
+    for (const Host& host : hosts_) {
+        if (is_current_member(host) && host.is_correct() && host.process.id() != primary()) {
+            backups.push_back(&host);
         }
     }
     if (backups.empty()) {
         return;
     }
-    const ReplicaId victim = backups[random_.below(backups.size())];
-    const auto set = [this, victim](bool away) {
-        trace_.event(away ? "cut off" : "back", victim.value);
-        endurance_.away(victim, away);
-        for (std::size_t other = 0; other < scenario_.n; ++other) {
-            if (away) {
-                network_.block(other, victim.value);
-                network_.block(victim.value, other);
-            } else {
-                network_.unblock(other, victim.value);
-                network_.unblock(victim.value, other);
-            }
+    const auto set = [this, victim = backups[random_.below(backups.size())]](bool away) {
+        trace_.event(away ? "cut off" : "back", victim->number);
+        endurance_.away(victim->process.id(), away);
+        for (ProcessIndex other = 0; other < addresses_; ++other) {
+            cut(other, victim->address, away);
         }
     };
     set(true);
@@ -444,11 +408,13 @@ void World::cut_off_one() {
 
 void World::cut_client(const SimFault& fault) {
     const std::size_t client = fault.a;
-    for (std::size_t replica = 0; replica < scenario_.n && client < clients_.size(); ++replica) {
-        if (fault.arg != 0 ? (fault.mask >> replica & 1U) == 1 : replica == fault.b) {
-            network_.block(client_process(client), replica);
-            network_.block(replica, client_process(client));
-            drop_link(client, replica);
+    if (client >= clients_.size()) {
+        return;  // the scenario was shrunk
+    }
+    for (const Host& host : hosts_) {
+        if (is_among(fault.arg != 0 ? fault.mask : 1U << fault.b, host)) {
+            cut(client_address(client), host.address);
+            drop_links(client, host);
         }
     }
 }

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/assert.h"
 #include "replica/node/refused_frames.h"
 #include "sim/world.h"
 #include "wire/codec.h"
@@ -49,8 +50,8 @@ void World::observe_received(std::uint64_t id) {
     }
 }
 
-void World::observe_cost(ReplicaId from, std::size_t bytes) {
-    if (is_correct(from)) {
+void World::observe_cost(const Host& from, std::size_t bytes) {
+    if (from.is_correct()) {
         ++messages_sent_;
         bytes_sent_ += bytes;
     }
@@ -58,133 +59,146 @@ void World::observe_cost(ReplicaId from, std::size_t bytes) {
 
 // ---- Messages between replicas
 
-void World::peer_send(ReplicaId from, const std::vector<ReplicaId>& to, const replica::OutgoingFrame& frame) {
-    const consensus::PeerMessage& message = frame.message();
-    if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
-        tree_->add(*propose->block);
-        proposed_.try_emplace(propose->block->header.hlc.packed, scheduler_.now());
-    } else if (const auto* vote = std::get_if<consensus::Vote>(&message); vote != nullptr && vote->voter == from) {
-        endurance_.voted(*vote);
-    }
-    view_changes_.sent(message);
-    if (is_correct(from)) {
-        if (auto finding = ledgers_[from.value].sent(message); finding && !put_back_.contains(from.value)) {
-            violation(*finding);
+// A frame goes to every host that has the key which the sender knows for that index: a replica, and its twin.
+void World::peer_send(Host& from, const std::vector<ReplicaId>& to, const replica::OutgoingFrame& frame) {
+    check_sent(from, frame.message());
+    const auto sent =
+        std::make_shared<const Sent>(Sent{frame, &from, from.key.public_key(), from.epoch(), from.is_member()});
+    for (const ReplicaId index : to) {
+        const auto key = from.key_at(index);
+        for (Host& receiver : hosts_) {
+            if (receiver.key.public_key() == key && !(drops && drops(from, receiver, frame.message()))) {
+                send_frame(sent, receiver);
+            }
         }
-    }
-    const auto shared = std::make_shared<const replica::OutgoingFrame>(frame);
-    for (const ReplicaId receiver : to) {
-        send_to_copies(from.value, receiver, shared);
     }
 }
 
-void World::send_frame(std::uint16_t sender, std::uint16_t receiver,
-                       const std::shared_ptr<const replica::OutgoingFrame>& frame) {
-    const ReplicaId from(sender % first_twin), to(receiver % first_twin);
-    const std::uint64_t id = observe_sent(sender, receiver, frame->message());
-    const bool measured = options_.observer != nullptr || network_.has_rate(from.value, to.value);
-    const std::size_t bytes = measured ? frame->bytes()->size() : 0;
+void World::send_frame(const std::shared_ptr<const Sent>& sent, Host& to) {
+    const Host& from = *sent->from;
+    const consensus::PeerMessage& message = sent->frame.message();
+    const std::uint64_t id = observe_sent(from.party, to.party, message);
+    const bool measured = options_.observer != nullptr || network_.has_rate(from.address, to.address);
+    const std::size_t bytes = measured ? sent->frame.bytes()->size() : 0;
     if (options_.observer != nullptr) {
         observe_cost(from, bytes);
     }
-    if (is_split(sender, receiver, frame->message())) {
+    if (is_split(from, to, message)) {
         return;
     }
-    adversary_.schedule(from, to, frame->message(), [this, from, to, receiver, frame, id, bytes] {
+    adversary_.schedule(name_of(from), name_of(to), message, [this, sent, &to, id, bytes] {
         network_.send(
-            from.value, to.value,
-            [this, from, receiver, frame, id](const Arrival& arrival) {
-                deliver_to_peer(from, process(receiver), *frame, arrival, id);
-            },
-            bytes);
+            sent->from->address, to.address,
+            [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); }, bytes);
     });
 }
 
+// Replicas of different epochs have no connection, and neither have two that are not members.
+void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id) {
+    const bool is_connected = to.up() && to.epoch() == sent.epoch && (sent.by_member || to.is_member());
+    const auto index = is_connected ? to.index_of(sent.key) : std::nullopt;
+    if (!index) {
+        return;
+    }
+    observe_received(id);
+    // The connection's cipher would refuse what the network damaged. It is decoded and verified all the same, to see
+    // that nothing breaks.
+    if (arrival.corrupted) {
+        Bytes frame = *sent.frame.bytes();
+        corrupt(frame, arrival.entropy);
+        if (auto decoded = wire::decode_peer(to.membership.context, frame)) {
+            (void)to.verifier->verify(std::move(*decoded), *index);
+        }
+        return;
+    }
+    if (std::holds_alternative<consensus::Blocks>(sent.frame.message()) && !to.process.expects_blocks(*index)) {
+        return;
+    }
+    // Decoding what a correct replica encoded gives the same message: now and then that is tried.
+    if (sent.from->is_correct() && arrival.entropy % 1'000'000 >= scenario_.codec_ppm) {
+        return to.process.receive(*index, to.verifier->own(sent.frame.message()));
+    }
+    deliver_frame(*sent.from, *index, to, *sent.frame.bytes(), id);
+}
+
 // What came of one frame, as in loyald: what does not decode or verify is dropped, and may prove its author's guilt.
-void World::deliver_frame(ReplicaId from, SimReplica& receiver, ByteView frame, std::uint64_t id) {
-    auto decoded = wire::decode_peer(membership_.context, frame);
+bool World::deliver_frame(const Host& from, ReplicaId index, Host& to, ByteView frame, std::uint64_t id) {
+    auto decoded = wire::decode_peer(to.membership.context, frame);
     const std::uint64_t before = signatures_.verifications();
     auto verified = std::move(decoded).and_then(
-        [&](consensus::PeerMessage&& message) { return verifier_->verify(std::move(message), from); });
+        [&](consensus::PeerMessage&& message) { return to.verifier->verify(std::move(message), index); });
     const std::uint64_t checked = signatures_.verifications() - before;
-    verifications_[receiver.id().value] += checked;
+    to.record.verifications += checked;
     if (checked > 1 + frame.size() / signature_bytes) {
         violation(fmt::format("BOUND: {} signatures were checked for {} bytes of replica {}", checked, frame.size(),
-                              from.value));
+                              from.number));
     }
     if (verified) {
-        return receiver.receive(from, std::move(*verified));
+        to.process.receive(index, std::move(*verified));
+        return true;
     }
-    if (is_correct(from)) {
-        violation(fmt::format("a frame of correct replica {} was refused: {}", from.value, verified.error().message));
+    if (from.is_correct()) {
+        violation(fmt::format("a frame of correct replica {} was refused: {}", from.number, verified.error().message));
     }
     if (id != 0) {
         options_.observer->refused(id);
     }
-    if (auto proof = replica::proof_in_refused(*verifier_, frame)) {
-        receiver.receive_proof(std::move(*proof));
+    if (auto proof = replica::proof_in_refused(*to.verifier, frame)) {
+        to.process.receive_proof(std::move(*proof));
     }
+    return false;
 }
 
-// What the link itself damaged, its cipher would refuse. It is decoded and verified all the same, to see that nothing
-// breaks.
-void World::deliver_damaged(ReplicaId from, Bytes frame, std::uint64_t entropy) {
-    corrupt(frame, entropy);
-    auto decoded = wire::decode_peer(membership_.context, frame);
-    if (decoded) {
-        (void)verifier_->verify(std::move(*decoded), from);
+bool World::inject(const Host& from, Host& to, const consensus::PeerMessage& message) {
+    const PeerLink link = link_between(to, from);
+    LOYAL_ASSERT(link.has_value(), "a connection could carry the message");
+    if (const auto* proposal = std::get_if<consensus::Propose>(&message)) {
+        tree_.add(*proposal->block);
     }
-}
-
-void World::deliver_to_peer(ReplicaId from, SimReplica& receiver, const replica::OutgoingFrame& frame,
-                            const Arrival& arrival, std::uint64_t id) {
-    if (!receiver.up()) {
-        return;
-    }
-    observe_received(id);
-    if (arrival.corrupted) {
-        return deliver_damaged(from, *frame.bytes(), arrival.entropy);
-    }
-    if (std::holds_alternative<consensus::Blocks>(frame.message()) && !receiver.expects_blocks(from)) {
-        return;
-    }
-    // Decoding what a correct replica encoded gives the same message: now and then that is tried.
-    if (is_correct(from) && arrival.entropy % 1'000'000 >= scenario_.codec_ppm) {
-        return receiver.receive(from, verifier_->own(frame.message()));
-    }
-    deliver_frame(from, receiver, *frame.bytes(), id);
+    return deliver_frame(from, link->first, to, wire::encode(message), 0);
 }
 
 // Links between replicas come up when both ends run and hear each other; each end then tells the other what it holds of
 // its statements (A1). What is lost on a link that is up is lost: only its coming up is modelled here.
 void World::peer_links_tick() {
-    for (std::size_t a = 0; a < scenario_.n; ++a) {
-        for (std::size_t b = a + 1; b < scenario_.n; ++b) {
-            const bool may = may_link(a, b);
-            if (may && !peer_links_[a][b]) {
-                replicas_[a]->peer_up(ReplicaId(static_cast<std::uint16_t>(b)));
-                replicas_[b]->peer_up(ReplicaId(static_cast<std::uint16_t>(a)));
+    if (scenario_.is_reconfigurable()) {
+        hosts_follow_epochs();
+    }
+    const std::size_t addresses = std::min(addresses_, hosts_.size());
+    for (std::size_t a = 0; a < addresses; ++a) {
+        for (std::size_t b = a + 1; b < addresses; ++b) {
+            const PeerLink link = hear(a, b) ? link_between(hosts_[a], hosts_[b]) : std::nullopt;
+            if (std::exchange(peer_links_[a][b], link) != link && link) {
+                hosts_[a].process.peer_up(link->first);
+                hosts_[b].process.peer_up(link->second);
             }
-            peer_links_[a][b] = may;
         }
     }
     scheduler_.after(peer_link_tick_us, [this] { peer_links_tick(); });
 }
 
-bool World::may_link(std::size_t a, std::size_t b) const {
-    return replicas_[a]->up() && replicas_[b]->up() && !network_.blocked(a, b) && !network_.blocked(b, a);
+World::PeerLink World::link_between(const Host& a, const Host& b) {
+    if (!a.up() || !b.up() || a.epoch() != b.epoch() || (!a.is_member() && !b.is_member()) ||
+        a.key.public_key() == b.key.public_key()) {
+        return std::nullopt;
+    }
+    const auto b_at_a = a.index_of(b.key.public_key()), a_at_b = b.index_of(a.key.public_key());
+    return b_at_a && a_at_b ? PeerLink({*b_at_a, *a_at_b}) : std::nullopt;
 }
 
 void World::break_peer_links() {
-    peer_links_.assign(scenario_.n, std::vector<bool>(scenario_.n));
+    peer_links_.assign(addresses_, std::vector<PeerLink>(addresses_));
 }
 
 // ---- Clients
 
 void World::client_tick(std::size_t client) {
-    for (std::size_t replica = 0; replica < scenario_.n; ++replica) {
-        if (!links_[client][replica].up() && scheduler_.now() >= links_[client][replica].next_attempt) {
-            connect(client, replica);
+    if (scenario_.is_reconfigurable()) {
+        client_follows_epochs(client);
+    }
+    for (std::size_t index = 0; index < links_[client].size(); ++index) {
+        if (!links_[client][index].up() && scheduler_.now() >= links_[client][index].next_attempt) {
+            connect(client, index);
         }
     }
     clients_[client]->tick();
@@ -196,56 +210,96 @@ void World::greedy_tick() {
     if (!greedy_ || !is_steady()) {
         return;
     }
-    greedy_->tick(consensus::leader_of(consensus::View(highest_view_), scenario_.n),
-                  static_cast<std::uint64_t>(SimClock::epoch_ms) + scheduler_.now_ms());
+    greedy_->tick(primary(), static_cast<std::uint64_t>(SimClock::epoch_ms) + scheduler_.now_ms());
     scheduler_.after(random_.between(greedy_tick_us / 2, greedy_tick_us), [this] { greedy_tick(); });
 }
 
 // The message goes through the codec, which refuses some of the hostile client's.
 void World::rogue_send(ReplicaId to, const consensus::ClientId& from, const wire::ClientMessage& message) {
-    scheduler_.after(network_.quality().delay_min_us, [this, to, from, frame = wire::encode(message)] {
-        SimReplica& receiver = *replicas_[to.value];
-        auto decoded = wire::decode_client(frame);
-        if (!receiver.up() || !decoded) {
-            return;
-        }
-        replica::LinkId& link = rogue_links_[to.value][from];
-        if (link == 0) {
-            link = next_link_++;
-            receiver.link_up(link, from);
-        }
-        receiver.receive(link, from, std::move(*decoded));
-    });
+    if (to.value >= membership_.replicas.size()) {
+        return;  // the cluster has shrunk since the client chose that replica
+    }
+    scheduler_.after(network_.quality().delay_min_us,
+                     [this, &host = member_at(to), from, frame = wire::encode(message)] {
+                         auto decoded = wire::decode_client(frame);
+                         if (!host.is_member() || !decoded) {
+                             return;
+                         }
+                         replica::LinkId& link = host.record.rogue_links[from];
+                         if (link == 0) {
+                             link = next_link_++;
+                             host.process.link_up(link, from);
+                         }
+                         host.process.receive(link, from, std::move(*decoded));
+                     });
 }
 
-void World::connect(std::size_t client, std::size_t replica) {
-    ClientLink& link = links_[client][replica];
-    SimReplica& server = process(server_of(client, replica));
-    if (!server.up() || server.paused() || network_.blocked(client_process(client), replica) ||
-        network_.blocked(replica, client_process(client))) {
+bool World::reaches(std::size_t client, const Host& host) const {
+    return host.up() && !host.process.paused() && hear(client_address(client), host.address) &&
+           !(parts && parts(client, host));
+}
+
+// Returns the host with the key that the client knows for that index, or null. Odd clients get its twin, if it has one.
+Host* World::server_of(std::size_t client, std::size_t index) {
+    Host* server = nullptr;
+    for (Host& host : hosts_) {
+        if (host.key.public_key() == client_memberships_[client].replicas[index] &&
+            (!host.is_twin || client % 2 == 1)) {
+            server = &host;
+        }
+    }
+    return server;
+}
+
+void World::connect(std::size_t client, std::size_t index) {
+    ClientLink& link = links_[client][index];
+    link.server = server_of(client, index);
+    if (link.server == nullptr || !link.server->is_member() || !reaches(client, *link.server)) {
         link.next_attempt = scheduler_.now() + reconnect_us;
         return;
     }
     link.id = next_link_++;
-    link_ends_[link.id] = {client, replica};
-    trace_.event("link", client, replica, link.id);
-    server.link_up(link.id, client_ids_[client]);
-    clients_[client]->connected(ReplicaId(static_cast<std::uint16_t>(replica)));
+    link_ends_[link.id] = {client, index};
+    trace_.event("link", client, index, link.id);
+    link.server->process.link_up(link.id, client_ids_[client]);
+    clients_[client]->connected(ReplicaId(static_cast<std::uint16_t>(index)));
 }
 
-void World::drop_link(std::size_t client, std::size_t replica) {
-    ClientLink& link = links_[client][replica];
+void World::close(ClientLink& link) {
+    if (link.up()) {
+        link_ends_.erase(link.id);
+        link.server->process.link_down(std::exchange(link.id, 0));
+    }
+}
+
+void World::drop_link(std::size_t client, std::size_t index) {
+    ClientLink& link = links_[client][index];
     if (!link.up()) {
         return;
     }
-    trace_.event("unlink", client, replica, link.id);
-    link_ends_.erase(link.id);
-    process(server_of(client, replica)).link_down(link.id);
-    link.id = 0;
+    trace_.event("unlink", client, index, link.id);
+    close(link);
     link.next_attempt = scheduler_.now() + reconnect_us;
     // Not from within a step of either end.
-    scheduler_.after(
-        0, [this, client, replica] { clients_[client]->disconnected(ReplicaId(static_cast<std::uint16_t>(replica))); });
+    scheduler_.after(0, [this, client, index, epoch = client_memberships_[client].epoch()] {
+        if (epoch == client_memberships_[client].epoch()) {
+            clients_[client]->disconnected(ReplicaId(static_cast<std::uint16_t>(index)));
+        }
+    });
+}
+
+void World::drop_link(replica::LinkId link) {
+    if (const auto ends = link_ends_.find(link); ends != link_ends_.end()) {
+        drop_link(ends->second.first, ends->second.second);
+    }
+}
+
+void World::drop_links(std::size_t client, const Host& host) {
+    for (std::size_t index = 0; index < links_[client].size(); ++index) {
+        if (links_[client][index].up() && links_[client][index].server->address == host.address) {
+            drop_link(client, index);
+        }
+    }
 }
 
 void World::client_request(std::size_t client, ReplicaId to, const wire::ClientMessage& message) {
@@ -253,68 +307,62 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
     if (link == 0) {
         return;
     }
+    Host& server = *links_[client][to.value].server;
     auto frame = std::make_shared<Bytes>(wire::encode(message));
-    const std::uint64_t id =
-        observe_sent(static_cast<std::uint16_t>(first_client + client), server_of(client, to.value), message);
-    const bool leaves =
-        network_.send(client_process(client), to.value, [this, client, to, link, frame, id](const Arrival& arrival) {
-            if (links_[client][to.value].id != link) {
-                return;
-            }
-            if (arrival.corrupted) {  // the link's cipher notices and closes the link
-                corrupt(*frame, arrival.entropy);
-                (void)wire::decode_client(*frame);
-                return drop_link(client, to.value);
-            }
-            auto decoded = wire::decode_client(*frame);
-            if (!decoded) {
-                return violation("a client's message does not decode: " + decoded.error().message);
-            }
-            observe_received(id);
-            const std::uint64_t before = signatures_.verifications();
-            process(server_of(client, to.value)).receive(link, client_ids_[client], std::move(*decoded));
-            verifications_[to.value] += signatures_.verifications() - before;
-        });
-    if (!leaves) {
-        drop_link(client, to.value);  // a stream loses nothing without breaking
+    const std::uint64_t id = observe_sent(static_cast<std::uint16_t>(first_client + client), server.party, message);
+    const auto deliver = [this, client, &server, link, frame, id](const Arrival& arrival) {
+        if (!link_ends_.contains(link)) {
+            return;
+        }
+        if (arrival.corrupted) {  // the link's cipher notices and closes the link
+            corrupt(*frame, arrival.entropy);
+            (void)wire::decode_client(*frame);
+            return drop_link(link);
+        }
+        auto decoded = wire::decode_client(*frame);
+        if (!decoded) {
+            return violation("a client's message does not decode: " + decoded.error().message);
+        }
+        observe_received(id);
+        const std::uint64_t before = signatures_.verifications();
+        server.process.receive(link, client_ids_[client], std::move(*decoded));
+        server.record.verifications += signatures_.verifications() - before;
+    };
+    if (!network_.send(client_address(client), server.address, deliver)) {
+        drop_link(link);  // a stream loses nothing without breaking
     }
 }
 
-void World::client_send(ReplicaId from, replica::LinkId link, const wire::ReplicaMessage& message) {
+void World::client_send(const Host& from, replica::LinkId link, const wire::ReplicaMessage& message) {
     const auto ends = link_ends_.find(link);
     if (ends == link_ends_.end()) {
         return;
     }
     const std::size_t client = ends->second.first;
+    const ReplicaId index(static_cast<std::uint16_t>(ends->second.second));
     auto frame = std::make_shared<Bytes>(wire::encode(message));
-    const std::uint64_t id =
-        observe_sent(server_of(client, from.value), static_cast<std::uint16_t>(first_client + client), message);
+    const std::uint64_t id = observe_sent(from.party, static_cast<std::uint16_t>(first_client + client), message);
     if (options_.observer != nullptr) {
         observe_cost(from, frame->size());
     }
-    const auto deliver = [this, from, client, link, frame, id](const Arrival& arrival) {
-        if (links_[client][from.value].id != link) {
+    const auto deliver = [this, index, client, link, frame, id](const Arrival& arrival) {
+        if (!link_ends_.contains(link)) {
             return;
         }
         if (arrival.corrupted) {
             corrupt(*frame, arrival.entropy);
             (void)wire::decode_replica(*frame);
-            return drop_link(client, from.value);
+            return drop_link(link);
         }
         const auto decoded = wire::decode_replica(*frame);
         if (!decoded) {
             return violation("an answer does not decode: " + decoded.error().message);
         }
         observe_received(id);
-        clients_[client]->receive(from, *decoded);
+        clients_[client]->receive(index, *decoded);
     };
-    const bool leaves = network_.send(from.value, client_process(client), deliver, frame->size());
-    if (!leaves) {
-        scheduler_.after(0, [this, client, from, link] {
-            if (links_[client][from.value].id == link) {
-                drop_link(client, from.value);
-            }
-        });
+    if (!network_.send(from.address, client_address(client), deliver, frame->size())) {
+        scheduler_.after(0, [this, link] { drop_link(link); });
     }
 }
 

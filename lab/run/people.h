@@ -1,5 +1,5 @@
-// People: the errands of a scenario on real processes, as sim/sim_client_errands.cpp does them in the simulator. Each
-// person has a client and a thread, and does one thing after the other.
+// People: the errands of a scenario on real processes, as sim/clients/sim_client_errands.cpp does them in the
+// simulator. Each person has a client and a thread, and does one thing after the other.
 #pragma once
 
 #include <condition_variable>

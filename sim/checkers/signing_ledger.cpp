@@ -212,6 +212,9 @@ Finding SigningLedger::on_vote(const Vote& vote) {
         return "the commit head is not an ancestor of the prepare head (I4)";
     }
     for (auto change = view_changes_.upper_bound(vote.view); change != view_changes_.end(); ++change) {
+        if (consensus::epoch_of(change->first) != consensus::epoch_of(vote.view)) {
+            break;  // each epoch begins without a lock (G7)
+        }
         if (auto finding = contradicts(vote, change->second)) {
             return finding;
         }
@@ -237,7 +240,8 @@ Finding SigningLedger::on_view_change(const consensus::ViewChange& message) {
         return fmt::format("the promise of view {} is not durable", message.new_view.value);
     }
     for (const auto& [view, votes] : votes_) {
-        if (view >= message.new_view || !votes.prep) {
+        if (view >= message.new_view || !votes.prep ||
+            consensus::epoch_of(view) != consensus::epoch_of(message.new_view)) {
             continue;
         }
         Vote highest;

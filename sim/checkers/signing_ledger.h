@@ -43,6 +43,7 @@ class SigningLedger {
     SigningLedger(const consensus::Membership& membership, consensus::ReplicaId self, const HeaderTree& tree)
         : membership_(membership), self_(self), tree_(tree) {}
 
+    void set_self(consensus::ReplicaId self) { self_ = self; }  // its index in the epoch in which it starts
     // These records are on disk now.
     void durable(const std::vector<consensus::LogRecord>& records);
     // What the replica reads back must be what was made durable, no more and no less.

@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
-#include "sim/members/changing_world.h"
 #include "sim/swarm.h"
 
 namespace loyal::sim {
@@ -21,6 +20,8 @@ Scenario calm(const std::vector<std::string>& rules_off = {}) {
     crypto::initialize();
     Scenario scenario;
     scenario.seed = 1;
+    scenario.members_may_change = true;
+    scenario.faults_end_us = 3'600 * second;  // a schedule ends them itself
     scenario.clocks.resize(scenario.n);
     scenario.core.tenure_ms = scenario.core.tenure_blocks = 0;
     scenario.core.progress_max_ms = 2'000;
@@ -36,7 +37,7 @@ class Schedule {
  public:
     explicit Schedule(Scenario scenario = calm()) : world(std::move(scenario)) { world.run_for(300 * ms); }
 
-    [[nodiscard]] Machine& operator[](std::size_t number) { return world.machine(number); }
+    [[nodiscard]] Host& operator[](std::size_t number) { return world.host(number); }
     [[nodiscard]] consensus::Stance stance(std::size_t number) { return (*this)[number].process.node().stance(); }
 
     void until(const char* what, const std::function<bool()>& done) {
@@ -44,11 +45,11 @@ class Schedule {
             throw std::runtime_error(std::string("it never happened that ") + what);
         }
     }
-    // By machines that run, and get the next numbers. None: a change of nothing.
+    // By hosts that run, and get the next numbers. None: a change of nothing.
     void replace(const std::vector<std::size_t>& places) {
         consensus::Roster next = world.next_roster();
         for (const std::size_t place : places) {
-            Machine& heir = world.add_machine();
+            Host& heir = world.add_host();
             heir.start();
             next.members.at(place).key = heir.key.public_key();
         }
@@ -56,21 +57,21 @@ class Schedule {
     }
     // s.
     Height until_decided() {
-        const std::uint32_t epoch = world.truth().epoch().value;
+        const std::uint32_t epoch = world.membership().epoch().value;
         until("a change was decided", [&] { return world.end_of(epoch).has_value(); });
         return world.end_of(epoch).value_or(Height());
     }
     [[nodiscard]] bool votes_in(std::size_t number, std::uint32_t epoch) {
-        Machine& machine = (*this)[number];
-        return machine.is_member() && machine.epoch() == epoch && !stance(number).lock.view.is_genesis();
+        Host& host = (*this)[number];
+        return host.is_member() && host.epoch() == epoch && !stance(number).lock.view.is_genesis();
     }
     void until_it_votes(std::size_t number, std::uint32_t epoch) {
         until("it voted in the next epoch", [&] { return votes_in(number, epoch); });
         world.run_for(20 * ms);
     }
     // They stay in the epoch that they are in.
-    void hold(const std::vector<std::size_t>& machines, bool stays = true) {
-        for (const std::size_t number : machines) {
+    void hold(const std::vector<std::size_t>& hosts, bool stays = true) {
+        for (const std::size_t number : hosts) {
             (*this)[number].ends_epochs = (*this)[number].hears_of_epochs = !stays;
         }
     }
@@ -89,7 +90,7 @@ class Schedule {
         return result.failure;
     }
 
-    ChangingWorld world;
+    World world;
     RunNumbers numbers;
 };
 
@@ -100,13 +101,13 @@ bool commits(const PeerMessage& message, Height height) {
            (blocks != nullptr && blocks->commit && blocks->commit->target.height >= height);
 }
 
-bool is_of_first_epoch(const Machine& machine) {
-    return machine.epoch() == 0;
+bool is_of_first_epoch(const Host& host) {
+    return host.epoch() == 0;
 }
 
 // ---- One end: G5
 
-// The leader, machine 0, gives `victim` a chain of its own, up to `top`, that is as good as the victim can tell.
+// The leader, host 0, gives `victim` a chain of its own, up to `top`, that is as good as the victim can tell.
 void plant_chain(Schedule& run, std::size_t victim, consensus::BlockPtr parent, const consensus::Envelope& envelope,
                  Height top) {
     const consensus::ClusterContext& context = run[0].membership.context;
@@ -139,7 +140,7 @@ std::string propose_beyond_the_end(const std::vector<std::string>& rules_off, bo
     bool deaf = false;
     run.corrupt(0);
     run.hold({0, 1, 2, 3});
-    run.world.drops = [&](const Machine&, const Machine& to, const PeerMessage& message) {
+    run.world.drops = [&](const Host&, const Host& to, const PeerMessage& message) {
         const auto* proposal = std::get_if<consensus::Propose>(&message);
         if (proposal == nullptr) {
             return deaf && to.number == 2;
@@ -180,7 +181,7 @@ TEST(Schedule2, a_decided_change_is_not_in_force_while_the_old_members_fill_the_
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
-    run.world.drops = [&](const Machine&, const Machine&, const PeerMessage& message) {
+    run.world.drops = [&](const Host&, const Host&, const PeerMessage& message) {
         const auto* blocks = std::get_if<consensus::Blocks>(&message);
         const auto* proposal = std::get_if<consensus::Propose>(&message);
         return (proposal != nullptr && proposal->block->header.height == last) ||
@@ -188,16 +189,16 @@ TEST(Schedule2, a_decided_change_is_not_in_force_while_the_old_members_fill_the_
     };
     run.world.run_for(2 * second);
     EXPECT_EQ(run.world.chain().height(), last.minus(1));
-    EXPECT_EQ(run.world.truth().epoch().value, 0U);
+    EXPECT_EQ(run.world.membership().epoch().value, 0U);
     EXPECT_EQ(run.outcome(), "");
-    EXPECT_EQ(run.world.truth().first_block().height, last);
+    EXPECT_EQ(run.world.membership().first_block().height, last);
 }
 
 TEST(Schedule3, one_alone_sees_the_last_block_prepared_and_the_others_change_the_view) {
     Schedule run;
     run.replace({2});
     const Height last = run.until_decided();
-    run.world.drops = [&](const Machine&, const Machine& to, const PeerMessage& message) {
+    run.world.drops = [&](const Host&, const Host& to, const PeerMessage& message) {
         const auto* vote = std::get_if<consensus::Vote>(&message);
         const auto* blocks = std::get_if<consensus::Blocks>(&message);
         const bool shows_it = (vote != nullptr && vote->view == View(0) && vote->prep.height == last) ||
@@ -206,8 +207,8 @@ TEST(Schedule3, one_alone_sees_the_last_block_prepared_and_the_others_change_the
     };
     run.until("it locked s", [&] { return run.stance(1).lock.block.height == last; });
     run.world.isolate(run[1]);
-    run.until("the others ended the epoch", [&] { return run.world.truth().epoch().value == 1; });
-    EXPECT_GT(run.world.truth().handovers.at(0)->commit->view, View(0));
+    run.until("the others ended the epoch", [&] { return run.world.membership().epoch().value == 1; });
+    EXPECT_GT(run.world.membership().handovers.at(0)->commit->view, View(0));
     EXPECT_EQ(run[1].epoch(), 0U);
     EXPECT_FALSE(run[1].process.own_handover());
     EXPECT_EQ(run.outcome(), "");
@@ -220,7 +221,7 @@ TEST(Schedule7, who_has_votes_for_the_last_block_that_make_no_certificate_stays_
     const Height last = run.until_decided();
     std::optional<consensus::Vote> liars;
     std::size_t said_again = 0;
-    run.world.drops = [&](const Machine& from, const Machine& to, const PeerMessage& message) {
+    run.world.drops = [&](const Host& from, const Host& to, const PeerMessage& message) {
         const auto* vote = std::get_if<consensus::Vote>(&message);
         if (vote != nullptr && commits(message, last)) {
             liars = from.number == 3 ? *vote : liars;
@@ -235,7 +236,7 @@ TEST(Schedule7, who_has_votes_for_the_last_block_that_make_no_certificate_stays_
     run.switch_off(3);
     said_again = 0;
     run.world.run_for(350 * ms);
-    EXPECT_EQ(run.world.truth().epoch().value, 0U);
+    EXPECT_EQ(run.world.membership().epoch().value, 0U);
     EXPECT_GT(said_again, 0U);
     EXPECT_EQ(run.outcome(), "");
 }
@@ -245,7 +246,7 @@ TEST(Schedule8, the_only_one_with_the_handover_was_replaced_and_stays_until_a_qu
     run.replace({0});
     const Height last = run.until_decided();
     run.hold({1, 2, 3, 4});
-    run.world.drops = [&](const Machine& from, const Machine& to, const PeerMessage& message) {
+    run.world.drops = [&](const Host& from, const Host& to, const PeerMessage& message) {
         return is_of_first_epoch(from) && to.number != 0 && commits(message, last);
     };
     run.until("it had the handover", [&] { return run[0].epoch() == 1; });
@@ -319,10 +320,10 @@ TEST(Schedule14, all_lose_their_power_before_in_or_after_the_entry_of_one) {
             run.replace({2});
             const Height last = run.until_decided();
             run.until("the moment came", [&] { return is_at(run, member, moment, last); });
-            for (Machine& each : run.world.machines()) {
+            for (Host& each : run.world.hosts()) {
                 each.process.crash();
             }
-            EXPECT_EQ(run.outcome(), "") << "machine " << member << ", moment " << static_cast<int>(moment);
+            EXPECT_EQ(run.outcome(), "") << "host " << member << ", moment " << static_cast<int>(moment);
         }
     }
 }
@@ -351,7 +352,7 @@ TEST(Schedule20, the_first_leader_of_an_epoch_proposes_before_the_others_have_en
 
 // What those say who have heard nothing of it, or lie.
 void silence_echoes(Schedule& run, std::size_t number) {
-    run.world.drops = [number](const Machine&, const Machine& to, const PeerMessage& message) {
+    run.world.drops = [number](const Host&, const Host& to, const PeerMessage& message) {
         return to.number == number && std::holds_alternative<consensus::Echo>(message);
     };
 }
@@ -361,7 +362,7 @@ std::string join_twice(const std::vector<std::string>& rules_off) {
     run.replace({2});
     run.until_it_votes(4, 1);
     silence_echoes(run, 4);
-    run[4].lose_disk(run.world.new_folder());
+    run[4].lose_disk(DiskPart::all, run.world.new_directory());
     run[4].start();
     run.until("it learnt of epoch 1", [&] { return run[4].epoch() == 1; });
     run.world.run_for(20 * ms);
@@ -385,7 +386,7 @@ std::string put_an_old_image_back(const std::vector<std::string>& rules_off) {
         run.until_it_votes(1, epoch);
     }
     silence_echoes(run, 1);  // for a while
-    run[1].roll_back();
+    run[1].roll_back(DiskPart::all);
     run[1].start();
     run.until("it learnt of epoch 2", [&] { return run[1].epoch() == 2; });
     run.world.run_for(second);
@@ -402,7 +403,7 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
     run.hold({0, 2, 3});
     run.replace({0, 2, 3});
     run.until_it_votes(1, 1);
-    run[1].lose_disk();
+    run[1].lose_disk(DiskPart::all);
     run.hold({1});
     run[1].start();
     run.world.run_for(8 * second);
@@ -466,7 +467,7 @@ TEST(Schedule18, window_and_checkpoint_interval_grow_and_shrink_between_checkpoi
             const Height last = run.until_decided();
             run.until("the next epoch had blocks", [&] { return run.world.chain().height() > last.plus(20 * seed); });
         }
-        const Height last = run.world.truth().first_block().height;
+        const Height last = run.world.membership().first_block().height;
         run.until("a checkpoint was stable", [&] { return run.stance(0).stable_checkpoint > last.plus(64); });
         EXPECT_EQ(run.outcome(), "") << "seed " << seed;
         EXPECT_GT(run.numbers.installs, 0U);
@@ -484,9 +485,7 @@ std::string read_from_those_behind(const std::vector<std::string>& rules_off) {
     scenario.workload.mix = {.puts = 20, .cas = 0, .deletes = 0, .ranges = 0, .ordered_one_in = 0};
     Schedule run(scenario);
     run.hold({0, 1, 3});
-    run.world.parts = [](std::size_t client, const Machine& machine) {
-        return client == 0 && !is_of_first_epoch(machine);
-    };
+    run.world.parts = [](std::size_t client, const Host& host) { return client == 0 && !is_of_first_epoch(host); };
     run.replace({0, 1, 3});
     run.until_it_votes(2, 1);
     run.world.run_for(3 * second);
@@ -502,7 +501,7 @@ TEST(Schedule10, the_one_who_leaves_and_a_newcomer_tell_the_same_lie) {
     Schedule run;
     run.replace({2});
     run.until_it_votes(4, 1);
-    consensus::Membership known = run.world.truth().in(consensus::Epoch());
+    consensus::Membership known = run.world.membership().in(consensus::Epoch());
     const SimSigner key = run.world.new_key();
     client::Session session(known, &key, {key.public_key(), consensus::SessionId(7)});
     const consensus::Hlc now(SimClock::epoch_ms, 0);
@@ -529,7 +528,7 @@ TEST(Schedule10, the_one_who_leaves_and_a_newcomer_tell_the_same_lie) {
     };
 
     tell(2);
-    known = run.world.truth();
+    known = run.world.membership();
     session.enter_epoch(0);
     connect();
     tell(3);
@@ -547,9 +546,9 @@ std::string retry_across_the_change(const std::vector<std::string>& rules_off) {
     scenario.workload.mix.leases = 20;
     Schedule run(scenario);
     run.until("a write was under way", [&] { return run.stance(0).pending_envelopes > 0; });
-    for (std::size_t machine = 0; machine < 4; ++machine) {  // what is under way is executed, and its answers are lost
+    for (std::size_t host = 0; host < 4; ++host) {  // what is under way is executed, and its answers are lost
         for (std::size_t client = 0; client < scenario.workload.clients; ++client) {
-            run.world.network().block(machine, ChangingWorld::machines_max + client);
+            run.world.network().block(host, run.world.client_address(client));
         }
     }
     run.replace({0, 1, 2, 3});

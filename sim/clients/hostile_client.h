@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "sim/operation_source.h"
+#include "sim/clients/operation_source.h"
 #include "sim/scenario.h"
 #include "sim/trace.h"
 #include "wire/client_messages.h"

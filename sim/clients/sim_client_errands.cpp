@@ -1,5 +1,5 @@
 // A client that is a person: it does what it is told, one thing after the other, and nothing else.
-#include "sim/sim_client.h"
+#include "sim/clients/sim_client.h"
 
 namespace loyal::sim {
 

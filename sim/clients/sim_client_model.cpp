@@ -3,9 +3,9 @@
 
 #include <iterator>
 
+#include "sim/clients/operation_source.h"
+#include "sim/clients/sim_client.h"
 #include "sim/clock.h"
-#include "sim/operation_source.h"
-#include "sim/sim_client.h"
 
 namespace loyal::sim {
 

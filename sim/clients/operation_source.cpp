@@ -1,6 +1,6 @@
 // Draws that are arguments of one call are separate statements or a braced list: C++ does not fix their order
 // otherwise.
-#include "sim/operation_source.h"
+#include "sim/clients/operation_source.h"
 
 #include "base/limits.h"
 

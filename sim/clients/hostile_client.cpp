@@ -1,4 +1,4 @@
-#include "sim/hostile_client.h"
+#include "sim/clients/hostile_client.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "sim/sim_watch.h"
+#include "sim/clients/sim_watch.h"
 
 #include <fmt/format.h>
 

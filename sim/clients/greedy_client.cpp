@@ -1,4 +1,4 @@
-#include "sim/greedy_client.h"
+#include "sim/clients/greedy_client.h"
 
 #include "base/assert.h"
 #include "kvstore/operation/operation.h"

@@ -15,10 +15,10 @@
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/change_ledger.h"
 #include "sim/checkers/linearizability.h"
+#include "sim/clients/sim_watch.h"
 #include "sim/observer.h"
 #include "sim/scenario.h"
 #include "sim/sim_signer.h"
-#include "sim/sim_watch.h"
 #include "sim/trace.h"
 
 namespace loyal::sim {

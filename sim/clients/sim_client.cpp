@@ -1,4 +1,4 @@
-#include "sim/sim_client.h"
+#include "sim/clients/sim_client.h"
 
 #include <fmt/format.h>
 

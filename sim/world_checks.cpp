@@ -1,0 +1,283 @@
+// What replicas report to a world, and what is checked at each report. Messages name a replica by its host's number,
+// which is its index as long as the membership does not change.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sim/world.h"
+
+namespace loyal::sim {
+
+using consensus::ReplicaId;
+
+namespace {
+
+constexpr std::size_t waiting_sends_max = 64;
+
+}  // namespace
+
+void World::report(const Finding& finding) {
+    if (finding) {
+        violation(*finding);
+    }
+}
+
+// ---- Life and disk
+
+void World::on_starting(Host& host) {
+    host.record.views.emplace();
+    observe(Observer::Happening::restart, host, "started");
+}
+
+void World::on_recovered(Host& host, const consensus::Recovered& recovered) {
+    if (recovered.voting.amnesiac) {
+        host.record.put_back = host.record.unaware = false;
+    }
+    if (auto finding = host.record.signatures.recovered(recovered)) {
+        violation(fmt::format("replica {} recovered: {}", host.number, *finding));
+    }
+}
+
+// Takes the node's last reading: reading the clock itself would advance its slewing, and so change the run.
+void World::note_clock(const Host& host) {
+    if (host.up()) {
+        validity_.clock_read(host.process.node().standing().wall_ms);
+    }
+}
+
+void World::on_durable(Host& host, const std::vector<consensus::Persist>& group) {
+    for (const consensus::Persist& persist : group) {
+        host.record.signatures.durable(persist.records);
+        if (host.is_correct()) {
+            note_clock(host);
+            validity_.durable(host.number, persist.records);
+        }
+        for (const consensus::LogRecord& record : persist.records) {
+            if (const auto* state = std::get_if<consensus::VotingState>(&record)) {
+                crash_if_entering(host, *state);
+            }
+        }
+    }
+    host.record.unaware = host.record.unaware && !host.record.signatures.is_amnesiac();
+}
+
+void World::on_crashed(Host& host) {
+    ++crashes_;
+    host.record.put_back = host.record.put_back || host.record.unaware;  // it forgot what the echo told it
+    host.record.views.reset();
+    host.record.rogue_links.clear();
+    view_changes_.crashed(name_of(host));
+    for (ProcessIndex other = 0; other < addresses_; ++other) {
+        peer_links_[std::min(other, host.address)][std::max(other, host.address)].reset();
+    }
+    observe(Observer::Happening::crash, host, "crashed");
+    for (std::size_t client = 0; client < clients_.size(); ++client) {
+        drop_links(client, host);
+    }
+}
+
+// Somebody starts it again, and again: its disk may still be bad.
+void World::on_ended_itself(Host& host) {
+    scheduler_.after(random_.between(5, 300) * ms, [this, &host] {
+        if (!finished_) {
+            host.start();
+        }
+    });
+}
+
+// ---- Execution and state
+
+void World::on_executed(Host& host, const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+    witness_.executed(host.party, block, result);
+    if (!host.is_correct() || host.is_deceived()) {
+        return;
+    }
+    if (options_.observer != nullptr) {
+        options_.observer->executed(name_of(host), block.header.height, result.digest);
+    }
+    if (lone_clock_ && lone_clock_->host == &host && block.header.height > lone_clock_->since &&
+        block.header.hlc.counter() == 0) {
+        ++lone_clock_->blocks;
+    }
+    const consensus::Height known = chain_.height();
+    if (auto finding = chain_.executed(name_of(host), block, result)) {
+        violation(*finding);
+    } else if (chain_.height() > known) {
+        on_committed(block, result);
+    }
+}
+
+// The first execution of a height by a correct replica.
+void World::on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+    const consensus::Epoch epoch = consensus::epoch_of(block.header.view);
+    report(epoch == membership_.epoch() ? validity_.committed(membership_, block, result.digest)
+                                        : validity_.committed(membership_.in(epoch), block, result.digest));
+    if (result.governance && result.governance->decision) {
+        epoch_ends_.emplace(result.governance->epoch().value, result.governance->last);
+    }
+    endurance_.committed(block, scheduler_.now());
+    report(changes_.committed(result, chain_.model()));
+    check_leases(block.header);
+    witness_.committed(chain_.model(), client_ids_);
+}
+
+// Its holder counts from when it asked, which was before any leader proposed what it asked for.
+void World::check_leases(const consensus::Header& header) {
+    if (header.execution_rules == 0) {
+        return;  // these rules have no margin for the error of clocks (H5)
+    }
+    for (const ReferenceModel::Expired& lease : chain_.model().expired()) {
+        const auto proposed = proposed_.find(lease.kept.packed);
+        if (proposed != proposed_.end() && scheduler_.now() < proposed->second + lease.ttl_ms * ms) {
+            violation(fmt::format("LEASE {} of {} ms ends {} ms after it was kept alive", lease.lease.value,
+                                  lease.ttl_ms, (scheduler_.now() - proposed->second) / ms));
+        }
+    }
+}
+
+// I16: equal roots at equal checkpoints.
+void World::on_root(Host& host, const consensus::StateRoot& root) {
+    // Where the tables that only say something about the state rotted, its root shows that: the core compares it.
+    if (!host.is_correct() || host.is_deceived() || host.record.signatures.disk_lies()) {
+        return;
+    }
+    const auto [known, first] = roots_.try_emplace(root.height, root.root);
+    if (!first && known->second != root.root) {
+        violation(fmt::format("DIVERGENCE: replica {} has another root of the state at height {}", host.number,
+                              root.height.value));
+    }
+}
+
+void World::on_installed(Host& host, const consensus::Recovered& recovered) {
+    ++installs_;
+    if (is_current_member(host)) {
+        endurance_.installed(host.process.id());
+    }
+    host.record.diverged = false;
+    observe(Observer::Happening::note, host, fmt::format("installed the state of height {}", recovered.executed.value));
+    if (auto finding = host.record.signatures.recovered(recovered)) {
+        violation(fmt::format("replica {} begins anew: {}", host.number, *finding));
+    }
+}
+
+void World::on_dropped(Host& by, ReplicaId peer, const std::string& why) {
+    const auto key = by.key_at(peer);
+    const Host* dropped = key ? holder_of(*key) : nullptr;
+    if (by.is_correct() && dropped != nullptr && dropped->is_correct() && !dropped->record.ever_deceived) {
+        violation(fmt::format("replica {} asks correct replica {} for the state no more: {}", by.number,
+                              dropped->number, why));
+    }
+}
+
+// ---- Every step
+
+void World::on_step(Host& host, const consensus::Stance& status) {
+    witness_.stepped(host.party, host.process, status);
+    if (host.is_twin) {
+        return;
+    }
+    Host::Record& record = host.record;
+    if (status.amnesiac && host.process.node().waiting_sends() == 0) {
+        record.put_back = false;  // what it had signed before it knew has left
+    }
+    if (!std::exchange(record.amnesiac, status.amnesiac) && status.amnesiac) {
+        ++amnesias_;
+        if (host.is_correct() && !record.signatures.disk_lies()) {
+            violation(
+                fmt::format("replica {} believes that it forgot votes, but its disk was always right", host.number));
+        }
+        observe(Observer::Happening::note, host, "may have forgotten votes");
+    }
+    record.views = {status.promised, status.entered};
+    if (status.entered > highest_view_) {
+        highest_view_ = status.entered;
+        observe(Observer::Happening::view, status.leader,
+                fmt::format("view {}, primary {}", highest_view_.value, status.leader.value));
+        endurance_.entered(status.entered, scheduler_.now());
+    }
+    if (host.is_correct()) {
+        note_clock(host);
+        check_step(host, status);
+        check_view(status.entered);
+    }
+}
+
+// Bounds are checked here also when a rule is off and the core does not look itself.
+void World::check_step(const Host& host, const consensus::Stance& status) {
+    const replica::Node& node = host.process.node();
+    if (const char* what = node.core().beyond_bounds()) {
+        violation(fmt::format("BOUND: replica {}: {}", host.number, what));
+    }
+    if (node.waiting_sends() > waiting_sends_max) {
+        violation(fmt::format("BOUND: {} messages of replica {} wait for its disk", node.waiting_sends(), host.number));
+    }
+    const bool may_diverge = host.record.signatures.disk_lies() || host.record.ever_deceived ||
+                             scenario_.traitors.size() > scenario_.quorum().fb;
+    if (status.state_lost.starts_with("diverged") && !may_diverge) {
+        violation(fmt::format("replica {} distrusts a state that was always right", host.number));
+    }
+    if (is_current_member(host)) {
+        report(endurance_.step(host.process.id(), status, chain_));
+    }
+}
+
+void World::check_view(consensus::View entered) {
+    Finding finding = view_changes_.entered(entered);
+    if (!finding) {
+        return;
+    }
+    for (const Host& host : hosts_) {
+        const std::string why = host.up() ? host.process.node().status().last_time_out : "";
+        *finding += why.empty() ? "" : fmt::format("; replica {}: {}", host.number, why);
+    }
+    only_slow_ = !failure_;
+    violation(*finding);
+}
+
+// ---- Messages and evidence
+
+void World::check_sent(Host& from, const consensus::PeerMessage& message) {
+    if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
+        tree_.add(*propose->block);
+        proposed_.try_emplace(propose->block->header.hlc.packed, scheduler_.now());
+    } else if (const auto* vote = std::get_if<consensus::Vote>(&message);
+               vote != nullptr && vote->voter == from.process.id() && is_current_member(from)) {
+        endurance_.voted(*vote);
+    }
+    view_changes_.sent(message);
+    if (!from.is_correct()) {
+        return;
+    }
+    if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
+        violation(fmt::format("replica {} {}", from.number, *finding));
+    }
+    if (auto finding = from.record.signatures.sent(message); !from.record.put_back) {
+        report(finding);
+    }
+}
+
+void World::on_accused(Host& by, const consensus::Accuse& accusation) {
+    if (by.is_twin) {
+        return;
+    }
+    const consensus::Evidence& evidence = accusation.evidence;
+    trace_.event("accuse", by.number, evidence.culprit.value);
+    ++accusations_;
+    const Result<void> proven = consensus::check_evidence(*by.verifier, evidence);
+    if (options_.observer != nullptr) {
+        options_.observer->convicted(scheduler_.now(), name_of(by), evidence, proven.has_value());
+    }
+    if (by.is_correct() && !proven) {
+        violation(fmt::format("the proof of replica {} against replica {} ({}) does not convince: {}", by.number,
+                              evidence.culprit.value, consensus::name_of(evidence.kind), proven.error().message));
+    }
+    const auto key = by.key_at(evidence.culprit);
+    const Host* culprit = key ? holder_of(*key) : nullptr;
+    // A valid proof convinces everybody, also when a Byzantine replica put it together.
+    if (culprit != nullptr && culprit->is_correct() && !culprit->record.ever_deceived && (by.is_correct() || proven)) {
+        violation(fmt::format("replica {} convicts correct replica {} of {}", by.number, culprit->number,
+                              consensus::name_of(evidence.kind)));
+    }
+}
+
+}  // namespace loyal::sim

@@ -1,0 +1,144 @@
+// Membership changes in a world (PROTOCOL.md §15): the operator, new hosts, and how hosts and clients learn of epochs.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "crypto/canonical.h"
+#include "sim/world.h"
+
+namespace loyal::sim {
+
+using consensus::ReplicaId;
+
+// The last client is the operator, and the only approver.
+void World::make_reconfigurable() {
+    const crypto::PublicKey& approver = client_keys_.back().public_key();
+    kvstore::add_rights(state_options_.clients.at(client_ids_.back()), {}, kvstore::right_admin);
+    consensus::Roster founders;
+    founders.previous = membership_.context.cluster_id;
+    founders.window = scenario_.window;
+    founders.checkpoint_interval = scenario_.checkpoint_interval;
+    founders.approvers.push_back({"operator", approver});
+    for (const crypto::PublicKey& key : membership_.replicas) {
+        founders.members.push_back({founders.unused_number++, "", key, {}});
+    }
+    membership_.founders = std::make_shared<const consensus::Roster>(std::move(founders));
+    state_options_.charter = {membership_.fault_model, membership_.founders, &signatures_};
+}
+
+// ---- Hosts
+
+SimSigner World::new_key() {
+    SimSigner key(random_.next());
+    signatures_.learn(key);
+    return key;
+}
+
+crypto::Digest World::new_directory() {
+    return crypto::digest_of("sim-folder", crypto::little_endian(random_.next()));
+}
+
+Host& World::add_host() {
+    LOYAL_ASSERT(has_free_address(), "the network has an address for the host");
+    const std::size_t number = hosts_.size();
+    const Host::Identity identity{number, number, static_cast<std::uint16_t>(number), new_key(), new_directory()};
+    return hosts_.emplace_back(*this, identity, Random(random_.next()));
+}
+
+Host& World::add_twin(const Host& liar) {
+    LOYAL_ASSERT(has_free_address() && !liar.is_correct(), "the twin has an address, and nobody judges its key");
+    const std::size_t number = hosts_.size();
+    const auto party = static_cast<std::uint16_t>(first_twin + liar.number);
+    Host& twin = hosts_.emplace_back(*this, Host::Identity{number, number, party, liar.key, liar.directory, true},
+                                     Random(random_.next()));
+    twin.lies = liar.lies;
+    return twin;
+}
+
+Host* World::holder_of(const crypto::PublicKey& key) {
+    const auto found = std::find_if(hosts_.begin(), hosts_.end(), [&](const Host& each) {
+        return each.key.public_key() == key || (each.next_key && each.next_key->public_key() == key);
+    });
+    return found == hosts_.end() ? nullptr : &*found;
+}
+
+// ---- The operator
+
+consensus::Roster World::next_roster() const {
+    constexpr std::uint64_t day_ms = 86'400'000;
+    consensus::Roster next = membership_.roster().successor();
+    next.expires = consensus::Hlc(SimClock::epoch_ms + day_ms, 0);
+    return next;
+}
+
+void World::propose(const consensus::Roster& roster) {
+    proposed_epoch_ = roster.epoch;
+    trace_.event("change", roster.epoch.value, roster.members.size(), roster.window);
+    const kvstore::MembersStep step{
+        kvstore::MembersStep::Kind::propose,
+        encode_roster(roster),
+        {},
+        client_keys_.back().sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
+    clients_.back()->submit(step, [this](const client::WriteResult& result) {
+        if (result.verdict() != client::Verdict::success) {
+            violation(fmt::format("a change is refused: {} {}", to_string(result.outcome.status), result.why));
+        }
+    });
+}
+
+std::optional<consensus::Height> World::end_of(std::uint32_t epoch) const {
+    const auto found = epoch_ends_.find(epoch);
+    return found == epoch_ends_.end() ? std::nullopt : std::optional(found->second);
+}
+
+// ---- Learning of epochs
+
+// Endurance goes by replica indices, so each epoch has its own.
+void World::on_handovers(ByteView handovers) {
+    const consensus::Epoch known = membership_.epoch();
+    if (const auto learnt = membership_.learn(handovers, signatures_); !learnt) {
+        return violation("HANDOVER: " + learnt.error().message);
+    }
+    if (membership_.epoch() == known) {
+        return;
+    }
+    Scenario now = scenario_;
+    now.n = membership_.replicas.size();
+    now.window = membership_.window;
+    now.traitors.clear();
+    for (std::uint16_t index = 0; index < now.n; ++index) {
+        if (!member_at(ReplicaId(index)).is_correct()) {
+            now.traitors.push_back(index);
+        }
+    }
+    endurance_ = Endurance(now);
+}
+
+// As in loyald, replicas of different epochs have no connection; they only ask each other for handovers.
+void World::hosts_follow_epochs() {
+    for (Host& each : hosts_) {
+        if (each.up() && !each.process.paused()) {
+            const Host& asked = hosts_[random_.below(hosts_.size())];
+            each.follow_epochs(asked.up() && hear(each.address, asked.address) ? &asked : nullptr,
+                               random_.between(1, 3));
+        }
+    }
+}
+
+void World::client_follows_epochs(std::size_t client) {
+    consensus::Membership& known = client_memberships_[client];
+    const Host& asked = hosts_[random_.below(hosts_.size())];
+    if (asked.membership.epoch() <= known.epoch() || !reaches(client, asked) || !random_.one_in(3)) {
+        return;
+    }
+    if (const auto learnt = known.learn(asked.membership.handovers_from(known.epoch()), signatures_); !learnt) {
+        return violation("HANDOVER: " + learnt.error().message);
+    }
+    for (ClientLink& link : links_[client]) {
+        close(link);
+    }
+    links_[client].assign(known.replicas.size(), {});
+    clients_[client]->enter_epoch();
+}
+
+}  // namespace loyal::sim
