@@ -36,6 +36,7 @@ Proposals::Place Core::Conductor::next_place() const {
         place.may_upgrade = !known_rules_.is_birth(place.parent.height);
         place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
         place.execution_rules_max = known_rules_.to_accept(tick_);
+        place.execution_rules_min = place.may_upgrade ? 0 : known_rules_.oldest_at_birth(tick_);
     }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
         place.due = Hlc();  // up to the end nobody waits for clients, and until it is proven the leader is watched
@@ -46,11 +47,14 @@ Proposals::Place Core::Conductor::next_place() const {
 }
 
 // L1: the last block of a tenure is an END block, if need be an empty one; so is the block that something waits for
-// which is due (B5), and the one that ends an upgrade (N2).
+// which is due (B5), and the one that ends an upgrade (N2). A5: an amnesiac needs a lock, so in an epoch that has no
+// block yet the primary ends its view with one.
 void Core::Conductor::propose() {
     while (may_propose()) {
         const Proposals::Place place = next_place();
-        const bool ends = !place.decision && pacemaker_.tenure_over(voter_.blocks_of_view(), tick_);
+        const bool needs_lock =
+            !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
+        const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
         const bool upgrades = place.upgrades(place.execution_rules);
         const bool wanted =
             proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);
@@ -152,10 +156,10 @@ void Core::Conductor::vote() {
 }
 
 // N9: its link tells whose it is. That is enough for what is decided here.
-void Core::Conductor::on_vote(ReplicaId from, const Vote& vote) {
+void Core::Conductor::on_vote(MemberIndex from, const Vote& vote) {
     const bool proven = !setup_.rules.has("N9-late") || setup_.crash_mode;
-    if (!proven && voter_.is_exposed(vote.voter)) {
-        voter_.take(vote, false);
+    if (!proven && voter_.is_exposed(from)) {
+        voter_.take(from, vote, false);
         return;
     }
     take_vote(from, vote, proven);
@@ -163,27 +167,25 @@ void Core::Conductor::on_vote(ReplicaId from, const Vote& vote) {
 
 void Core::Conductor::check_exposed() {
     std::vector<ReplicaId> refused;
-    for (const Vote& vote : voter_.check_exposed(refused)) {
-        take_vote(vote.voter, vote, true);
+    for (const auto& [voter, vote] : voter_.check_exposed(refused)) {
+        take_vote(voter, vote, true);
     }
     for (const ReplicaId voter : refused) {
         out_.reject(voter, "bad signature on a vote");
     }
 }
 
-void Core::Conductor::take_vote(ReplicaId from, const Vote& vote, bool proven) {
+void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven) {
     const std::uint64_t unfounded = accountability_.unfounded();
     examine(vote);
     if (accountability_.unfounded() != unfounded && !proven) {
-        voter_.expose(vote.voter);  // it contradicts itself with a signature that does not convict it
+        voter_.expose(from);  // it contradicts itself with a signature that does not convict it
     }
-    voter_.take(vote, proven);
+    voter_.take(from, vote, proven);
     if (vote.view != voter_.entered() || !voter_.in_view() || setup_.crash_mode) {
         return;
     }
-    if (vote.voter == from) {
-        catch_up_.heard(from, vote);
-    }
+    catch_up_.heard(from, vote);
     // A vote for a sibling of a block that is here: its voter may hold the proof that the leader equivocates.
     const BlockPtr held = proposals_.held_at(vote.prep.height);
     const auto own = voter_.head_in_view() ? chain_.tree().ancestor(voter_.head(), vote.prep.height) : std::nullopt;

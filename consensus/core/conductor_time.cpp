@@ -36,8 +36,16 @@ void Core::Conductor::relay_envelopes() {
     }
     const std::uint64_t patience = pacemaker_.relay_ticks(tick_);
     const std::uint64_t again = pacemaker_.relay_again_ticks(voter_.entered());
-    for (Envelope& envelope : proposals_.to_relay(tick_, patience, again)) {
+    EnvelopePool::Due due = proposals_.to_relay(tick_, patience, again);
+    for (Envelope& envelope : due.relay) {
         out_.send(voter_.leader(), Relay{std::move(envelope)});
+    }
+    for (Envelope& envelope : due.readmit) {
+        if (serving()) {
+            out_.emit(Readmit{std::move(envelope)});
+        } else {
+            proposals_.readmitted({envelope.digest, false}, tick_);  // admission would refuse it as well
+        }
     }
 }
 
@@ -75,6 +83,8 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
     facts.left_out_since = proposals_.pool().left_out_since();
     facts.catches_up =
         lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
+    facts.executing =
+        executed < chain_.committed().height && !checkpoints_.state_lost() && setup_.rules.has("T1-executing");
     facts.may_ask_again = view_changes_.may_ask_again(tick_);
     return facts;
 }
@@ -103,10 +113,11 @@ void Core::Conductor::help_amnesiacs() {
             out_.send(std::nullopt, *question);
         }
     }
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        answer_recover(ReplicaId(static_cast<std::uint16_t>(i)));
+    for (const MemberIndex member : setup_.members) {
+        answer_recover(member);
     }
-    if (!silent && voter_.in_view() && amnesia_.wants_next_view(voter_.leader(), pacemaker_.entered_tick(), tick_)) {
+    const MemberIndex leader = setup_.leader_index(voter_.entered());
+    if (!silent && voter_.in_view() && amnesia_.wants_next_view(leader, pacemaker_.entered_tick(), tick_)) {
         start_view_change(voter_.entered().next(), ViewChangeReason::recovering);
     }
 }
@@ -144,7 +155,7 @@ void Core::Conductor::heartbeat() {
     out_.send(std::nullopt, beat);
 }
 
-void Core::Conductor::on_heartbeat(ReplicaId from, const Heartbeat& message) {
+void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.heard(from, message);
     known_rules_.told(from, message, tick_);
     const ReplicaId leader = voter_.leader();

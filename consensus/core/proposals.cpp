@@ -143,6 +143,8 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     const bool idle = !ends && (header.flags & flag_empty) != 0 && !place.is_due(header.hlc) && !upgrades;
     // N3: no leader brings new rules about by itself.
     const bool premature = upgrades && header.execution_rules > place.execution_rules_max;
+    // N3: nor does the first primary choose old ones, which it could then keep in force by claiming to need them.
+    const bool outdated = header.execution_rules < place.execution_rules_min;
     // H2: what only counts the parent's time on pushes nobody's time ahead, however far that is.
     const bool counts_on = header.hlc == after(place.parent_header->hlc) && setup_.rules.has("H1-parent");
     const bool timely = time == Time::timely || (counts_on && time != Time::late) ||
@@ -151,7 +153,7 @@ std::optional<Proposals::Candidate> Proposals::next(const Place& place, std::uin
     if (!timely && !setup_.rules.has("N10")) {
         return std::nullopt;
     }
-    return Candidate{block, idle || !timely || premature};
+    return Candidate{block, idle || !timely || premature || outdated};
 }
 
 // As far as one answer reaches: a quick leader is several windows further before the question is asked again.
@@ -185,13 +187,21 @@ std::vector<BlockPtr> Proposals::chain_on(const BlockRef& head) const {
 
 // ---- Envelopes: C2
 
-std::vector<Envelope> Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again) {
+EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again) {
     if (!setup_.rules.has("C2")) {
         pool_.pretend_relayed();
         return {};
     }
-    return pool_.to_relay(tick, patience, again, setup_.rules.has("C2-room"),
-                          limits::bytes_per_ms_min * setup_.options.tick_ms);
+    EnvelopePool::RelayPolicy policy{patience, again, limits::bytes_per_ms_min * setup_.options.tick_ms,
+                                     setup_.rules.has("C2-room")};
+    // The relays of all backups together should fit one block, or they would time a queue that a client has built.
+    policy.operations_max = std::max(limits::envelope_ops_max, limits::block_ops_target / (setup_.quorum.n - 1));
+    // Shorter than every timeout, and long enough that the tick after a verdict can relay the envelope.
+    if (setup_.rules.has("C2-readmit")) {
+        const std::uint64_t lasts_ms = std::min(setup_.options.order_latency_ms, setup_.options.heartbeat_ms) / 2;
+        policy.admission_lasts = std::max<std::uint64_t>(2, setup_.ticks_of(lasts_ms));
+    }
+    return pool_.to_relay(tick, policy);
 }
 
 // ---- What becomes of blocks and views

@@ -31,6 +31,7 @@ class Proposals {
         std::uint8_t execution_rules = 0;               // that a leader may name (N2); never less than the parent's
         std::optional<crypto::Digest> decision = {};    // it is the LAST block, which names this
         std::uint8_t execution_rules_max = 0;           // newer ones than the parent's are voted for up to here (N3)
+        std::uint8_t execution_rules_min = 0;           // for the first block of a new cluster (N3)
         bool may_upgrade = false;                       // the parent's are not the newest, and the cluster is not new
         [[nodiscard]] bool upgrades(std::uint8_t rules) const {
             return may_upgrade && parent_header != nullptr && rules > parent_header->execution_rules;
@@ -73,7 +74,10 @@ class Proposals {
     void submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<ReplicaId> relayed_by) {
         pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt);
     }
-    [[nodiscard]] std::vector<Envelope> to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again);
+    [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again);
+    void readmitted(const Readmitted& verdict, std::uint64_t tick) {
+        pool_.readmitted(verdict.envelope, verdict.accepted, tick);
+    }
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- What becomes of blocks and views
