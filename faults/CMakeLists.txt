@@ -2,7 +2,12 @@ loyal_waits_more_than_it_computes()
 
 # loyal_faults: behaviours of faulty replicas, decorators of what a node sends. loyald and the simulator link it.
 file(GLOB traitors CONFIGURE_DEPENDS traitors/*.cpp)
-loyal_library(loyal_faults SOURCES fault_line.cpp fault_text.cpp order.cpp ${traitors} PUBLIC loyal_consensus loyal_kvstore)
+set(mutation mutation/editor.cpp mutation/fields.cpp mutation/mutate.cpp mutation/recording.cpp mutation/repair.cpp)
+set_source_files_properties(mutation/fields.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # slow to compile
+loyal_library(loyal_faults
+    SOURCES fault_line.cpp fault_text.cpp order.cpp ${traitors} ${mutation}
+    PUBLIC loyal_consensus loyal_kvstore
+    PRIVATE loyal_wire Boost::headers)
 
 # loyal_control: the lines that operators send to a replica; `loyal`, the lab and loyald read them alike.
 loyal_library(loyal_control SOURCES control.cpp PUBLIC loyal_faults)

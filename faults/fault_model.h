@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +33,10 @@ struct FaultContext {
     std::uint64_t heartbeat_ms = 50;
     // Clients by their name in cluster.toml, for behaviours that single some out; ids are understood without it.
     std::map<std::string, consensus::ClientId> client_names = {};
+    // The replica's own verifier, with which `mutate` selects mutants that its peers will accept. May be null.
+    const consensus::MessageVerifier* verifier = nullptr;
+    // A fuzzer's input. If given, it replaces `seed` as the source of the decisions of `mutate`.
+    std::optional<ByteView> script = {};
 };
 
 struct PeerSend {
@@ -60,6 +65,8 @@ class FaultModel {
     }
     // The encoded frame of a message to a peer, inside the link's cipher.
     virtual void outgoing_frame(consensus::ReplicaId, Bytes&) {}
+    // A page of epoch-change certificates (Membership::handovers_from) for a replica or client that asked for it.
+    virtual void outgoing_handovers(Bytes&) {}
 
     // ---- On its way in
     // False: as if it had not been heard.

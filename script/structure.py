@@ -35,6 +35,7 @@ kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/che
 wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
+faults/mutation     : faults faults/traitors
 client              : base crypto consensus kvstore wire config
 gateway             : base crypto consensus kvstore config client
 gateway/transport   :

@@ -38,6 +38,11 @@ class Chain final : public FaultModel {
             link->outgoing_frame(to, frame);
         }
     }
+    void outgoing_handovers(Bytes& page) override {
+        for (const auto& link : links_) {
+            link->outgoing_handovers(page);
+        }
+    }
     [[nodiscard]] bool from_peer(consensus::ReplicaId from, const consensus::PeerMessage& message) override {
         bool heard = true;
         for (const auto& link : links_) {  // all of them get to see it
