@@ -129,7 +129,9 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
       disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    const auto tell = [this](ByteView question, const std::string& from) { return epochs_.answer(question, from); };
+    const auto tell = [this](ByteView question, const std::string& from) {
+        return epochs_.answer(question, from, [this](Bytes page) { return node_.served_handovers(std::move(page)); });
+    };
     peers_.answer_strangers(tell);
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();

@@ -47,9 +47,10 @@ void Replica::prove_to_client(LinkId link, const consensus::ClientId& client, wi
 
 void Replica::on_client_answer(AnswerClient answer) {
     if (auto* chunk = std::get_if<consensus::StateChunk>(&answer.answer)) {
-        answer_operator(answer.link, wire::StateAnswer{answer.nonce, std::move(*chunk)});
+        node_.client_backup(answer.link, wire::StateAnswer{answer.nonce, std::move(*chunk)});
     } else if (auto* proof = std::get_if<std::optional<consensus::CheckpointProof>>(&answer.answer)) {
-        answer_operator(answer.link, wire::CheckpointAnswer{answer.nonce, std::move(*proof), node_.executed_height()});
+        node_.client_backup(answer.link,
+                            wire::CheckpointAnswer{answer.nonce, std::move(*proof), node_.executed_height()});
     } else if (auto* state = std::get_if<Result<kvstore::StateProof>>(&answer.answer)) {
         node_.client_state_proof(answer.link, answer.nonce, std::move(*state));
     } else if (auto* news = std::get_if<SnapshotNews>(&answer.answer)) {

@@ -85,6 +85,7 @@ Result<std::unique_ptr<faults::FaultModel>> Replica::make_model(const faults::Fa
     for (const config::ClientEntry& client : cluster_.clients) {
         context.client_names[client.name] = config::client_id_of(client.public_key);
     }
+    context.verifier = &verifier_;
     TRY(add_accomplices(fault, context));
     return faults::make_fault(fault, context);
 }

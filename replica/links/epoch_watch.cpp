@@ -57,7 +57,7 @@ std::optional<crypto::PublicKey> EpochWatch::who_is_at(const Address& address) c
 }
 
 // Everybody whom this replica knows may be gone. Then one who knows more and asks is asked in return.
-Bytes EpochWatch::answer(ByteView question, const std::string& from_host) {
+Bytes EpochWatch::answer(ByteView question, const std::string& from_host, const std::function<Bytes(Bytes)>& filter) {
     const auto asked = config::decode_epoch_question(question);
     if (!asked) {
         return {};
@@ -66,7 +66,14 @@ Bytes EpochWatch::answer(ByteView question, const std::string& from_host) {
         asked->peer_port != 0) {
         send(stranger_, {from_host, asked->peer_port});
     }
-    return config::answer_epoch_question(*asked, membership_, key_);
+    Bytes answer = config::answer_epoch_question(*asked, membership_, key_);
+    constexpr std::size_t page_at = sizeof key_.bytes + sizeof asked->known.value;
+    if (answer.size() >= page_at) {
+        const Bytes page = filter(Bytes(answer.begin() + page_at, answer.end()));
+        answer.resize(page_at);
+        answer.insert(answer.end(), page.begin(), page.end());
+    }
+    return answer;
 }
 
 void EpochWatch::stop() {

@@ -29,7 +29,9 @@ class EpochWatch {
     void ask(const Address& address);
     // The key that answered there the last time; nothing: none did.
     [[nodiscard]] std::optional<crypto::PublicKey> who_is_at(const Address& address) const;
-    [[nodiscard]] Bytes answer(ByteView question, const std::string& from_host);
+    // `filter` may replace the page of handovers in the answer; experiments use it.
+    [[nodiscard]] Bytes answer(ByteView question, const std::string& from_host,
+                               const std::function<Bytes(Bytes page)>& filter);
     void stop();
 
  private:

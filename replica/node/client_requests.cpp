@@ -75,6 +75,12 @@ void ClientRequests::send(LinkId link, const consensus::ClientId& client, const 
     }
 }
 
+void ClientRequests::send(LinkId link, const wire::ReplicaMessage& message) {
+    if (const auto client = routes_.client_of(link)) {
+        send(link, *client, message);
+    }
+}
+
 consensus::Hlc ClientRequests::current_hlc() const {
     const consensus::Hlc executed = standing_.executed_hlc;
     return executed.wall_ms() + stale_hlc_ms >= standing_.wall_ms ? executed : consensus::Hlc(standing_.wall_ms, 0);

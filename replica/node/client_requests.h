@@ -60,6 +60,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
     void state_proof(LinkId link, std::uint64_t nonce, Result<kvstore::StateProof> proof);
     void snapshot(LinkId link, wire::CheckpointAnswer answer);
+    void send(LinkId link, const wire::ReplicaMessage& message);
     void watch(LinkId link, const consensus::ClientId& client, wire::Watch request);
     void unwatch(LinkId link, const wire::Unwatch& request) { watches_.unwatch(link, request); }
     void changes_read(std::uint64_t ticket, const Result<kvstore::ChangePage>& page, kvstore::Revision revision) {

@@ -109,6 +109,8 @@ class Node {
     }
     // The same of a snapshot's root, which is always signed.
     void client_snapshot(LinkId link, wire::CheckpointAnswer answer) { clients_.snapshot(link, std::move(answer)); }
+    // A reply to a backup's request, which the background thread has prepared.
+    void client_backup(LinkId link, const wire::ReplicaMessage& reply) { clients_.send(link, reply); }
     void client_watch(LinkId link, const consensus::ClientId& client, wire::Watch request) {
         clients_.watch(link, client, std::move(request));
     }
@@ -131,6 +133,13 @@ class Node {
     // ---- Faults
     void set_fault(std::unique_ptr<faults::FaultModel> fault) { fault_ = std::move(fault); }  // null: honest
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
+    // Returns a page of epoch-change certificates as this replica serves it: unchanged, unless a fault is active.
+    [[nodiscard]] Bytes served_handovers(Bytes page) const {
+        if (fault_) {
+            fault_->outgoing_handovers(page);
+        }
+        return page;
+    }
 
     // ---- What it is like now
     [[nodiscard]] consensus::Status status() const { return core_->status(); }
