@@ -12,6 +12,8 @@ using faults::BehaviourInfo;
 
 namespace {
 
+constexpr const char* mutate_name = "mutate";
+
 // One to n-1 of the others.
 std::string some_others(Random& random, std::size_t n, std::uint16_t self) {
     std::vector<std::uint16_t> ids;
@@ -94,7 +96,8 @@ std::optional<std::string> random_argument(Random& random, const BehaviourInfo& 
 faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
                            const std::vector<std::uint16_t>& traitors) {
     static constexpr std::array<std::size_t, 6> counts{1, 1, 1, 1, 2, 3};
-    const std::vector<BehaviourInfo>& all = faults::behaviours();
+    std::vector<BehaviourInfo> all = faults::behaviours();
+    std::erase_if(all, [](const BehaviourInfo& info) { return info.name == mutate_name; });
     const std::size_t wanted = random.pick(counts);
     faults::Lies lies;
     // Not for ever: most behaviours may be unfit.
@@ -108,7 +111,16 @@ faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
             lies.behaviours.push_back({std::string(info.name), std::move(*argument)});
         }
     }
+    // `mutate` has no script, so it gets a larger share than the others. The draw is made on a copy of the generator,
+    // which keeps the rest of the seed's plan, and so most regression seeds, independent of it.
+    if (!lies.behaviours.empty() && Random(Random(random).next()).one_in(8)) {
+        lies.behaviours.back() = {mutate_name, ""};
+    }
     return lies.behaviours.empty() ? faults::Fault(faults::Mend{}) : lies;
+}
+
+faults::Fault mutating_fault() {
+    return faults::Lies{{faults::Behaviour{mutate_name, ""}}};
 }
 
 faults::Fault watchful_fault(Random& random) {

@@ -20,8 +20,12 @@ namespace loyal::sim {
                                                          const std::vector<std::uint16_t>& traitors);
 
 // One to three behaviours for replica `self`, one of `traitors`; seldom none, when none of those drawn makes sense.
+// One fault in eight includes `mutate`.
 [[nodiscard]] faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
                                          const std::vector<std::uint16_t>& traitors);
+
+// The behaviour `mutate` alone.
+[[nodiscard]] faults::Fault mutating_fault();
 
 // One that chooses by what it sees.
 [[nodiscard]] faults::Fault watchful_fault(Random& random);

@@ -46,6 +46,38 @@ void Planner::write_betrayal() {
     sort_plan();
 }
 
+void Planner::write_mutations(bool leaves_one_behind) {
+    // While a correct replica is away the others need every vote to build a long chain, so mutations begin later.
+    const TimeUs begin = leaves_one_behind ? s_.faults_end_us * 3 / 4 : 0;
+    const std::size_t count = random_.between(1, s_.quorum().fb);
+    while (s_.traitors.size() < count) {  // among the primaries of the first views
+        const auto candidate = static_cast<std::uint16_t>(random_.below(random_.one_in(2) ? 2 : 4));
+        if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end()) {
+            s_.traitors.push_back(candidate);
+            order(begin, candidate, mutating_fault());
+        }
+    }
+    if (leaves_one_behind) {
+        const std::uint16_t victim = any();
+        order(10 * ms, victim, faults::Machine{faults::Machine::Kind::kill});
+        back_up(begin + 20 * ms, victim);
+        return sort_plan();
+    }
+    if (theme_ == Theme::disks) {
+        choose_weak();
+    }
+    TimeUs now = random_.between(6, 200) * ms;
+    if (!synchronous() && random_.one_in(4)) {  // the cluster starts partitioned
+        add(0, SimFault{SimFault::Kind::partition, 0, 0, some()});
+        now = random_.between(100, 600) * ms;
+        order_all(now, faults::Mend{faults::Mend::Part::links});
+    }
+    for (; now + 50 * ms < s_.faults_end_us; now += random_.between(50, 400) * ms) {
+        random_.one_in(2) && !synchronous() ? network(now) : one_fault(now);
+    }
+    sort_plan();
+}
+
 // The network is on the traitors' side: correct replicas hear each other late, so that each side has decided before it
 // sees that there is another.
 void Planner::keep_honest_apart() {

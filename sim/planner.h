@@ -22,6 +22,9 @@ class Planner {
     void misset_clocks();
     // Instead of write(): as many traitors as can break the cluster, who work together (Mix::too_many_traitors).
     void write_betrayal();
+    // Instead of write(): the Byzantine replicas mutate from the start (MixKind::mutate). With `leaves_one_behind` a
+    // correct replica is down for so long that it needs a state transfer.
+    void write_mutations(bool leaves_one_behind);
 
  private:
     [[nodiscard]] bool synchronous() const { return s_.timing == Timing::synchronous; }

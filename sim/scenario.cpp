@@ -199,6 +199,59 @@ bool is_of_clocks(const PlannedFault& planned) {
     return fault != nullptr && std::holds_alternative<faults::Clock>(*fault);
 }
 
+// Short timeouts, short tenures and few operations: many views and messages of every kind for little CPU time.
+Scenario make_mutating_scenario(std::uint64_t seed, const Mix& mix) {
+    Scenario s;
+    s.seed = seed;
+    Random random(seed, shape_stream);
+    const bool asynchronous = random.one_in(8);
+    s.timing = mix.timing.value_or(asynchronous ? Timing::asynchronous : Timing::partial);
+    shape_cluster(s, random, mix);
+    s.n = random.one_in(8) ? random.pick(std::array<std::size_t, 4>{5, 7, 7, 7}) : 4;
+    s.window = random.pick(std::array<std::uint64_t, 4>{1, 1, 2, 4});
+    s.checkpoint_interval = random.one_in(4) ? 0 : 4 * s.window;
+    s.core.tick_ms = 20;
+    s.core.order_latency_ms = 20;
+    s.core.progress_min_ms = random.between(160, 260);
+    s.core.recovery_rotation_ms = 500;
+    if (random.one_in(2)) {
+        s.core.tenure_ms = random.between(100, 400);
+        s.core.tenure_blocks = random.between(2, 12);
+    }
+    shape_network(s, random);
+    shape_machines(s, random);
+    shape_workload(s, random, mix);
+    shape_watches(s, mix);
+    shape_model(s, mix);
+    const bool transfers_state = s.window == 1 && s.checkpoint_interval != 0 && random.one_in(12);
+    s.faults_end_us = random.between(400, 900) * ms;
+    s.workload.clients = random.between(1, 2);
+    s.workload.operations = random.between(2, 8);
+    if (transfers_state) {
+        s.faults_end_us *= 2;
+        s.workload.operations = 40 / s.workload.clients;
+        s.workload.outstanding = 1;
+        s.workload.mix = {.puts = 90, .cas = 5, .deletes = 5, .ranges = 0};
+    }
+    s.workload.last_operations = 2;
+    s.workload.think_us = s.faults_end_us * s.workload.outstanding / (s.workload.operations + 1);
+    if (const std::uint64_t every = mix.members_every.value_or(Mix::mutate_members_every_default);
+        every != 0 && seed % every == 0) {
+        s.timing = Timing::partial;
+        s.changes_of_members = random.between(1, 2);
+        s.only_mutates = true;
+        s.faults_end_us *= 2;
+        return s;
+    }
+    if (s.timing == Timing::asynchronous) {
+        s.scheming = Scheming::shuffle;
+        s.ending = Ending::stop;
+    }
+    Random plan(seed, plan_stream);
+    Planner(s, plan, s.n == 7 ? Theme::disks : Theme::everything).write_mutations(transfers_state);
+    return s;
+}
+
 }  // namespace
 
 const char* conflicting_option(const Mix& mix) {
@@ -207,6 +260,10 @@ const char* conflicting_option(const Mix& mix) {
     }
     if (mix.uniform || mix.too_many_traitors) {
         return mix.uniform ? "--uniform" : "--too-many-traitors";
+    }
+    if (mix.kind == MixKind::mutate) {  // it chooses disk faults itself
+        const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
+        return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
     }
     if (mix.members_every.value_or(0) != 0) {
         return "--members";
@@ -218,6 +275,9 @@ const char* conflicting_option(const Mix& mix) {
 }
 
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
+    if (mix.kind == MixKind::mutate) {
+        return make_mutating_scenario(seed, mix);
+    }
     Scenario scenario;
     scenario.seed = seed;
     Random shape(seed, shape_stream);

@@ -178,9 +178,11 @@ struct Scenario {
     TimeUs recovery_max_us = 60 * second;  // everything completes within this time after the faults
     // So long clients go on with a steady load after the faults, while traitors go on lying (endurance.h).
     TimeUs steady_us = 0;
-    TimeUs cut_off_us = 0;                // for so long of it a correct backup hears nobody
-    std::uint32_t codec_ppm = 1'000'000;  // so many messages go through encode, decode and all signature checks
-    std::size_t changes_of_members = 0;   // such a run has no plan: it draws faults for whoever is a member then
+    TimeUs cut_off_us = 0;                 // for so long of it a correct backup hears nobody
+    std::uint32_t codec_ppm = 1'000'000;   // so many messages go through encode, decode and all signature checks
+    std::size_t changes_of_members = 0;    // such a run has no plan: it draws faults for whoever is a member then
+    bool only_mutates = false;             // in such a run: one founder is Byzantine, with the behaviour `mutate`
+    std::optional<Bytes> mutation_script;  // a fuzzer's input: faults::FaultContext::script
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
@@ -191,6 +193,7 @@ struct Scenario {
 enum class MixKind : std::uint8_t {
     ordinary,  // faults of all kinds, then recovery
     steady,    // the same, followed by seconds of steady load (endurance.h); such a seed costs about thirty others
+    mutate,    // short runs in which every Byzantine replica has the behaviour `mutate`
 };
 struct MixName {
     MixKind kind;
@@ -199,6 +202,7 @@ struct MixName {
 inline constexpr std::array mix_names{
     MixName{MixKind::ordinary, "ordinary"},
     MixName{MixKind::steady, "steady"},
+    MixName{MixKind::mutate, "mutate"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 
@@ -218,6 +222,7 @@ struct Mix {
     // In one of so many seeds members, keys and settings change among the faults (sim/members/).
     std::optional<std::uint64_t> members_every = {};
     static constexpr std::uint64_t members_every_default = 17;
+    static constexpr std::uint64_t mutate_members_every_default = 61;
 };
 
 // Returns the option of `loyal-sim` that cannot be combined with the kind of this mix, or null.

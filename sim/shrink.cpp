@@ -57,7 +57,7 @@ std::string Reduction::command(std::uint64_t seed) const {
     text += mix.uniform ? " --uniform" : "";
     text += mix.too_many_traitors ? " --too-many-traitors" : "";
     text += mix.disk_faults ? " --disk-faults" : "";
-    text += mix.members_every && *mix.members_every != Mix::members_every_default
+    text += mix.members_every && (*mix.members_every != Mix::members_every_default || mix.kind == MixKind::mutate)
                 ? fmt::format(" --members {}", *mix.members_every)
                 : "";
     text += mix.watches ? fmt::format(" --watches {}", *mix.watches) : "";

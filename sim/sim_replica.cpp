@@ -158,7 +158,9 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
                                  context_.traitors_keys,
                                  context_.scenario.core.progress_min_ms,
                                  context_.scenario.core.heartbeat_ms,
-                                 context_.client_names};
+                                 context_.client_names,
+                                 &context_.verifier,
+                                 context_.scenario.mutation_script};
     context.accomplices.erase(id_);
     auto made = faults::make_fault(told_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "scenarios name faults that make sense");

@@ -106,9 +106,11 @@ void ChangingWorld::follow_epochs(std::size_t client) {
     if (asked.membership.epoch() <= caller.membership.epoch() || !reaches(client, asked) || !random_.one_in(3)) {
         return;
     }
-    if (const auto learnt =
-            caller.membership.learn(asked.membership.handovers_from(caller.membership.epoch()), signatures_);
-        !learnt) {
+    const Bytes page = asked.handovers_for(caller.membership, SIZE_MAX);
+    if (page.empty()) {
+        return;
+    }
+    if (const auto learnt = caller.membership.learn(page, signatures_); !learnt) {
         return violation("HANDOVER: " + learnt.error().message);
     }
     for (const auto& [place, link] : std::exchange(caller.links, {})) {

@@ -80,8 +80,20 @@ void Machine::look_around(const Machine* other) {
         next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
         learn(next.handovers_from(membership.epoch()));
     } else if (hears_of_epochs && other != nullptr && other->epoch() > epoch()) {
-        learn(other->membership.handovers_from(membership.epoch(), world_.random_.between(1, 3)));
+        if (const Bytes page = other->handovers_for(membership, world_.random_.between(1, 3)); !page.empty()) {
+            learn(page);
+        }
     }
+}
+
+Bytes Machine::handovers_for(const consensus::Membership& asker, std::size_t most) const {
+    Bytes page = membership.handovers_from(asker.epoch(), most);
+    if (!lies) {
+        return page;
+    }
+    consensus::Membership later = asker;
+    (void)later.learn(process.node().served_handovers(std::move(page)), world_.signatures_);
+    return later.handovers_from(asker.epoch());
 }
 
 void Machine::learn(ByteView handovers) {

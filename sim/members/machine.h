@@ -18,6 +18,9 @@ class Machine final : private ReplicaWorld {
     void start();  // unless it runs, or is gone
     // Learns the next epoch from its own log or from `other`, and retires when it may.
     void look_around(const Machine* other);
+    // Returns the handovers that `asker` gets from this machine. Of a Byzantine machine's page only the prefix that
+    // verifies is returned, as loyald and the client use it.
+    [[nodiscard]] Bytes handovers_for(const consensus::Membership& asker, std::size_t most) const;
     void lose_disk(const std::optional<crypto::Digest>& joins_with = std::nullopt);
     void keep_image();
     void roll_back();

@@ -14,7 +14,7 @@ class RandomChanges {
         : world_(scenario, options), random_(scenario.seed, stream), left_(scenario.changes_of_members) {
         const std::uint64_t plight = random_.below(4);
         Machine& victim = any_machine();
-        if (plight < 2 && scenario.fault_model == consensus::FaultModel::byzantine) {
+        if ((plight < 2 || scenario.only_mutates) && scenario.fault_model == consensus::FaultModel::byzantine) {
             betray(victim);
         }
         may_lose_one_ = !victim.lies && plight != 3;
@@ -42,6 +42,10 @@ class RandomChanges {
     [[nodiscard]] Machine& any_machine() { return world_.machine(random_.below(world_.machines().size())); }
 
     void betray(Machine& machine) {
+        if (world_.scenario().only_mutates) {
+            machine.lies = [](consensus::ReplicaId, std::size_t) { return mutating_fault(); };
+            return;
+        }
         if (random_.one_in(3) && has_room()) {
             machine.lies = [](consensus::ReplicaId, std::size_t) { return faults::Mend{}; };
             world_.add_twin(machine).start();
