@@ -90,8 +90,20 @@ void Host::follow_epochs(const Host* other, std::size_t handovers_max) {
         next.enter(std::make_shared<const consensus::Handover>(std::move(*own)));
         learn(next.handovers_from(membership.epoch()));
     } else if (hears_of_epochs && other != nullptr && other->epoch() > epoch()) {
-        learn(other->membership.handovers_from(membership.epoch(), handovers_max));
+        if (const Bytes page = other->handovers_for(membership, handovers_max); !page.empty()) {
+            learn(page);
+        }
     }
+}
+
+Bytes Host::handovers_for(const consensus::Membership& asker, std::size_t most) const {
+    Bytes page = membership.handovers_from(asker.epoch(), most);
+    if (is_correct()) {
+        return page;
+    }
+    consensus::Membership later = asker;
+    (void)later.learn(process.node().served_handovers(std::move(page)), world_.signatures_);
+    return later.handovers_from(asker.epoch());
 }
 
 void Host::learn(ByteView handovers) {

@@ -52,6 +52,9 @@ class Host final : private ReplicaWorld {
     void start();  // unless it is up, gone or retired
     // Learns the next epoch from its own log or from `other` (may be null), and retires when it may.
     void follow_epochs(const Host* other, std::size_t handovers_max);
+    // Returns the handovers that `asker` gets from this host, which is up. Of a Byzantine host's page only the prefix
+    // that verifies is returned, as loyald and the client use it.
+    [[nodiscard]] Bytes handovers_for(const consensus::Membership& asker, std::size_t most) const;
     // With `new_directory` it starts as with `loyald --join`.
     void lose_disk(DiskPart part, const std::optional<crypto::Digest>& new_directory = std::nullopt);
     void keep_image();

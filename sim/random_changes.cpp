@@ -18,7 +18,7 @@ RandomChanges::RandomChanges(World& world)
     const Scenario& scenario = world_.scenario();
     const std::uint64_t plight = scenario.has_weak_disk ? 3 : random_.below(4);
     Host& victim = any_host();
-    if (plight < 2 && scenario.fault_model == consensus::FaultModel::byzantine) {
+    if ((plight < 2 || scenario.only_mutates) && scenario.fault_model == consensus::FaultModel::byzantine) {
         betray(victim);
     }
     may_lose_one_ = victim.is_correct() && plight != 3;
@@ -44,6 +44,10 @@ void RandomChanges::step() {
 }
 
 void RandomChanges::betray(Host& host) {
+    if (world_.scenario().only_mutates) {
+        host.lies = [](consensus::ReplicaId, std::size_t) { return mutating_fault(); };
+        return;
+    }
     if (random_.one_in(3) && world_.has_free_address()) {
         host.lies = [](consensus::ReplicaId, std::size_t) { return faults::Mend{}; };
         world_.add_twin(host).start();

@@ -191,6 +191,8 @@ struct Scenario {
     bool members_may_change = false;      // also without those: a test proposes the changes
     bool has_weak_disk = false;           // the plan damages a founder's disk, so no other member may fail for good
     bool judges_view_changes = false;     // its timers are known to fit a good network (view_change_checker.h)
+    bool only_mutates = false;  // with membership changes: one founder is Byzantine, with the behaviour `mutate`
+    std::optional<Bytes> mutation_script;  // a fuzzer's input: faults::FaultContext::script
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
@@ -203,6 +205,7 @@ enum class MixKind : std::uint8_t {
     ordinary,  // faults of all kinds, then recovery
     steady,    // the same, followed by seconds of steady load (endurance.h); such a seed costs about thirty others
     hostile_client,  // many episodes of a hostile client, mostly on a good network (hostile_client.h)
+    mutate,          // short runs in which every Byzantine replica has the behaviour `mutate`
 };
 struct MixName {
     MixKind kind;
@@ -212,6 +215,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::ordinary, "ordinary"},
     MixName{MixKind::steady, "steady"},
     MixName{MixKind::hostile_client, "hostile-client"},
+    MixName{MixKind::mutate, "mutate"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 
@@ -234,6 +238,7 @@ struct Mix {
     // In one of so many seeds members, keys and settings change among the faults (random_changes.h).
     std::optional<std::uint64_t> members_every = {};
     static constexpr std::uint64_t members_every_default = 17;
+    static constexpr std::uint64_t mutate_members_every_default = 61;
 };
 
 // Returns the option of `loyal-sim` that cannot be combined with the kind of this mix, or null.

@@ -131,7 +131,11 @@ void World::client_follows_epochs(std::size_t client) {
     if (asked.membership.epoch() <= known.epoch() || !reaches(client, asked) || !random_.one_in(3)) {
         return;
     }
-    if (const auto learnt = known.learn(asked.membership.handovers_from(known.epoch()), signatures_); !learnt) {
+    const Bytes page = asked.handovers_for(known, SIZE_MAX);
+    if (page.empty()) {
+        return;
+    }
+    if (const auto learnt = known.learn(page, signatures_); !learnt) {
         return violation("HANDOVER: " + learnt.error().message);
     }
     for (ClientLink& link : links_[client]) {
