@@ -221,7 +221,8 @@ void add_all_operations(Scenario& s) {
     }
     s.workload.mix.any = 50;
     if (random.one_in(2)) {
-        s.workload.mix.administration = 60;
+        s.workload.mix.administration = 90;
+        s.workload.mix.any = 70;
         s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
     }
 }

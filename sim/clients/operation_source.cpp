@@ -191,8 +191,9 @@ kvstore::Query OperationSource::query() {
     }
 }
 
-kvstore::Operation OperationSource::administration() {
-    const std::string name = random_.pick(guest_names);
+kvstore::Operation OperationSource::administration(std::uint64_t favourite) {
+    const std::uint64_t drawn = random_.below(4 * guest_names.size());
+    const std::string name = guest_names.at((drawn < guest_names.size() ? drawn : favourite) % guest_names.size());
     const Bytes prefix = random_.one_in(2) ? Bytes() : bytes_of("h");
     const auto rights = static_cast<std::uint8_t>(random_.between(1, kvstore::right_read | kvstore::right_write));
     switch (random_.below(12)) {

@@ -29,8 +29,9 @@ class OperationSource {
 
     [[nodiscard]] kvstore::Operation write();
     [[nodiscard]] kvstore::Query query();
-    // What only an operator may ask for: clients, permissions, snapshots.
-    [[nodiscard]] kvstore::Operation administration();
+    // What only an operator may ask for: clients, permissions, snapshots. Most operations are about the guest with the
+    // number `favourite`, so that a short run removes its name and adds it again with another key.
+    [[nodiscard]] kvstore::Operation administration(std::uint64_t favourite = 0);
     // A transaction with as many comparisons and operations as are allowed.
     [[nodiscard]] kvstore::Txn largest_txn();
 

@@ -92,7 +92,7 @@ void SimClient::issue_any(Call call) {
                                            SimClock::epoch_ms + context_.scheduler.now_ms()};
     OperationSource source(random_, call.key, present, false);
     const bool administers = index_ == 0 && random_.below(100) < context_.scenario.workload.mix.administration;
-    kvstore::Operation operation = administers         ? source.administration()
+    kvstore::Operation operation = administers         ? source.administration(context_.scenario.seed)
                                    : random_.one_in(3) ? kvstore::to_operation(source.query())
                                                        : source.write();
     if (kvstore::is_query(operation)) {
