@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "kvstore/state/block_budget.h"
 
 namespace loyal::sim {
 
@@ -70,6 +71,10 @@ Finding ChainChecker::executed(consensus::ReplicaId replica, const consensus::Bl
     if (height == 0 || height > heights_.size()) {
         return fmt::format("replica {} executed height {} before anybody executed the one below", replica.value,
                            height);
+    }
+    if (!kvstore::is_work_bounded(block, result.work)) {
+        return fmt::format("UNBOUNDED WORK: replica {} read {} rows and {} bytes at height {}", replica.value,
+                           result.work.total.rows, result.work.total.bytes, height);
     }
     if (height < heights_.size()) {
         const AtHeight& known = heights_[height];
@@ -177,6 +182,9 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
         return expect(Status::window, outcome);
     }
     if (outcome.status == Status::no_session) {  // the block is full, which the model does not know
+        if (header.execution_rules >= consensus::execution_rules_block_budget) {  // these open the session first
+            sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}});
+        }
         return expect(Status::no_session, outcome);
     }
     const Revision before = model().revision();
@@ -209,7 +217,7 @@ Finding ChainChecker::apply(const consensus::ClientId& client, const Operation* 
         return finding;
     }
     const bool may_be_cut = result_bytes_ > whole_results_bytes_max && outcome.result.size() < expected.result.size();
-    if (outcome.result == expected.result || may_be_cut) {
+    if (may_be_cut || ReferenceModel::is_valid_result(*operation, expected, outcome.result)) {
         return {};
     }
     return fmt::format("the result of operation {} is {}, the model says {}",
