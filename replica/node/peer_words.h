@@ -49,6 +49,8 @@ class PeerWords {
     [[nodiscard]] std::vector<consensus::Setting> settings() const;
 
     [[nodiscard]] PeersView view(std::uint64_t now_ms) const;
+    // Returns true if any message of that peer arrived recently, and its settings match.
+    [[nodiscard]] bool hears(std::size_t peer, std::uint64_t now_ms) const;
 
  private:
     struct Peer {
@@ -59,7 +61,6 @@ class PeerWords {
     [[nodiscard]] bool is_recent(std::optional<std::uint64_t> at_ms, std::uint64_t now_ms) const {
         return at_ms && now_ms - *at_ms < silence_ms_;
     }
-    [[nodiscard]] bool hears(std::size_t peer, std::uint64_t now_ms) const;
     // Its core runs: clocks are compared without it.
     [[nodiscard]] bool works(std::size_t peer, std::uint64_t now_ms) const;
     [[nodiscard]] consensus::Height committed() const;

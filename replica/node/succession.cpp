@@ -59,14 +59,15 @@ void Succession::tell_height() {
     }
 }
 
-// It hears a quorum, and is near what that had a moment ago.
+// Returns true if this replica hears a quorum, and is near the height that the quorum had a moment ago. Any message
+// counts: a busy primary sends proposals in place of heartbeats.
 bool Succession::keeps_up(std::uint64_t now_ms) {
-    const PeersView view = words_.view(now_ms);
-    const auto heard = std::count_if(view.words.begin(), view.words.end(),
-                                     [](const PeerWord& word) { return !word.silent && word.refused.empty(); });
-    const auto goal = std::exchange(goal_, view.committed);
-    return static_cast<std::size_t>(heard) + (standing_.is_guest() ? 0 : 1) >= standing_.quorum.q && goal &&
-           !is_far(goal->minus(standing_.executed_height.value).value);
+    std::size_t heard = standing_.is_guest() ? 0 : 1;
+    for (std::size_t member = 0; member < standing_.quorum.n; ++member) {
+        heard += words_.hears(member, now_ms) ? 1 : 0;
+    }
+    const auto goal = std::exchange(goal_, words_.view(now_ms).committed);
+    return heard >= standing_.quorum.q && goal && !is_far(goal->minus(standing_.executed_height.value).value);
 }
 
 std::optional<consensus::Envelope> Succession::say_ready(const consensus::Proposal& change) {

@@ -447,6 +447,21 @@ TEST(Schedule17, one_is_away_while_all_others_are_replaced_one_after_the_other) 
     EXPECT_EQ(run[1].epoch(), 3U);
 }
 
+// The primary's proposals stand in for its heartbeats, and without it the two backup replicas hear no quorum (G4).
+TEST(BusyPrimary, a_dead_member_is_replaced_while_clients_write_without_a_pause) {
+    Scenario scenario = calm();
+    scenario.workload.clients = scenario.workload.outstanding = 1;
+    scenario.workload.operations = 10'000;
+    scenario.workload.pause_us = 20 * ms;
+    scenario.workload.mix.puts = 100;
+    Schedule run(scenario);
+    run.switch_off(1);
+    run.world.run_for(3 * second);  // the primary's last heartbeat is too old by then
+    run.replace({1});
+    EXPECT_TRUE(run.world.run_until([&] { return run.world.end_of(0).has_value(); }, 2 * second));
+    EXPECT_EQ(run.outcome(), "");
+}
+
 // ---- Settings: G15
 
 // One member is away all the time, and has to find its way by checkpoints of other intervals than it knows.
