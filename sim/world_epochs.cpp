@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "crypto/canonical.h"
 #include "sim/world.h"
 

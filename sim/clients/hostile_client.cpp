@@ -14,9 +14,7 @@ namespace {
 
 constexpr std::uint64_t episode_stream = 20'000;
 constexpr std::uint64_t short_episode_max = 12;  // envelopes
-
-enum class Audience : std::uint8_t { primary, backups, one, some, all };
-constexpr std::uint64_t audiences = 5;
+constexpr std::uint64_t audiences = 5;           // values of Audience
 
 template <class... Values>
 std::uint64_t one_of(Random& random, Values... values) {

@@ -32,6 +32,7 @@ class HostileClient {
     void begin_episode(std::uint64_t number, std::uint64_t envelopes_max);
 
  private:
+    enum class Audience : std::uint8_t { primary, backups, one, some, all };
     struct Episode;
 
     void step(const std::shared_ptr<Episode>& episode);

@@ -63,11 +63,11 @@ TEST(HostileClientTest, sends_conflicting_and_malformed_envelopes_to_different_r
     }
     while (scheduler.step()) {
     }
-    std::set<std::size_t> audiences;
+    std::set<std::size_t> sizes;
     for (const auto& [digest, replicas] : receivers) {
-        audiences.insert(replicas.size());
+        sizes.insert(replicas.size());
     }
-    EXPECT_EQ(audiences, (std::set<std::size_t>{1, 2, 3, 4}));
+    EXPECT_EQ(sizes, (std::set<std::size_t>{1, 2, 3, 4}));
     EXPECT_TRUE(
         std::any_of(by_number.begin(), by_number.end(), [](const auto& each) { return each.second.size() > 1; }));
     EXPECT_GT(malformed, 0U);
