@@ -13,7 +13,7 @@ void Planner::write() {
     const bool lied_to = theme_ == Theme::traitors || (theme_ == Theme::everything && !random_.one_in(4));
     // Under a steady load liars have time; a greedy client is bad enough alone.
     const bool betrayed = s_.steady_us == 0 ? lied_to : !s_.workload.greedy && !random_.one_in(3);
-    if (fb > 0 && betrayed) {
+    if (fb > 0 && betrayed && !s_.is_reconfigurable()) {  // otherwise RandomChanges chooses them
         choose_traitors(random_.between(1, fb));
         turn_traitors();
     }
@@ -42,6 +42,38 @@ void Planner::write_betrayal() {
     }
     if (!synchronous()) {
         keep_honest_apart();
+    }
+    sort_plan();
+}
+
+void Planner::write_mutations(bool leaves_one_behind) {
+    // While a correct replica is away the others need every vote to build a long chain, so mutations begin later.
+    const TimeUs begin = leaves_one_behind ? s_.faults_end_us * 3 / 4 : 0;
+    const std::size_t count = random_.between(1, s_.quorum().fb);
+    while (s_.traitors.size() < count) {  // among the primaries of the first views
+        const auto candidate = static_cast<std::uint16_t>(random_.below(random_.one_in(2) ? 2 : 4));
+        if (std::find(s_.traitors.begin(), s_.traitors.end(), candidate) == s_.traitors.end()) {
+            s_.traitors.push_back(candidate);
+            order(begin, candidate, mutating_fault());
+        }
+    }
+    if (leaves_one_behind) {
+        const std::uint16_t victim = any();
+        order(10 * ms, victim, faults::Machine{faults::Machine::Kind::kill});
+        back_up(begin + 20 * ms, victim);
+        return sort_plan();
+    }
+    if (theme_ == Theme::disks) {
+        choose_weak();
+    }
+    TimeUs now = random_.between(6, 200) * ms;
+    if (!synchronous() && random_.one_in(4)) {  // the cluster starts partitioned
+        add(0, SimFault{SimFault::Kind::partition, 0, 0, some()});
+        now = random_.between(100, 600) * ms;
+        order_all(now, faults::Mend{faults::Mend::Part::links});
+    }
+    for (; now + 50 * ms < s_.faults_end_us; now += random_.between(50, 400) * ms) {
+        random_.one_in(2) && !synchronous() ? network(now) : one_fault(now);
     }
     sort_plan();
 }
@@ -240,7 +272,8 @@ void Planner::crash(TimeUs now) {
 void Planner::crash_for_good(TimeUs now) {
     const std::uint16_t victim = random_.one_in(3) ? std::uint16_t{0} : any();
     const bool is_traitor = std::find(s_.traitors.begin(), s_.traitors.end(), victim) != s_.traitors.end();
-    if (down_until_[victim] > now || is_traitor || stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
+    if (down_until_[victim] > now || is_traitor || s_.is_reconfigurable() ||
+        stopped_ + s_.traitors.size() + weak_.size() >= s_.quorum().f) {
         return synchronous() ? void() : pause(now);
     }
     if (random_.one_in(2)) {
@@ -335,6 +368,32 @@ void Planner::misset_clocks() {
             order(then, id, faults::Machine{Kind::kill});
             order(then + random_.between(1, 20) * ms, id, faults::Machine{Kind::start});
         }
+    }
+    sort_plan();
+}
+
+void Planner::add_hostile_client(std::size_t episodes, std::uint64_t envelopes_max) {
+    constexpr std::uint64_t few_envelopes = 8;
+    const TimeUs begin = 20 * ms;  // every replica has started
+    for (std::uint16_t number = 0; number < episodes; ++number) {
+        SimFault episode{SimFault::Kind::hostile_episode, number};
+        episode.arg = static_cast<std::int64_t>(random_.one_in(5) ? envelopes_max : few_envelopes);
+        add(random_.between(begin, s_.faults_end_us), episode);
+    }
+    if (random_.one_in(3)) {  // often in the middle of an episode
+        const TimeUs near = s_.plan.empty() ? begin : s_.plan.back().at;
+        add(near + random_.below(60 * ms), SimFault{SimFault::Kind::remove_hostile});
+    }
+    sort_plan();
+}
+
+void Planner::upgrade_replicas() {
+    const std::size_t upgraded = random_.one_in(5) ? random_.below(s_.n) : s_.n;
+    const std::uint16_t first = any();
+    TimeUs now = random_.between(50, s_.faults_end_us / ms / 4) * ms;
+    for (std::size_t i = 0; i < upgraded; ++i) {
+        add(now, SimFault{SimFault::Kind::upgrade, static_cast<std::uint16_t>((first + i) % s_.n)});
+        now += random_.below(s_.faults_end_us / 2 / s_.n);
     }
     sort_plan();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "kvstore/operation/rights.h"
 #include "sim/planner.h"
 #include "sim/random.h"
 
@@ -19,7 +20,10 @@ enum Stream : std::uint64_t {
     model_shape_stream = 5,
     clocks_stream = 6,
     endurance_stream = 7,
-    newcomer_stream = 8
+    newcomer_stream = 8,
+    hostile_stream = 9,
+    operations_stream = 31,
+    release_stream = 32
 };
 
 constexpr std::array<Timing, 8> timings{Timing::partial,     Timing::partial,     Timing::partial,
@@ -164,15 +168,13 @@ void shape_model(Scenario& s, const Mix& mix) {
 void shape_newcomer(Scenario& s, const Mix& mix) {
     Random random(s.seed, newcomer_stream);
     const std::size_t others = s.workload.shared_key ? 2 : 1;
-    s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors;
+    s.workload.newcomer = random.one_in(6) && s.workload.clients > others && !mix.uniform && !mix.too_many_traitors &&
+                          !s.is_reconfigurable();
 }
 
-// As watches. One such seed costs as much as ten others.
-void shape_endurance(Scenario& s, const Mix& mix) {
+void shape_endurance(Scenario& s) {
     Random random(s.seed, endurance_stream);
-    if (s.ending != Ending::recover || mix.uniform || mix.disk_faults || !random.one_in(32)) {
-        return;
-    }
+    (void)random.next();  // the regression seeds of mutants_test.cpp depend on the position in this stream
     s.workload.clients = 2;
     s.workload.outstanding = 4;  // there is always a block under way
     s.workload.greedy = s.fault_model == FaultModel::byzantine && random.one_in(4);
@@ -188,6 +190,54 @@ void shape_endurance(Scenario& s, const Mix& mix) {
     }
 }
 
+// The following three have their own random streams too, and come after the plan is written.
+void add_hostile_client(Scenario& s, const Mix& mix) {
+    Random random(s.seed, hostile_stream);
+    const bool is_the_point = mix.kind == MixKind::hostile_client;
+    if (!random.one_in(10) && !is_the_point) {
+        return;
+    }
+    s.workload.guest_rights = random.one_in(2) ? kvstore::right_read : kvstore::right_read | kvstore::right_write;
+    if (random.one_in(4)) {
+        s.core.pool_bytes_of_client = random.between(1, 16) * 1'024;
+    }
+    std::size_t episodes = is_the_point ? random.between(4, 16) : random.between(1, 4);
+    std::uint64_t envelopes_max = is_the_point ? 100 : 24;
+    // The slow-primary guard (T3) compares three windows of two seconds with the rates of earlier primaries.
+    if (is_the_point && s.plan.empty() && random.one_in(16)) {
+        s.faults_end_us = 14 * second;
+        s.core.tenure_ms = consensus::Options().tenure_ms;
+        s.core.tenure_blocks = random.between(200, 600);
+        episodes = 40;
+        envelopes_max = 800;
+    }
+    Planner(s, random, Theme::calm).add_hostile_client(episodes, envelopes_max);
+}
+
+void add_all_operations(Scenario& s) {
+    Random random(s.seed, operations_stream);
+    if (!random.one_in(3)) {
+        return;
+    }
+    s.workload.mix.any = 50;
+    if (random.one_in(2)) {
+        s.workload.mix.administration = 90;
+        s.workload.mix.any = 70;
+        s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
+    }
+}
+
+void begin_with_old_release(Scenario& s) {
+    Random random(s.seed, release_stream);
+    if (!random.one_in(8) || s.is_reconfigurable()) {
+        return;
+    }
+    s.core.execution_rules = static_cast<std::uint8_t>(random.below(consensus::execution_rules_newest));
+    if (s.failures != Failures::crash_stop) {
+        Planner(s, random, Theme::calm).upgrade_replicas();
+    }
+}
+
 void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     if (s.timing == Timing::asynchronous) {
         const bool starve = random.one_in(2);
@@ -196,26 +246,125 @@ void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     }
 }
 
+void shape_membership_changes(Scenario& s, Random& random, const Mix& mix) {
+    s.timing = s.timing == Timing::synchronous ? Timing::partial : s.timing;
+    s.failures = s.failures == Failures::crash_stop ? Failures::crash_recovery : s.failures;
+    s.scheming = s.timing == Timing::asynchronous ? Scheming::shuffle : Scheming::none;
+    s.ending = Ending::recover;  // the adversary leaves, and the change must complete
+    s.changes_of_members = random.between(1, 4);
+    s.has_weak_disk = mix.disk_faults;
+    s.judges_view_changes = false;
+    s.core.recovery_rotation_ms = 500;
+    s.workload.operations *= 2;
+    s.faults_end_us = std::min(2 * s.faults_end_us, 5 * second);
+}
+
 bool is_of_clocks(const PlannedFault& planned) {
     const auto* order = std::get_if<faults::Order>(&planned.what);
     const auto* fault = order == nullptr ? nullptr : std::get_if<faults::Fault>(&order->what);
     return fault != nullptr && std::holds_alternative<faults::Clock>(*fault);
 }
 
+// Short timeouts, short tenures and few operations: many views and messages of every kind for little CPU time.
+Scenario make_mutating_scenario(std::uint64_t seed, const Mix& mix) {
+    Scenario s;
+    s.seed = seed;
+    Random random(seed, shape_stream);
+    const bool asynchronous = random.one_in(8);
+    s.timing = mix.timing.value_or(asynchronous ? Timing::asynchronous : Timing::partial);
+    shape_cluster(s, random, mix);
+    s.n = random.one_in(8) ? random.pick(std::array<std::size_t, 4>{5, 7, 7, 7}) : 4;
+    s.window = random.pick(std::array<std::uint64_t, 4>{1, 1, 2, 4});
+    s.checkpoint_interval = random.one_in(4) ? 0 : 4 * s.window;
+    s.core.tick_ms = 20;
+    s.core.order_latency_ms = 20;
+    s.core.progress_min_ms = random.between(160, 260);
+    s.core.recovery_rotation_ms = 500;
+    if (random.one_in(2)) {
+        s.core.tenure_ms = random.between(100, 400);
+        s.core.tenure_blocks = random.between(2, 12);
+    }
+    shape_network(s, random);
+    shape_machines(s, random);
+    shape_workload(s, random, mix);
+    shape_watches(s, mix);
+    shape_model(s, mix);
+    const bool transfers_state = s.window == 1 && s.checkpoint_interval != 0 && random.one_in(12);
+    s.faults_end_us = random.between(400, 900) * ms;
+    s.workload.clients = random.between(1, 2);
+    s.workload.operations = random.between(2, 8);
+    if (transfers_state) {
+        s.faults_end_us *= 2;
+        s.workload.operations = 40 / s.workload.clients;
+        s.workload.outstanding = 1;
+        s.workload.mix = {.puts = 90, .cas = 5, .deletes = 5, .ranges = 0};
+    }
+    s.workload.last_operations = 2;
+    s.workload.think_us = s.faults_end_us * s.workload.outstanding / (s.workload.operations + 1);
+    if (const std::uint64_t every = mix.members_every.value_or(Mix::mutate_members_every_default);
+        every != 0 && seed % every == 0) {
+        s.timing = Timing::partial;
+        s.changes_of_members = random.between(1, 2);
+        s.only_mutates = true;
+        s.faults_end_us *= 2;
+        Random plan(seed, plan_stream);
+        Planner(s, plan, Theme::everything).write();
+        return s;
+    }
+    if (s.timing == Timing::asynchronous) {
+        s.scheming = Scheming::shuffle;
+        s.ending = Ending::stop;
+    }
+    Random plan(seed, plan_stream);
+    Planner(s, plan, s.n == 7 ? Theme::disks : Theme::everything).write_mutations(transfers_state);
+    return s;
+}
+
 }  // namespace
 
+const char* conflicting_option(const Mix& mix) {
+    if (mix.kind == MixKind::ordinary) {
+        return nullptr;
+    }
+    if (mix.uniform || mix.too_many_traitors) {
+        return mix.uniform ? "--uniform" : "--too-many-traitors";
+    }
+    if (mix.kind == MixKind::hostile_client && mix.basic) {
+        return "--basic";
+    }
+    if (mix.kind == MixKind::mutate) {  // it chooses disk faults itself
+        const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
+        return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
+    }
+    if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
+        return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
+    }
+    return nullptr;
+}
+
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
+    if (mix.kind == MixKind::mutate) {
+        return make_mutating_scenario(seed, mix);
+    }
     Scenario scenario;
     scenario.seed = seed;
+    scenario.judges_view_changes = !mix.basic;
     Random shape(seed, shape_stream);
     const Timing timing = shape.pick(timings);
     const Failures failures = shape.pick(failure_models);
-    const Theme theme = pick_theme(shape);
+    Theme theme = pick_theme(shape);
     scenario.timing = mix.timing.value_or(mix.too_many_traitors ? Timing::partial : timing);
     scenario.failures = mix.failures.value_or(failures);
     if (mix.disk_faults) {  // whoever lost its disk comes back, and everything that can be had is had in the end
         scenario.timing = mix.timing.value_or(timing == Timing::asynchronous ? Timing::partial : timing);
         scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
+    }
+    if (mix.kind == MixKind::hostile_client) {  // mostly where every view change can be judged
+        scenario.timing = mix.timing.value_or(shape.one_in(5) ? Timing::partial : Timing::synchronous);
+        theme = shape.one_in(2) ? Theme::calm : theme;
+    }
+    if (mix.kind == MixKind::steady && scenario.timing == Timing::asynchronous) {
+        scenario.timing = Timing::partial;
     }
     shape_cluster(scenario, shape, mix);
     shape_network(scenario, shape);
@@ -225,17 +374,12 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     shape_watches(scenario, mix);
     shape_model(scenario, mix);
     if (mix.members_every.value_or(0) != 0 && seed % *mix.members_every == 0) {
-        scenario.timing = Timing::partial;
-        scenario.failures = scenario.failures == Failures::crash_stop ? Failures::crash_recovery : scenario.failures;
-        scenario.scheming = Scheming::none;
-        scenario.ending = Ending::recover;
-        scenario.changes_of_members = shape.between(1, 4);
-        scenario.core.recovery_rotation_ms = 500;
-        scenario.workload.operations *= 2;
-        scenario.faults_end_us *= 2;
-        return scenario;
+        shape_membership_changes(scenario, shape, mix);
+        theme = theme == Theme::traitors ? Theme::everything : theme;
     }
-    shape_endurance(scenario, mix);
+    if (mix.kind == MixKind::steady) {
+        shape_endurance(scenario);
+    }
     shape_newcomer(scenario, mix);
     Random random(seed, plan_stream);
     Planner planner(scenario, random, mix.disk_faults ? Theme::disks : mix.uniform ? Theme::everything : theme);
@@ -244,15 +388,22 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     } else {
         planner.write();
     }
-    // Whose clock was ahead stays behind until the others' have caught up: with the liars more than f may be missing.
-    if (std::any_of(scenario.plan.begin(), scenario.plan.end(), is_of_clocks)) {
-        scenario.steady_us = 0;
+    // A replica whose clock was ahead stays silent until the other clocks have caught up. Together with the Byzantine
+    // replicas more than f may then be missing, so the bounds of a steady load do not hold.
+    if (scenario.steady_us != 0) {
+        std::erase_if(scenario.plan, is_of_clocks);
     }
     // With randomness of its own, as watches.
     Random clocks(seed, clocks_stream);
-    const bool may_start_again = scenario.timing == Timing::partial && scenario.failures != Failures::crash_stop;
+    const bool may_start_again = scenario.timing == Timing::partial && scenario.failures != Failures::crash_stop &&
+                                 !scenario.is_reconfigurable();
     if (may_start_again && !mix.uniform && !mix.disk_faults && !mix.too_many_traitors && clocks.one_in(6)) {
         Planner(scenario, clocks, theme).misset_clocks();
+    }
+    if (mix.kind != MixKind::steady && !mix.basic && !mix.uniform && !mix.too_many_traitors) {
+        add_hostile_client(scenario, mix);
+        add_all_operations(scenario);
+        begin_with_old_release(scenario);
     }
     return scenario;
 }

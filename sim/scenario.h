@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -60,8 +61,11 @@ struct SimFault {
         bad_disk,  // each operation of `a`'s disk fails or rots with `arg` ppm, as the bits of `mask` say; 0: no more
         rot,       // one record of a part of `a`'s disk, now; `b` 0: a bit of it flips, 1: it is found no more
         diverge,   // a value in `a`'s state changes as if it had been written so (bad memory)
-        crash_entering,  // each of `mask` dies when it has entered its next view, and is back after `arg` ms
-        cut_client,      // client `a` loses its link to replica `b` until heal_clients; `arg` 1: to all of `mask`
+        crash_entering,   // each of `mask` dies when it has entered its next view, and is back after `arg` ms
+        cut_client,       // client `a` loses its link to replica `b` until heal_clients; `arg` 1: to all of `mask`
+        hostile_episode,  // number `a` begins, with at most `arg` envelopes (hostile_client.h)
+        remove_hostile,   // the operator removes the hostile client
+        upgrade,          // `a` restarts as a release that knows the newest execution rules
         heal_clients,
         cue,  // number `arg` of Scenario::cues
     };
@@ -104,6 +108,8 @@ struct OperationMix {
     std::uint32_t ordered_one_in = 8;  // reads that take their place among the writes; 0: none
     // Percent of all operations, drawn before the others; leases and locks are on keys of their own.
     std::uint32_t txns = 0, leases = 0;
+    // Likewise: any operation or query of the data model (operation_source.h), and the operator's own operations.
+    std::uint32_t any = 0, administration = 0;
 };
 inline constexpr const char* newcomer_name = "newcomer";
 
@@ -129,6 +135,8 @@ struct WorkloadShape {
     std::uint64_t retry_ms = 100;
     // Besides, once the faults are over: one that means no good (greedy_client.h).
     bool greedy = false;
+    // If set, the guests of operation_source.h exist with these permissions, and the first client is an operator.
+    std::optional<std::uint8_t> guest_rights;
 
     [[nodiscard]] std::string key(std::size_t number) const {
         const std::string digits = std::to_string(number);
@@ -172,22 +180,48 @@ struct Scenario {
     std::vector<std::uint16_t> traitors;
     std::vector<PlannedFault> plan;  // in order of time
     std::vector<Cue> cues;
-    std::vector<std::uint16_t> twins;  // traitors that run twice (twin.h)
+    std::vector<std::uint16_t> twins;  // traitors that run twice (host.h)
     TimeUs faults_end_us = 2 * second;
     TimeUs recovery_max_us = 60 * second;  // everything completes within this time after the faults
     // So long clients go on with a steady load after the faults, while traitors go on lying (endurance.h).
     TimeUs steady_us = 0;
     TimeUs cut_off_us = 0;                // for so long of it a correct backup hears nobody
     std::uint32_t codec_ppm = 1'000'000;  // so many messages go through encode, decode and all signature checks
-    std::size_t changes_of_members = 0;   // such a run has no plan: it draws faults for whoever is a member then
+    std::size_t changes_of_members = 0;   // at most; drawn during the run (random_changes.h)
+    bool members_may_change = false;      // also without those: a test proposes the changes
+    bool has_weak_disk = false;           // the plan damages a founder's disk, so no other member may fail for good
+    bool judges_view_changes = false;     // its timers are known to fit a good network (view_change_checker.h)
+    bool only_mutates = false;  // with membership changes: one founder is Byzantine, with the behaviour `mutate`
+    std::optional<Bytes> mutation_script;  // a fuzzer's input: faults::FaultContext::script
     std::vector<std::string> state_rules_off;
     std::map<std::string, std::size_t> client_names;  // besides c0, c1, ...: for behaviours that single some out
 
+    [[nodiscard]] bool is_reconfigurable() const { return members_may_change || changes_of_members > 0; }
     [[nodiscard]] consensus::Quorum quorum() const { return consensus::Quorum::of(fault_model, n); }
 };
 
+// Which family of scenarios the seeds stand for: `loyal-sim --mix NAME`.
+enum class MixKind : std::uint8_t {
+    ordinary,  // faults of all kinds, then recovery
+    steady,    // the same, followed by seconds of steady load (endurance.h); such a seed costs about thirty others
+    hostile_client,  // many episodes of a hostile client, mostly on a good network (hostile_client.h)
+    mutate,          // short runs in which every Byzantine replica has the behaviour `mutate`
+};
+struct MixName {
+    MixKind kind;
+    const char* name;
+};
+inline constexpr std::array mix_names{
+    MixName{MixKind::ordinary, "ordinary"},
+    MixName{MixKind::steady, "steady"},
+    MixName{MixKind::hostile_client, "hostile-client"},
+    MixName{MixKind::mutate, "mutate"},
+};
+[[nodiscard]] const char* name_of(MixKind kind);
+
 // What a seed may not choose freely.
 struct Mix {
+    MixKind kind = MixKind::ordinary;
     std::optional<Timing> timing;
     std::optional<Failures> failures;
     // f = 1, the default timers and the same workload for every seed, so that runs can be compared (the matrix).
@@ -197,12 +231,18 @@ struct Mix {
     bool too_many_traitors = false;
     // Every seed has replicas, at most f with the traitors, whose disks fail, rot, vanish or come back from the past.
     bool disk_faults = false;
+    // No hostile client, no operations beyond the basic workload, no old release, and view changes are not judged: for
+    // tests that edit a seed's scenario or depend on its exact schedule.
+    bool basic = false;
     std::optional<std::size_t> watches;  // of each client
-    // In one of so many seeds members, keys and settings change among the faults (sim/members/).
+    // In one of so many seeds members, keys and settings change among the faults (random_changes.h).
     std::optional<std::uint64_t> members_every = {};
     static constexpr std::uint64_t members_every_default = 17;
+    static constexpr std::uint64_t mutate_members_every_default = 61;
 };
 
+// Returns the option of `loyal-sim` that cannot be combined with the kind of this mix, or null.
+[[nodiscard]] const char* conflicting_option(const Mix& mix);
 [[nodiscard]] Scenario make_scenario(std::uint64_t seed, const Mix& mix = {});
 // A few lines for a human.
 [[nodiscard]] std::string describe(const Scenario& scenario);

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "replica/node/refused_frames.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::sim {
@@ -53,6 +52,10 @@ void SimReplica::start() {
     replica::NodeOptions options;
     options.core = context_.scenario.core;
     options.core.self = id_;
+    if (upgraded_) {
+        options.core.execution_rules = consensus::execution_rules_newest;
+        options.core.upgrade.under_way = true;
+    }
     options.folder = folder_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;
@@ -158,7 +161,9 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
                                  context_.traitors_keys,
                                  context_.scenario.core.progress_min_ms,
                                  context_.scenario.core.heartbeat_ms,
-                                 context_.client_names};
+                                 context_.client_names,
+                                 &context_.verifier,
+                                 context_.scenario.mutation_script};
     context.accomplices.erase(id_);
     auto made = faults::make_fault(told_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "scenarios name faults that make sense");
@@ -336,12 +341,6 @@ bool SimReplica::alive_for_call() {
 
 void SimReplica::receive(ReplicaId from, crypto::Verified<PeerMessage> message) {
     post([this, from, message = std::move(message)] { node_->peer_message(from, message); });
-}
-
-void SimReplica::refused(ByteView frame) {
-    if (const auto proof = replica::proof_in_refused(context_.verifier, frame)) {
-        post([this, proof = *proof] { node_->refused_peer_message(proof); });
-    }
 }
 
 void SimReplica::receive_proof(consensus::Evidence proof) {

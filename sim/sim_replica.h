@@ -66,11 +66,6 @@ struct ReplicaContext {  // all outlive the replica
     const std::map<consensus::ReplicaId, std::shared_ptr<const crypto::Signer>>& traitors_keys;
     const std::map<std::string, consensus::ClientId>& client_names;
     const std::int64_t& wall_off_ms;  // of all machines' wall clocks, now
-
-    [[nodiscard]] ReplicaContext within(ReplicaWorld& other) const {
-        return {scenario, membership, verifier,      state_options, scheduler,
-                trace,    other,      traitors_keys, client_names,  wall_off_ms};
-    }
 };
 
 class SimReplica final : private replica::NodePort {
@@ -81,6 +76,7 @@ class SimReplica final : private replica::NodePort {
     // ---- Life
     void start();  // also after a crash
     void crash();
+    void upgrade() { upgraded_ = true; }  // from its next start on it knows the newest execution rules
     void crash_after_calls(std::uint64_t calls) { calls_left_ = calls; }
     void crash_in_next_sync() { crash_in_sync_ = true; }
     // The next commit to the log or to the state fails, as of a disk that is broken: the process ends itself.
@@ -120,7 +116,6 @@ class SimReplica final : private replica::NodePort {
     // ---- Inputs
     [[nodiscard]] bool expects_blocks(consensus::ReplicaId from) { return node_->expects_blocks(from); }
     void receive(consensus::ReplicaId from, crypto::Verified<consensus::PeerMessage> message);
-    void refused(ByteView frame);                   // a peer's, that did not decode or verify
     void receive_proof(consensus::Evidence proof);  // found in a frame that was refused
     void peer_up(consensus::ReplicaId peer);        // the link to it
     void receive(replica::LinkId link, const consensus::ClientId& client, wire::ClientMessage message);
@@ -280,6 +275,7 @@ class SimReplica final : private replica::NodePort {
     bool disk_fails_ = false;  // fail_next_sync
     bool full_ = false;        // the last write found no space
     bool ended_itself_ = false;
+    bool upgraded_ = false;
     std::vector<consensus::Persist> failed_sync_;  // on disk or not
     std::uint64_t syncs_ = 0, signatures_before_ = 0;
     std::optional<std::uint64_t> calls_left_;

@@ -137,8 +137,8 @@ TEST(ScenarioTest, whoever_never_returns_counts_against_what_the_cluster_tolerat
 // A bound that always holds: nothing is lost, nothing is late, nobody is slow and no clock is wrong.
 TEST(ScenarioTest, synchronous_scenarios_have_faults_of_processes_only) {
     using Own = SimFault::Kind;
-    const std::set<Own> allowed{Own::crash_midway, Own::crash_in_sync, Own::crash_for_good, Own::fail_sync,
-                                Own::crash_entering};
+    const std::set<Own> allowed{Own::crash_midway,   Own::crash_in_sync,   Own::crash_for_good, Own::fail_sync,
+                                Own::crash_entering, Own::hostile_episode, Own::remove_hostile, Own::upgrade};
     const std::set<std::string> allowed_orders{"kill", "power-cut", "start", "fault", "fault none", "disk"};
     Mix mix;
     mix.timing = Timing::synchronous;
@@ -156,6 +156,20 @@ TEST(ScenarioTest, synchronous_scenarios_have_faults_of_processes_only) {
         faults += s.plan.size();
     }
     EXPECT_GT(faults, seeds);
+}
+
+TEST(ScenarioTest, only_the_steady_mix_has_a_steady_load) {
+    Mix steady;
+    steady.kind = MixKind::steady;
+    for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+        EXPECT_EQ(make_scenario(seed).steady_us, 0U);
+        const Scenario s = make_scenario(seed, steady);
+        EXPECT_GT(s.steady_us, 0U);
+        EXPECT_EQ(s.ending, Ending::recover);
+    }
+    EXPECT_EQ(conflicting_option(steady), nullptr);
+    steady.disk_faults = true;
+    EXPECT_STREQ(conflicting_option(steady), "--disk-faults");
 }
 
 TEST(ScenarioTest, uniform_scenarios_differ_in_their_faults_alone) {
