@@ -255,14 +255,14 @@ TEST(Relay, one_that_was_lost_is_sent_again) {
 TEST(Heartbeats, a_busy_primary_sends_them_as_often_as_a_backup) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {10, 0, {0}};
-    timed.run(1'000);
-    const auto sent_by = [&](std::size_t replica) {
-        return std::ranges::count_if(timed.cluster.history, [&](const Packet& packet) {
-            return is<Heartbeat>(packet) && from_to(packet, replica, 3);
-        });
+    std::map<std::size_t, int> heartbeats;  // by sender
+    timed.network = [&](const Packet& packet) {
+        heartbeats[packet.from.value] += is<Heartbeat>(packet) && packet.to == ReplicaId(3) ? 1 : 0;
+        return std::optional(0UL);
     };
-    EXPECT_GT(sent_by(1), 0);
-    EXPECT_EQ(sent_by(0), sent_by(1));
+    timed.run(1'100);
+    EXPECT_GT(heartbeats[1], 0);
+    EXPECT_EQ(heartbeats[0], heartbeats[1]);
 }
 
 // A replica that is far behind what the others committed blames nobody; it catches up.
