@@ -60,7 +60,7 @@ std::unique_ptr<Draft> Editor::edit(const Draft& original) {
 // A uniform choice alone would spend nearly all edits on the votes and headers of certificates.
 std::size_t Editor::choose_field(const Draft& draft) {
     const std::vector<Field>& fields = draft.fields();
-    switch (choices_.below(4)) {
+    switch (choices_.below(5)) {
         case 0: return choices_.below(fields.size());
         case 1: {  // every type is equally likely
             std::vector<const FieldType*> types;
@@ -72,6 +72,13 @@ std::size_t Editor::choose_field(const Draft& draft) {
             const std::vector<std::size_t> found = draft.all_of(choices_.pick(types));
             return choices_.pick(found);
         }
+        case 2:  // block references are what the protocol decides on; earlier ones are more likely
+            for (std::size_t index = 0; index < fields.size(); ++index) {
+                if (field_as<consensus::BlockRef>(fields[index]) != nullptr && choices_.one_in(2)) {
+                    return index;
+                }
+            }
+            break;
         default: break;
     }
     std::size_t index = 0;  // outer fields are more likely
@@ -86,7 +93,7 @@ void Editor::change(const Edit& edit) {
     const Field& field = edit.field();
     const FieldType& type = *field.type;
     if (auto* ref = field_as<consensus::BlockRef>(field);
-        ref != nullptr && choices_.one_in(2) && refer_to_invented_block(*ref)) {
+        ref != nullptr && !choices_.one_in(3) && refer_to_invented_block(*ref)) {
         return;
     }
     const bool is_record = type.shape == FieldType::Shape::record;

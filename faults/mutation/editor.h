@@ -21,7 +21,7 @@ class Editor {
     struct Edit {
         const Draft& before;
         Draft& after;
-        std::size_t index;
+        std::size_t index = 0;
         [[nodiscard]] const Field& field() const { return after.fields()[index]; }
     };
 

@@ -151,7 +151,7 @@ void list_members(consensus::BlockPtr& shared, std::size_t index, std::vector<Fi
 
 // PFR cannot take a derived class apart.
 void list_members(kvstore::KeyRecord& record, std::size_t index, std::vector<Field>& out) {
-    static_assert(sizeof record == sizeof(kvstore::KeyVersion) + sizeof record.value, "list the new member here");
+    static_assert(sizeof record == sizeof(kvstore::KeyVersion) + sizeof(Bytes), "list the new member here");
     add_fields(index, out, static_cast<kvstore::KeyVersion&>(record), record.value);
 }
 

@@ -43,6 +43,11 @@ std::optional<std::size_t> reply_kind(const PeerMessage& message) {
     return std::nullopt;
 }
 
+bool shapes_a_view(const PeerMessage& message) {
+    return std::holds_alternative<consensus::Propose>(message) || std::holds_alternative<consensus::NewView>(message) ||
+           std::holds_alternative<consensus::ViewChange>(message);
+}
+
 class Mutate final : public FaultModel {
  public:
     explicit Mutate(const FaultContext& context)
@@ -61,7 +66,7 @@ class Mutate final : public FaultModel {
         }
         plan_->last_receiver = send.to;
         if (!plan_->mutant || !includes(plan_->receivers, send.to)) {
-            if (withheld_[plan_->kind]) {
+            if (withheld_[plan_->kind] || is_quiet()) {
                 return {};
             }
             return one(std::move(send));
@@ -200,13 +205,19 @@ class Mutate final : public FaultModel {
         return true;
     }
 
+    [[nodiscard]] bool is_quiet() const { return now_ms_.value_or(0) < quiet_until_ms_; }
+
     [[nodiscard]] Plan make_plan(const PeerMessage& original) {
         Plan plan;
         plan.kind = original.index();
-        if (takes_turn(plan.kind)) {
+        if (!is_quiet() && takes_turn(plan.kind)) {
             plan.mutant = mutant_of(original);
             plan.receivers = some_receivers();
             plan.placement = choices_.one_in(2) ? Placement::instead : static_cast<Placement>(1 + choices_.below(4));
+            // The honest core would soon contradict the mutant, and the evidence would end the view.
+            if (plan.mutant && plan.placement == Placement::instead && shapes_a_view(original) && choices_.one_in(2)) {
+                quiet_until_ms_ = now_ms_.value_or(0) + choices_.below(2 * context_.progress_min_ms);
+            }
         }
         return plan;
     }
@@ -345,6 +356,7 @@ class Mutate final : public FaultModel {
     std::multimap<std::uint64_t, PeerSend> delayed_;
     std::optional<std::uint64_t> now_ms_;
     std::uint64_t rejection_credit_ms_ = 2 * rejected_message_cost_ms;
+    std::uint64_t quiet_until_ms_ = 0;  // until then the honest core's messages to peers are dropped
     std::size_t mutants_this_tick_ = 0;
 };
 
