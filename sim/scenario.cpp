@@ -289,18 +289,20 @@ Scenario make_mutating_scenario(std::uint64_t seed, const Mix& mix) {
     shape_workload(s, random, mix);
     shape_watches(s, mix);
     shape_model(s, mix);
-    const bool transfers_state = s.window == 1 && s.checkpoint_interval != 0 && random.one_in(12);
+    const bool transfers_state =
+        s.window == 1 && s.checkpoint_interval != 0 && random.one_in(16) && s.timing != Timing::asynchronous;
     s.faults_end_us = random.between(400, 900) * ms;
     s.workload.clients = random.between(1, 2);
     s.workload.operations = random.between(2, 8);
     if (transfers_state) {
         s.faults_end_us *= 2;
-        s.workload.operations = 40 / s.workload.clients;
+        s.workload.operations = 80 / s.workload.clients;
         s.workload.outstanding = 1;
         s.workload.mix = {.puts = 90, .cas = 5, .deletes = 5, .ranges = 0};
     }
     s.workload.last_operations = 2;
-    s.workload.think_us = s.faults_end_us * s.workload.outstanding / (s.workload.operations + 1);
+    const TimeUs busy_us = transfers_state ? s.faults_end_us / 3 : s.faults_end_us;
+    s.workload.think_us = busy_us * s.workload.outstanding / (s.workload.operations + 1);
     if (const std::uint64_t every = mix.members_every.value_or(Mix::mutate_members_every_default);
         every != 0 && seed % every == 0) {
         s.timing = Timing::partial;
