@@ -77,6 +77,8 @@ struct Stance {
     bool amnesiac = false;     // may have forgotten votes (§14): signs nothing, answers no reads
     std::string state_lost;    // why its state is being fetched from others; empty: it is not
     Height stable_checkpoint;  // S4; 0: genesis
+
+    StateLoss state_loss = StateLoss::damaged;  // the kind of `state_lost`
 };
 
 struct RulesStatus {

@@ -45,10 +45,17 @@ struct Executed {
 struct CheckpointReady {
     StateRoot root;
 };
+// Why a replica cannot use its state.
+enum class StateLoss : std::uint8_t {
+    damaged,      // corrupt or missing; the parts that still verify may be served
+    diverged,     // differs from the certified state; must not be served
+    fell_behind,  // correct, but too old to catch up from the peers' logs
+};
 // The own state is damaged, or is not the one that a quorum certified: it neither executes nor answers reads, and wants
 // a checkpoint. The node builds the core anew when the state is there again (Node::restart).
 struct StateLost {
     std::string why;
+    StateLoss kind = StateLoss::damaged;
 };
 // Committed blocks that the own log cannot read any more (A6); what an earlier one named and this does not is there.
 struct LogDamaged {
@@ -170,6 +177,7 @@ struct Recovered {
     // The state was installed at this block: `blocks` may lack it and all below (S6).
     std::optional<Header> installed;
     std::string state_lost;                        // why the state store cannot be used; empty: it can
+    StateLoss state_loss = StateLoss::damaged;     // the kind of `state_lost`
     std::string votes_lost;                        // why this replica became AMNESIAC just now (A1); empty: it did not
     std::shared_ptr<const Governance> governance;  // of the executed state; null: there is none
     bool new_in_epoch = false;  // `voting` is what an epoch above 0 begins with, and not on disk (G7)

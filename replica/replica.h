@@ -183,7 +183,7 @@ class Replica final : private NodePort {
     void watch_state();
     void release_log();
     void watch_log(const DiskUse& use);
-    void mark_loss(const std::string& why);
+    void mark_loss(const consensus::StateLost& loss);
     [[nodiscard]] std::chrono::milliseconds tick() const {
         return std::chrono::milliseconds(node_.standing().options.core.tick_ms);
     }

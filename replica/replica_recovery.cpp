@@ -83,10 +83,10 @@ void Replica::watch_state() {
     const consensus::Stance now = node_.stance();
     if (!now.state_lost.empty() && !std::exchange(recovery_.loss_told, true)) {
         spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
-        workers_.background.submit(LoseState{now.state_lost.starts_with("diverged")});
+        workers_.background.submit(LoseState{now.state_loss});
     }
     if (!now.state_lost.empty() && !recovery_.loss_marked) {
-        mark_loss(now.state_lost);
+        mark_loss({now.state_lost, now.state_loss});
     }
     // S5, D4: nothing goes from the log that the state on disk may still need.
     if (workers_.executor) {
@@ -112,12 +112,12 @@ void Replica::release_log() {
 
 // A process that starts again before the transfer is through must not use the state either. One that is only too old is
 // not wrong.
-void Replica::mark_loss(const std::string& why) {
-    if (why.starts_with("fell behind")) {
+void Replica::mark_loss(const consensus::StateLost& loss) {
+    if (loss.kind == consensus::StateLoss::fell_behind) {
         recovery_.loss_marked = true;
         return;
     }
-    const Result<void> marked = mark_lost(data_.path, data_.state.generation, why);
+    const Result<void> marked = mark_lost(data_.path, data_.state.generation, loss);
     if (!marked && marked.error().code != Errc::disk_full) {
         fatal(fatal_code_of(marked.error().code),
               "it cannot be noted that the state must not be used: " + marked.error().message);

@@ -78,6 +78,18 @@ Json detector_json(const Report& report) {
     return json;
 }
 
+std::string phase_name(TransferPhase phase) {
+    switch (phase) {
+        case TransferPhase::fetching: return "fetching";
+        case TransferPhase::opening: return "opening";
+        case TransferPhase::executing: return "executing again";
+        case TransferPhase::waiting: return "waiting";
+        case TransferPhase::handed_over: return "installing";
+        case TransferPhase::none: break;
+    }
+    return "";
+}
+
 // Of the state transfer under way; null when there is none.
 Json transfer_json(const Report& report) {
     if (report.core.state_lost.empty() || !report.state.transferring) {
@@ -85,7 +97,7 @@ Json transfer_json(const Report& report) {
     }
     const kvstore::FetchProgress& progress = report.state.progress;
     return {{"checkpoint", report.state.target.value},
-            {"phase", report.state.phase},
+            {"phase", phase_name(report.state.phase)},
             {"buckets", progress.buckets_done},
             {"of", progress.buckets_total},
             {"records_fetched", progress.records_fetched},
@@ -195,7 +207,7 @@ std::string role_of(const Report& report) {
         return report.guest;
     }
     if (!report.core.state_lost.empty()) {
-        return report.core.state_lost.starts_with("diverged") ? "diverged" : "recovering";
+        return report.core.state_loss == consensus::StateLoss::diverged ? "diverged" : "recovering";
     }
     if (report.core.amnesiac) {
         return "recovering";
@@ -216,8 +228,9 @@ std::string progress_text(const KeeperStatus& state) {
     }
     const std::size_t percent =
         100 * state.progress.buckets_done / std::max<std::size_t>(1, state.progress.buckets_total);
-    const std::string share = state.phase == "fetching" ? ", " + std::to_string(percent) + " %" : std::string();
-    return state.phase + " the state of height " + std::to_string(state.target.value) + share;
+    const std::string share =
+        state.phase == TransferPhase::fetching ? ", " + std::to_string(percent) + " %" : std::string();
+    return phase_name(state.phase) + " the state of height " + std::to_string(state.target.value) + share;
 }
 
 std::string status_json(const Report& report) {

@@ -49,12 +49,13 @@ bool SimReplica::open_log(bool lost) {
 // False: the process has ended. A state that is damaged is none: it is fetched.
 bool SimReplica::open_state() {
     state_lost_.clear();
+    state_loss_ = consensus::StateLoss::damaged;
     const auto opened = [this]() -> Result<void> {
         machine_ = TRY(kvstore::StateMachine::open(*kv_store_, context_.state_options));
-        return open_checkpoints().and_then([this] { return state_mark_.empty() ? execute_again() : Result<void>(); });
+        return open_checkpoints().and_then([this] { return state_mark_ ? Result<void>() : execute_again(); });
     }();
-    if (opened && !state_mark_.empty()) {
-        lose_state(state_mark_);
+    if (opened && state_mark_) {
+        lose_state(*state_mark_);
     }
     if (opened) {
         return true;
@@ -63,7 +64,7 @@ bool SimReplica::open_state() {
         disk_failed("cannot open its state", opened.error());
         return false;
     }
-    lose_state(opened.error().message);
+    lose_state({opened.error().message});
     return true;
 }
 
@@ -103,6 +104,7 @@ Result<consensus::Recovered> SimReplica::recover_data() {
             recovered.roots = checkpoints_->roots();
         }
         recovered.state_lost = state_lost_;
+        recovered.state_loss = state_loss_;
         return std::move(recovered);
     });
 }
@@ -124,18 +126,19 @@ void SimReplica::state_failed(const char* what, const Error& error) {
         return disk_failed(what, error);
     }
     if (state_lost_.empty()) {
-        lose_state(fmt::format("{}: {}", what, error.message));
+        lose_state({fmt::format("{}: {}", what, error.message)});
         post([this, why = state_lost_] { node_->state_lost(why); });
     }
 }
 
-void SimReplica::lose_state(std::string why) {
-    context_.trace.text([&] { return fmt::format("  replica {} loses its state: {}", id_.value, why); });
-    diverged_ = why.starts_with("diverged");
-    if (!why.starts_with("fell behind")) {
-        state_mark_ = why;
+void SimReplica::lose_state(consensus::StateLost loss) {
+    context_.trace.text([&] { return fmt::format("  replica {} loses its state: {}", id_.value, loss.why); });
+    diverged_ = loss.kind == consensus::StateLoss::diverged;
+    if (loss.kind != consensus::StateLoss::fell_behind) {
+        state_mark_ = loss;
     }
-    state_lost_ = std::move(why);
+    state_lost_ = std::move(loss.why);
+    state_loss_ = loss.kind;
     frozen_.reset();
     ++generation_;
     machine_.reset();
@@ -276,7 +279,7 @@ void SimReplica::lose_disk(DiskPart part) {
     if (part != DiskPart::log) {
         kv_store_->lose();
         next_store_.reset();
-        state_mark_.clear();
+        state_mark_.reset();
     }
 }
 

@@ -337,7 +337,7 @@ void SimReplica::switch_state() {
         context_.world.on_durable(id_, {record});
     }
     kv_store_ = std::move(next_store_);
-    state_mark_.clear();
+    state_mark_.reset();
     if (!open_state()) {
         return;
     }
@@ -356,7 +356,7 @@ void SimReplica::switch_state() {
 // What the core found out by itself: that its state is not the certified one, or that it fell behind.
 void SimReplica::watch_state(const consensus::Stance& status) {
     if (!status.state_lost.empty() && state_lost_.empty()) {
-        lose_state(status.state_lost);
+        lose_state({status.state_lost, status.state_loss});
     }
     if (log_->wants_append() && to_sync_.empty() && syncing_.empty() && !append_scheduled_) {
         append_scheduled_ = true;

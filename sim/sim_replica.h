@@ -210,7 +210,7 @@ class SimReplica final : private replica::NodePort {
     void end_process();
     [[nodiscard]] bool disk_may_fail() const;
     [[nodiscard]] bool open_state();
-    void lose_state(std::string why);
+    void lose_state(consensus::StateLost loss);
     void release_log();
     [[nodiscard]] std::unique_ptr<SimStore> new_state_store();
 
@@ -240,8 +240,8 @@ class SimReplica final : private replica::NodePort {
     std::unique_ptr<SimStore> next_store_;  // the next one, under construction
     bool folder_gone_ = false;              // made anew by who starts the process, never as new (A1)
     std::optional<SimStore::Image> log_image_, kv_image_;
-    std::string state_mark_, image_mark_;  // why the state must not be used, as the folder says
-    unsigned scrubs_ = 0;                  // that were due in this run
+    std::optional<consensus::StateLost> state_mark_, image_mark_;  // why the state must not be used, as the folder says
+    unsigned scrubs_ = 0;                                          // that were due in this run
     bool disk_touched_ =
         false;  // something of it was lost, changed or put back: what is read need not be what was written
     std::uint64_t slow_factor_ = 1;
@@ -255,6 +255,7 @@ class SimReplica final : private replica::NodePort {
     std::uint64_t generation_ = 0;
     std::vector<kvstore::StateRoot> roots_told_;
     std::string state_lost_;  // why neither is used any more; empty: they are
+    consensus::StateLoss state_loss_ = consensus::StateLoss::damaged;
     kvstore::LogRelease log_release_;
     std::optional<consensus::FetchState> target_, newer_;  // newer_: that the fetcher was told of
     std::unique_ptr<kvstore::StateBuilder> builder_;

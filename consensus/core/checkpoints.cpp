@@ -29,7 +29,7 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
                          Height committed)
     : setup_(setup),
       out_(out),
-      lost_at_start_(recovered.state_lost),
+      lost_at_start_{recovered.state_lost, recovered.state_loss},
       serves_from_(std::max(recovered.known_committed, setup.genesis.height)),
       offers_(setup.sources()) {
     if (!setup_.grid.any()) {
@@ -53,7 +53,7 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
 }
 
 bool Checkpoints::start(Height certified_top, const Now& now) {
-    bool lost = !lost_at_start_.empty() && lose(lost_at_start_, now.tick);
+    bool lost = !lost_at_start_.why.empty() && lose(lost_at_start_, now.tick);
     for (const auto& [checkpoint, root] : certified_roots_) {
         lost = check_root(checkpoint, now) || lost;
     }
@@ -167,8 +167,9 @@ bool Checkpoints::check_root(Height checkpoint, const Now& now) {
         return false;
     }
     certified(now.committed, now);
-    return lose("diverged: the root of the state at height " + std::to_string(checkpoint.value) +
-                    " is not the one that a quorum certified",
+    return lose({"diverged: the root of the state at height " + std::to_string(checkpoint.value) +
+                     " is not the one that a quorum certified",
+                 StateLoss::diverged},
                 now.tick);
 }
 
@@ -177,12 +178,12 @@ bool Checkpoints::check_root(Height checkpoint, const Now& now) {
 // The state is damaged or is not the certified one. The newest checkpoint that is known to be certified comes back,
 // from the own store as far as that is intact; before there is one, everything is executed again from the first state
 // on.
-bool Checkpoints::lose(const std::string& why, std::uint64_t tick) {
+bool Checkpoints::lose(const StateLost& loss, std::uint64_t tick) {
     if (state_lost()) {
         return false;
     }
-    why_lost_ = why;
-    out_.emit(Trace{"state lost: " + why});
+    loss_ = loss;
+    out_.emit(Trace{"state lost: " + loss.why});
     const auto block = headers_.find(stable_.height);
     if (stable_.height.value != 0 && block != headers_.end()) {
         want_state(stable_, block->second, tick);
@@ -219,9 +220,10 @@ bool Checkpoints::offered(ReplicaId from, const CheckpointProof& proof, const No
         if (!believes_offers(now)) {
             return false;
         }
-        why_lost_ =
-            "fell behind: the blocks above height " + std::to_string(now.committed.value) + " are in no log any more";
-        out_.emit(Trace{"state lost: " + why_lost_});
+        loss_ = {
+            "fell behind: the blocks above height " + std::to_string(now.committed.value) + " are in no log any more",
+            StateLoss::fell_behind};
+        out_.emit(Trace{"state lost: " + loss_.why});
     }
     if (const Offer* best = best_offer()) {
         // What was committed here itself is known, whatever others call it.

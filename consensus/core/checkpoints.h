@@ -42,15 +42,15 @@ class Checkpoints {
     void executed(Height height) { tell_stable(height); }
 
     // ---- The own state: S1, S6
-    [[nodiscard]] bool lose(const std::string& why, std::uint64_t tick);
+    [[nodiscard]] bool lose(const StateLost& loss, std::uint64_t tick);
     // Entry: the verifier checked the certificate and the links. The peer's log does not hold what was asked for any
     // more.
     [[nodiscard]] bool offered(ReplicaId from, const CheckpointProof& proof, const Now& now);
     // Once a tick: the driver is asked again for a state of which nothing was heard.
     void remind(std::uint64_t tick);
 
-    [[nodiscard]] bool state_lost() const { return !why_lost_.empty(); }
-    [[nodiscard]] const std::string& why_lost() const { return why_lost_; }
+    [[nodiscard]] bool state_lost() const { return !loss_.why.empty(); }
+    [[nodiscard]] const StateLost& loss() const { return loss_; }
     // The own state is at hand, and nothing that was answered from it before is missing in it.
     [[nodiscard]] bool may_answer_from(Height executed) const { return !state_lost() && executed >= serves_from_; }
     [[nodiscard]] Height stable() const { return stable_.height; }
@@ -82,8 +82,8 @@ class Checkpoints {
     std::map<Height, Header> headers_;                  // of the committed blocks at those heights; the newest few
     StateRoot stable_;                                  // newest that a certified header carries
     Height stable_told_;                                // Stable was emitted up to here
-    std::string why_lost_;                              // why the state is being fetched; empty: it is not
-    std::string lost_at_start_;                         // becomes why_lost_ when the core starts
+    StateLost loss_;                                    // why the state is being fetched; no text: it is not
+    StateLost lost_at_start_;                           // becomes loss_ when the core starts
     // A state below it was passed already: nothing is answered from it, or a reader would be taken back in time.
     Height serves_from_;
     std::optional<FetchState> transfer_;        // last emitted

@@ -91,7 +91,7 @@ void Core::Conductor::dispatch(const Input& input) {
                            forget_old_blocks();
                        }
                    },
-                   [&](const StateLost& lost) { lose_state(lost.why); },
+                   [&](const StateLost& lost) { lose_state(lost); },
                    [&](const LogDamaged& message) { on_log_damaged(message.blocks); },
                    [&](const EndOfBatch&) { end_batch(); },
                },
@@ -202,7 +202,8 @@ Stance Core::Conductor::stance() const {
     stance.halted = chain_.halted();
     stance.halt_reason = chain_.why_halted();
     stance.amnesiac = voter_.decided().amnesiac;
-    stance.state_lost = checkpoints_.why_lost();
+    stance.state_lost = checkpoints_.loss().why;
+    stance.state_loss = checkpoints_.loss().kind;
     stance.stable_checkpoint = checkpoints_.stable();
     return stance;
 }

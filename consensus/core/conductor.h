@@ -90,7 +90,7 @@ class Core::Conductor {
     void execute_committed();
     void on_executed(const Executed& result);
     void check_executed_digest(Height height);
-    void lose_state(const std::string& why);
+    void lose_state(const StateLost& loss);
     void forget_old_blocks();
 
     // ---- conductor_views.cpp: V1 to V7, E1

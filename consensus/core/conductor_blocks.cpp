@@ -393,13 +393,14 @@ void Core::Conductor::on_executed(const Executed& result) {
 // this replica computed something else than the quorum.
 void Core::Conductor::check_executed_digest(Height height) {
     if (const auto diverged = chain_.diverged_by(height)) {
-        lose_state("diverged: the state after height " + std::to_string(diverged->value) +
-                   " is not the one that a quorum certified");
+        lose_state({"diverged: the state after height " + std::to_string(diverged->value) +
+                        " is not the one that a quorum certified",
+                    StateLoss::diverged});
     }
 }
 
-void Core::Conductor::lose_state(const std::string& why) {
-    if (checkpoints_.lose(why, tick_)) {
+void Core::Conductor::lose_state(const StateLost& loss) {
+    if (checkpoints_.lose(loss, tick_)) {
         forget_old_blocks();
     }
 }

@@ -299,6 +299,7 @@ StartResult<void> lose_state(OpenedData& data, const Error& why) {
         return refuse(why);
     }
     data.recovered.state_lost = why.message;
+    data.recovered.state_loss = consensus::StateLoss::damaged;
     data.state.machine.reset();
     data.state.checkpoints.reset();
     return {};
@@ -323,7 +324,7 @@ StartResult<void> choose_generation(OpenedData& data) {
     data.state.generation = newest.value_or(first_generation);
     if (opened) {
         data.recovered.state_lost = named ? "the file that names the state in force is gone" : named.error().message;
-        if (const auto marked = mark_lost(data.path, data.state.generation, data.recovered.state_lost); !marked) {
+        if (const auto marked = mark_lost(data.path, data.state.generation, {data.recovered.state_lost}); !marked) {
             return refuse(marked.error());
         }
     }
@@ -340,7 +341,8 @@ StartResult<void> heed_lost_mark(OpenedData& data) {
         return refuse(why.error());
     }
     if (*why && data.recovered.state_lost.empty()) {
-        data.recovered.state_lost = std::move(**why);
+        data.recovered.state_lost = std::move((*why)->why);
+        data.recovered.state_loss = (*why)->kind;
     } else if (!*why) {
         forget_lost_mark(data.path);
     }
@@ -358,6 +360,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
         TRY(structure_of(generation_path(data.path, data.state.generation), kvstore::StateMachine::state_tables()));
     if (!damage.empty()) {
         data.recovered.state_lost = "its pages are damaged: " + damage;  // not even of use to the transfer
+        data.recovered.state_loss = consensus::StateLoss::damaged;
         return {};
     }
     auto store = open_generation(setup, data.state.generation);
@@ -385,6 +388,7 @@ void doubt_state_of_later_epoch(const config::Cluster& cluster, OpenedData& data
     if (data.state.machine && data.state.machine->governance()->epoch() > cluster.membership().epoch()) {
         data.recovered.state_lost =
             "fell behind: the handovers that led to its epoch are lost, and asked of the others";
+        data.recovered.state_loss = consensus::StateLoss::fell_behind;
         data.state.machine.reset();
         data.state.checkpoints.reset();
     }
@@ -409,6 +413,7 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
     }
     doubt_state_of_later_epoch(cluster, data);
     const std::string lost = data.recovered.state_lost;
+    const consensus::StateLoss loss = data.recovered.state_loss;
     if (data.state.machine && data.state.machine->executed().value > 0) {
         const auto found = data.log->recover(data.state.machine->executed_block());
         if (found && found->fresh) {  // a state that was executed, and a log that knows of nothing
@@ -429,6 +434,7 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
     data.recovered = std::move(*recovered);
     if (!lost.empty()) {
         data.recovered.state_lost = lost;
+        data.recovered.state_loss = loss;
     }
     if (!data.recovered.state_lost.empty()) {
         data.state.machine.reset();

@@ -24,6 +24,9 @@ namespace fs = std::filesystem;
 constexpr std::string_view folder_prefix = "state.";
 constexpr const char* lost_mark_name = "state.lost";
 constexpr std::size_t lost_mark_bytes_max = 1024;
+// Part of the format of state.lost.
+constexpr const char* diverged_keyword = "diverged";
+constexpr const char* damaged_keyword = "damaged";
 // A generation of the overlay is written when it is so large, as the executor does.
 constexpr std::size_t replay_freeze_bytes = std::size_t{8} << 20;
 
@@ -32,6 +35,12 @@ std::optional<std::uint64_t> number_in(std::string_view text) {
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
     const bool whole = error == std::errc() && end == text.data() + text.size() && number >= first_generation;
     return whole ? std::optional(number) : std::nullopt;
+}
+
+// Returns the text before and after the first separator.
+std::pair<std::string_view, std::string_view> split_once(std::string_view text, char separator) {
+    const std::size_t at = text.find(separator);
+    return {text.substr(0, at), at == std::string_view::npos ? std::string_view() : text.substr(at + 1)};
 }
 
 std::vector<std::uint64_t> generations_in(const fs::path& data) {
@@ -107,33 +116,39 @@ Result<void> put_in_force(const fs::path& data, std::uint64_t generation) {
     return replace_file(data / "state", view_of(std::to_string(generation) + "\n"), 0600);
 }
 
-Result<void> mark_lost(const fs::path& data, std::uint64_t generation, const std::string& why) {
-    return replace_file(data / lost_mark_name,
-                        view_of(std::to_string(generation) + " " + why.substr(0, lost_mark_bytes_max / 2) + "\n"),
+// "<generation> <why>", and the kind on a second line, which releases up to 0.2.0 ignore.
+Result<void> mark_lost(const fs::path& data, std::uint64_t generation, const consensus::StateLost& loss) {
+    const std::string why = loss.why.substr(0, std::min(loss.why.find('\n'), lost_mark_bytes_max / 2));
+    const char* kind = loss.kind == consensus::StateLoss::diverged ? diverged_keyword : damaged_keyword;
+    return replace_file(data / lost_mark_name, view_of(std::to_string(generation) + " " + why + "\n" + kind + "\n"),
                         0600);
 }
 
 // A mark that cannot be made sense of counts: it is there only while a state is lost, or for a moment longer.
-Result<std::optional<std::string>> lost_mark(const fs::path& data, std::uint64_t in_force) {
+Result<std::optional<consensus::StateLost>> lost_mark(const fs::path& data, std::uint64_t in_force) {
     std::array<std::uint8_t, lost_mark_bytes_max> buffer{};
     const auto size = read_file(data / lost_mark_name, buffer, Secrecy::open_to_all);
     if (!size && size.error().code == Errc::not_found) {
-        return std::optional<std::string>();
+        return std::optional<consensus::StateLost>();
     }
     if (!size && size.error().code == Errc::corrupted) {
-        return std::optional(size.error().message);
+        return std::optional(consensus::StateLost{size.error().message});
     }
     if (!size) {
         return tl::unexpected(size.error());
     }
-    const std::string text(text_of(ByteView(buffer).first(*size)));
-    const auto space = text.find(' ');
-    const auto generation = number_in(std::string_view(text).substr(0, space));
+    const std::string_view text = text_of(ByteView(buffer).first(*size));
+    const auto [first_line, kind] = split_once(text, '\n');
+    const std::string_view why = split_once(first_line, ' ').second;
+    const auto generation = number_in(split_once(text, ' ').first);
     if (generation && *generation < in_force) {
-        return std::optional<std::string>();
+        return std::optional<consensus::StateLost>();
     }
-    const std::string why = space == std::string::npos ? std::string() : text.substr(space + 1);
-    return std::optional(why.empty() ? "it was found to be wrong" : why.substr(0, why.find('\n')));
+    // Releases up to 0.2.0 wrote no second line, and began the reason with the keyword.
+    const bool diverged = (kind.empty() ? why : kind).starts_with(diverged_keyword);
+    return std::optional(
+        consensus::StateLost{why.empty() ? "it was found to be wrong" : std::string(why),
+                             diverged ? consensus::StateLoss::diverged : consensus::StateLoss::damaged});
 }
 
 void forget_lost_mark(const fs::path& data) {

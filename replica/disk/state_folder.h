@@ -50,9 +50,10 @@ struct StateSetup {
 // The state of this generation must not be used any more, not even by a later process: it is another than the certified
 // one, or damaged. Holds until a later one is in force. Durable when it returns.
 [[nodiscard]] Result<void> mark_lost(const std::filesystem::path& data, std::uint64_t generation,
-                                     const std::string& why);
+                                     const consensus::StateLost& loss);
 // Why the state of the generation in force must not be used; nothing: it may.
-[[nodiscard]] Result<std::optional<std::string>> lost_mark(const std::filesystem::path& data, std::uint64_t in_force);
+[[nodiscard]] Result<std::optional<consensus::StateLost>> lost_mark(const std::filesystem::path& data,
+                                                                    std::uint64_t in_force);
 void forget_lost_mark(const std::filesystem::path& data);
 // All but the one in force and the next one.
 void remove_other_generations(const std::filesystem::path& data, std::uint64_t in_force);

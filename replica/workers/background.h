@@ -33,7 +33,7 @@ struct KeepState {
     std::unique_ptr<kvstore::Checkpoints> checkpoints;
 };
 struct LoseState {
-    bool diverged = false;
+    consensus::StateLoss kind = consensus::StateLoss::damaged;
 };
 struct ReleaseBelow {
     consensus::Height height;
@@ -83,7 +83,7 @@ class Background {
     void run();
     void handle(const consensus::ServeCommitted& request);
     void handle(KeepState& task) { keeper_.keep(task.generation, std::move(task.checkpoints)); }
-    void handle(const LoseState& task) { keeper_.lost(task.diverged); }
+    void handle(const LoseState& task) { keeper_.lost(task.kind); }
     void handle(const ReleaseBelow& task) { keeper_.stable(task.height); }
     void handle(const consensus::FetchState& target) { keeper_.fetch(target); }
     void handle(const ServeState& task);

@@ -3,7 +3,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/limits.h"
@@ -52,12 +51,12 @@ void StateKeeper::keep(std::uint64_t generation, std::unique_ptr<kvstore::Checkp
     const std::lock_guard lock(mutex_);
     status_.checkpoint = told_;
     status_.transferring = false;
-    status_.phase.clear();
+    status_.phase = Phase::none;
 }
 
-void StateKeeper::lost(bool diverged) {
+void StateKeeper::lost(consensus::StateLoss kind) {
     lost_ = true;
-    diverged_ = diverged_ || diverged;
+    diverged_ = diverged_ || kind == consensus::StateLoss::diverged;
 }
 
 void StateKeeper::stable(consensus::Height height) {
@@ -396,11 +395,10 @@ void StateKeeper::hand_over() {
 }
 
 void StateKeeper::note_progress() {
-    static constexpr std::array names{"", "fetching", "opening", "executing again", "waiting", "installing"};
     const std::lock_guard lock(mutex_);
     status_.transferring = target_.has_value();
     status_.target = target_ ? target_->checkpoint.height : consensus::Height(0);
-    status_.phase = names[static_cast<std::size_t>(phase_)];
+    status_.phase = phase_;
     if (fetch_) {
         status_.progress = fetch_->progress();
     }

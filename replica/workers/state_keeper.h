@@ -64,12 +64,14 @@ struct StateRebuilt {
 };
 using KeeperEvent = std::variant<CheckpointTaken, StateDamaged, AskPeer, AnswerPeer, AnswerClient, StateRebuilt>;
 
+enum class TransferPhase : std::uint8_t { none, fetching, opening, executing, waiting, handed_over };
+
 // For status and metrics; monotone but for what its name says.
 struct KeeperStatus {
     bool transferring = false;
     consensus::Height target;         // of the transfer under way
     kvstore::FetchProgress progress;  // of it, or of the last one
-    std::string phase;                // "fetching", "executing again"; empty: nothing
+    TransferPhase phase = TransferPhase::none;
     std::uint64_t transfers = 0;
     std::uint64_t peers_dropped = 0;
     std::uint64_t records_scrubbed = 0, scrubs = 0;  // scrubs: rounds through all of it
@@ -99,7 +101,7 @@ class StateKeeper {
     // The state in force from now on; `checkpoints` may be null when it is lost.
     void keep(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints);
     // It is lost: no checkpoints are taken any more. A diverged one is of no use to others.
-    void lost(bool diverged);
+    void lost(consensus::StateLoss kind);
     void stable(consensus::Height height);
     void fetch(const consensus::FetchState& target);
     void serve(consensus::ReplicaId to, const consensus::StateRequest& request);
@@ -122,7 +124,7 @@ class StateKeeper {
     [[nodiscard]] const std::atomic<bool>& works() const { return works_; }
 
  private:
-    enum class Phase : std::uint8_t { none, fetching, opening, executing, waiting, handed_over };
+    using Phase = TransferPhase;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
     [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof() const;

@@ -216,7 +216,7 @@ void Machine::on_step(ReplicaId /*replica*/, const consensus::Stance& status) {
     if (lies) {
         return;
     }
-    if ((status.amnesiac && !forgot_) || status.state_lost.starts_with("diverged")) {
+    if ((status.amnesiac && !forgot_) || status.state_loss == consensus::StateLoss::diverged) {
         violation("distrusts a disk that was always right");
     }
     if (const char* what = process.node().core().beyond_bounds()) {

@@ -67,7 +67,7 @@ void StateTrouble::check() const {
         return;
     }
     for (const std::size_t replica : honest_) {
-        if (cluster_.status(replica).state_lost.starts_with("diverged")) {
+        if (cluster_.status(replica).state_loss == StateLoss::diverged) {
             throw TestCluster::Unsafe("a correct replica thinks that it diverged");
         }
         const auto& self = cluster_.replicas[replica];

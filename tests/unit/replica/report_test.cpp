@@ -180,7 +180,7 @@ TEST(ReportTest, a_replica_that_recovers_says_so_and_is_not_healthy) {
     report.core.stable_checkpoint = consensus::Height(640);
     report.core.state_lost = "a record does not match its seal";
     report.state.transferring = true;
-    report.state.phase = "fetching";
+    report.state.phase = TransferPhase::fetching;
     report.state.target = consensus::Height(640);
     report.state.progress.buckets_done = 32'768;
     EXPECT_EQ(role_of(report), "recovering");
@@ -189,7 +189,7 @@ TEST(ReportTest, a_replica_that_recovers_says_so_and_is_not_healthy) {
     const auto json = nlohmann::json::parse(status_json(report));
     EXPECT_EQ(json["stable_checkpoint"], 640);
     EXPECT_EQ(json["transfer"]["buckets"], 32'768);
-    report.core.state_lost = "diverged: the root of the state at height 640 is not the one that a quorum certified";
+    report.core.state_loss = consensus::StateLoss::diverged;
     EXPECT_EQ(role_of(report), "diverged");
     EXPECT_FALSE(is_healthy(report));
     report.core.state_lost.clear();

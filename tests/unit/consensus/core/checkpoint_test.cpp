@@ -227,7 +227,7 @@ Members without_two(Members members) {
 }
 
 void expect_diverged(TestCluster& cluster, std::size_t replica) {
-    EXPECT_EQ(cluster.status(replica).state_lost.substr(0, 8), "diverged");
+    EXPECT_EQ(cluster.status(replica).state_loss, StateLoss::diverged);
     EXPECT_FALSE(cluster.status(replica).halted);
     EXPECT_FALSE(cluster.replicas[replica].core->is_executed(cluster.genesis())) << "would answer reads";
     EXPECT_FALSE(cluster.replicas[replica].fetches.empty());

@@ -43,7 +43,7 @@ TEST(Transfer, a_replica_behind_the_logs_asks_for_the_state_and_votes_again) {
         const std::size_t late = leave_one_behind(cluster, Height(5 * step + 3));
         const Height own = cluster.status(late).committed.height;
         ASSERT_TRUE(run_until(cluster, all_of(cluster), [&] { return asks(cluster, late); }));
-        EXPECT_EQ(cluster.status(late).state_lost.substr(0, 11), "fell behind");
+        EXPECT_EQ(cluster.status(late).state_loss, StateLoss::fell_behind);
         EXPECT_EQ(cluster.replicas[late].fetches.back().checkpoint.height, Height(4 * step));
         EXPECT_EQ(cluster.status(late).executed, own);
         const auto voted = [&] { return votes_of(cluster, late, View(0)).back().prep.height; };

@@ -250,11 +250,12 @@ TEST_F(DataFolderTest, the_file_that_names_the_generation_is_believed_only_whole
 TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is_in_force) {
     create();
     ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
-    ASSERT_TRUE(mark_lost(data(), first_generation, "diverged: of another root"));
+    ASSERT_TRUE(mark_lost(data(), first_generation, {"of another root", consensus::StateLoss::diverged}));
     for (int starts = 0; starts < 2; ++starts) {
         auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
-        EXPECT_EQ(opened->recovered.state_lost, "diverged: of another root");
+        EXPECT_EQ(opened->recovered.state_lost, "of another root");
+        EXPECT_EQ(opened->recovered.state_loss, consensus::StateLoss::diverged);
         EXPECT_FALSE(opened->state.machine);
         EXPECT_TRUE(opened->state.checkpoints) << "of use to the transfer";
         EXPECT_FALSE(opened->recovered.voting.amnesiac);
@@ -266,6 +267,22 @@ TEST_F(DataFolderTest, a_state_that_was_found_wrong_is_lost_until_another_one_is
     EXPECT_EQ(opened->recovered.state_lost, "");
     EXPECT_TRUE(opened->state.machine);
     EXPECT_FALSE(fs::exists(data() / "state.lost")) << "it says something of the state before";
+}
+
+TEST_F(DataFolderTest, a_mark_has_its_kind_on_the_second_line_or_as_release_0_2_0_wrote_it) {
+    using consensus::StateLoss;
+    create();
+    ASSERT_TRUE(open_data_folder(cluster_, {cluster_.cluster_id, 0}, data()));
+    for (const auto& [text, kind] : {std::pair("1 diverged: the root differs\n", StateLoss::diverged),
+                                     std::pair("1 a record is damaged\n", StateLoss::damaged),
+                                     std::pair("1 diverged/data.mdb is gone\ndamaged\n", StateLoss::damaged)}) {
+        fs::remove(data() / "state.lost");
+        ASSERT_TRUE(write_new_file(data() / "state.lost", view_of(text), 0600));
+        auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
+        ASSERT_TRUE(opened) << opened.error().message;
+        EXPECT_NE(opened->recovered.state_lost, "") << text;
+        EXPECT_EQ(opened->recovered.state_loss, kind) << text;
+    }
 }
 
 TEST_F(DataFolderTest, a_mark_that_cannot_be_read_counts) {
