@@ -119,6 +119,7 @@ struct LinkHandshake::State {
     Bytes initiator_hello;
     Digest transcript;
     std::unique_ptr<LinkCipher::Keys> keys;
+    HandshakeRefusal refusal;
 
     ~State() { sodium_memzero(ephemeral_secret.data(), ephemeral_secret.size()); }
 
@@ -149,12 +150,14 @@ struct LinkHandshake::State {
     }
 
     // Cheap and named refusals, before any public-key work.
-    [[nodiscard]] Result<void> check_place(const Hello& hello) const {
+    [[nodiscard]] Result<void> check_place(const Hello& hello) {
         if (hello.cluster_id != options.cluster_id) {
+            refusal = {HandshakeRefusal::Reason::wrong_cluster};
             return fail(Errc::conflict, "wrong cluster: the peer belongs to " + hello.cluster_id.short_hex() +
                                             ", this is " + options.cluster_id.short_hex());
         }
         if (hello.epoch != options.epoch) {
+            refusal = {HandshakeRefusal::Reason::wrong_epoch};
             return fail(Errc::conflict, "wrong epoch: the peer is in " + std::to_string(hello.epoch) + ", this is " +
                                             std::to_string(options.epoch));
         }
@@ -181,8 +184,9 @@ struct LinkHandshake::State {
         return {};
     }
 
-    [[nodiscard]] Result<void> check_signature(FrameKind author, const Signature& signature) const {
+    [[nodiscard]] Result<void> check_signature(FrameKind author, const Signature& signature) {
         if (!options.verifier->verify(peer.key, signed_form(author), signature)) {
+            refusal = {HandshakeRefusal::Reason::bad_signature};
             return fail(Errc::unauthentic, "bad signature: the peer does not hold the key it presents");
         }
         return {};
@@ -200,6 +204,7 @@ Result<std::optional<Bytes>> LinkHandshake::State::on_initiator_hello(ByteView f
     const auto hello = TRY(decode_hello(frame, FrameKind::initiator_hello));
     TRY(check_place(hello));
     if (!allow(hello.author)) {
+        refusal = {HandshakeRefusal::Reason::unknown_key, hello.author};
         return fail(Errc::permission, std::string("unknown ") +
                                           (hello.author.role == LinkRole::replica ? "replica" : "client") + " key " +
                                           to_hex(ByteView(hello.author.key.bytes).first(8)));
@@ -224,6 +229,7 @@ Result<std::optional<Bytes>> LinkHandshake::State::on_responder_hello(ByteView f
     const auto hello = TRY(decode_hello(unsigned_part, FrameKind::responder_hello));
     TRY(check_place(hello));
     if (hello.author.role != peer.role || hello.author.key != peer.key) {
+        refusal = {HandshakeRefusal::Reason::unknown_key, hello.author};
         return fail(Errc::permission, "unknown key: somebody else answered, with key " +
                                           to_hex(ByteView(hello.author.key.bytes).first(8)) + " instead of " +
                                           to_hex(ByteView(peer.key.bytes).first(8)));
@@ -294,6 +300,10 @@ Result<std::optional<Bytes>> LinkHandshake::receive(ByteView frame) {
         state_->keys.reset();
     }
     return answer;
+}
+
+const HandshakeRefusal& LinkHandshake::refusal() const {
+    return state_->refusal;
 }
 
 bool LinkHandshake::done() const {

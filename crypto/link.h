@@ -26,6 +26,20 @@ struct LinkPeer {
     PublicKey key;
 };
 
+// Why this side refused a handshake.
+struct HandshakeRefusal {
+    enum class Reason : std::uint8_t {
+        other,  // also malformed input, and connections that were closed or timed out
+        wrong_cluster,
+        wrong_epoch,
+        unknown_key,
+        bad_signature,
+        banned,  // set by the owner of the connection; the handshake treats a banned key as unknown
+    };
+    Reason reason = Reason::other;
+    LinkPeer claimed = {};  // with unknown_key: the role and key that the peer presented; not authenticated
+};
+
 // Cipher of an established link.
 class LinkCipher {
  public:
@@ -79,6 +93,7 @@ class LinkHandshake {
     // Takes the other side's frame, gives the frame to send back, if any. After it, `done()` may be true.
     // Errors name the reason: wrong cluster, wrong epoch, unknown key, bad signature, malformed frame.
     [[nodiscard]] Result<std::optional<Bytes>> receive(ByteView frame);
+    [[nodiscard]] const HandshakeRefusal& refusal() const;  // after an error of receive()
     [[nodiscard]] bool done() const;
     [[nodiscard]] const LinkPeer& peer() const;  // once done
     [[nodiscard]] LinkCipher take_cipher();      // once, when done

@@ -105,7 +105,7 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                         [this](consensus::ReplicaId peer, bool up, const std::string& detail) {
                             on_peer_state(peer, up, detail);
                         },
-                        [this](const std::string& address, const std::string& why) { on_peer_refused(address, why); },
+                        [this](const FailedHandshake& failure) { on_peer_refused(failure); },
                         [this](consensus::ReplicaId from) { node_.peer_transfers(from); }}),
       clients_(loop_, cluster_, identity_, signatures_,
                ClientEvents{[this](Link& link, const consensus::ClientId& client) { on_client_up(link, client); },
@@ -113,8 +113,9 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                                 on_client_frames(link, client, std::move(frames));
                             },
                             [this](LinkId link) { on_client_down(link); },
-                            [this](const std::string& address, const std::string& why) {
-                                operations_.audit().handshake_failed("client", address, why);
+                            [this](const FailedHandshake& failure) {
+                                operations_.audit().handshake_failed("client", failure.host, failure.refusal.reason,
+                                                                     failure.why);
                             }}),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },

@@ -149,7 +149,7 @@ class Replica final : private NodePort {
 
     // ---- Inputs (replica_inputs.cpp)
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
-    void on_peer_refused(const std::string& address, const std::string& why);
+    void on_peer_refused(const FailedHandshake& failure);
     [[nodiscard]] bool check_here(const VerifyTask& task);
     void verify(VerifyTask task);
     void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);

@@ -64,18 +64,20 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
     }
 }
 
-void Replica::on_peer_refused(const std::string& address, const std::string& why) {
-    // Members call a next key before it answers here.
-    if (std::ranges::none_of(membership_.replicas, [&why](const crypto::PublicKey& key) {
-            return why == "unknown replica key " + to_hex(ByteView(key.bytes).first(8));
-        })) {
-        operations_.audit().handshake_failed("peer", address, why);
+void Replica::on_peer_refused(const FailedHandshake& failure) {
+    using Cause = crypto::HandshakeRefusal::Reason;
+    const auto& [reason, claimed] = failure.refusal;
+    // During a key rotation, members dial the next key before this replica answers with it.
+    const bool is_member = reason == Cause::unknown_key && claimed.role == crypto::LinkRole::replica &&
+                           membership_.place_of(claimed.key).value < membership_.replicas.size();
+    if (!is_member) {
+        operations_.audit().handshake_failed("peer", failure.host, reason, failure.why);
     }
-    if (callers_refused_.is_new(address, why, RefusalNews::Clock::now())) {
-        // Not everybody goes through a change of members at the same moment.
-        const bool is_usual = why.starts_with("wrong epoch") || node_.standing().change() != nullptr;
+    if (callers_refused_.is_new(failure.host, failure.why, RefusalNews::Clock::now())) {
+        // Replicas do not all complete a membership change at the same moment.
+        const bool is_usual = reason == Cause::wrong_epoch || node_.standing().change() != nullptr;
         spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why=\"{}\"",
-                    address, why);
+                    failure.host, failure.why);
     }
 }
 

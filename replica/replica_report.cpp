@@ -217,8 +217,7 @@ Report Replica::report() const {
 
 AuditLog::Caller Replica::caller_of(LinkId link, const consensus::ClientId& client) const {
     const Link* from = clients_.find(link);
-    return {clients_.clients().find(client),
-            from == nullptr ? "" : from->remote().substr(0, from->remote().rfind(':'))};
+    return {clients_.clients().find(client), from == nullptr ? "" : from->remote_host()};
 }
 
 HttpAnswer Replica::http_answer(const std::string& path) const {

@@ -156,6 +156,10 @@ Bytes SecureChannel::take_refusal() {
     return opening_frame(state_->refusal_kind, std::exchange(state_->refusal, {}));
 }
 
+const crypto::HandshakeRefusal& SecureChannel::handshake_refusal() const {
+    return state_->handshake.refusal();
+}
+
 bool SecureChannel::established() const {
     return state_->cipher.has_value();
 }

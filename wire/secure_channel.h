@@ -57,6 +57,8 @@ class SecureChannel {
     [[nodiscard]] Result<Received> receive(ByteView bytes);
     // After an error of a responder: a frame that tells the caller why. Empty when there is nothing to tell.
     [[nodiscard]] Bytes take_refusal();
+    // Why this side refused the handshake, if it did.
+    [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const;
 
     [[nodiscard]] bool established() const;
     // Of a frame that is not complete.

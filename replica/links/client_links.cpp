@@ -65,9 +65,9 @@ void ClientLinks::link_down(Link& link, const std::string& /*why*/) {
     events_.down(link.id());
 }
 
-void ClientLinks::handshake_failed(const Link& link, const std::string& why) {
+void ClientLinks::handshake_failed(const Link& /*link*/, const FailedHandshake& failure) {
     if (events_.refused) {
-        events_.refused(link.remote().substr(0, link.remote().rfind(':')), why);
+        events_.refused(failure);
     }
 }
 

@@ -23,7 +23,7 @@ struct ClientEvents {
     // Link::handled() wants to hear of each frame.
     std::function<void(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames)> frames;
     std::function<void(std::uint64_t link)> down;
-    std::function<void(const std::string& address, const std::string& why)> refused = {};  // in its handshake
+    std::function<void(const FailedHandshake&)> refused = {};
 };
 
 struct ClientLinksOptions {
@@ -58,7 +58,7 @@ class ClientLinks final : public LinkSet {
     void link_up(Link& link) override;
     void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
     void link_down(Link& link, const std::string& why) override;
-    void handshake_failed(const Link& link, const std::string& why) override;
+    void handshake_failed(const Link& link, const FailedHandshake& failure) override;
 
     ClientEvents events_;
     std::shared_ptr<const kvstore::ClientDirectory> clients_;

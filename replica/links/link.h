@@ -40,6 +40,13 @@ struct LinkLimits {
     bool must_read = false;
 };
 
+// A connection that closed before its handshake was complete.
+struct FailedHandshake {
+    std::string host;
+    crypto::HandshakeRefusal refusal;
+    std::string why;
+};
+
 class Link : public std::enable_shared_from_this<Link> {
  public:
     using Socket = boost::asio::ip::tcp::socket;
@@ -67,6 +74,7 @@ class Link : public std::enable_shared_from_this<Link> {
 
     [[nodiscard]] std::uint64_t id() const { return id_; }
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }  // once it is up
+    [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
     [[nodiscard]] std::size_t outbound_bytes() const { return outbound_bytes_; }
     [[nodiscard]] std::size_t outbound_frames() const { return outbound_.size(); }  // but for those that overtake
     // What it takes memory for: that waits to be sent, to be complete, or to be handled.
@@ -74,6 +82,7 @@ class Link : public std::enable_shared_from_this<Link> {
         return outbound_bytes_ + channel_.buffered_bytes() + unhandled_bytes_;
     }
     [[nodiscard]] const std::string& remote() const { return remote_; }
+    [[nodiscard]] std::string remote_host() const { return remote_.substr(0, remote_.rfind(':')); }
 
  private:
     Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events, const LinkLimits& limits,

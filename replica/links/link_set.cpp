@@ -79,7 +79,12 @@ void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
             return;
         }
         ++stats_.refused;
-        handshake_failed(link, kept_out_.erase(link.id()) > 0 ? "kept out after bad messages" : why);
+        FailedHandshake failure{link.remote_host(), link.handshake_refusal(), why};
+        if (kept_out_.erase(link.id()) > 0) {
+            failure.refusal.reason = crypto::HandshakeRefusal::Reason::banned;
+            failure.why = "kept out after bad messages";
+        }
+        handshake_failed(link, failure);
         return;
     }
     stats_.expelled += hostile ? 1 : 0;

@@ -62,7 +62,7 @@ class LinkSet {
     virtual void frames_arrived(Link& link, std::vector<Bytes>&& frames) = 0;
     virtual void frame_grows(Link& /*link*/) {}
     virtual void link_down(Link& link, const std::string& why) = 0;
-    virtual void handshake_failed(const Link& /*link*/, const std::string& /*why*/) {}
+    virtual void handshake_failed(const Link& /*link*/, const FailedHandshake& /*failure*/) {}
 
     // `what` is for the error. Errc::conflict: the port is taken or the address is not of this machine.
     [[nodiscard]] Result<void> listen(const std::string& what, const std::string& address, std::uint16_t port,

@@ -238,13 +238,13 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
     }
 }
 
-void PeerTransport::handshake_failed(const Link& link, const std::string& why) {
+void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& failure) {
     const auto dialled =
         std::find_if(peers_.begin(), peers_.end(), [&link](const Peer& peer) { return peer.dialled == link.id(); });
     if (dialled != peers_.end()) {
-        dial_later(ReplicaId(static_cast<std::uint16_t>(dialled - peers_.begin())), why);
+        dial_later(ReplicaId(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
     } else if (events_.refused && !stopped()) {
-        events_.refused(link.remote().substr(0, link.remote().rfind(':')), why);
+        events_.refused(failure);
     }
 }
 

@@ -25,8 +25,8 @@ struct PeerEvents {
     // Frames of an authenticated peer, in order. Link::handled() wants to hear of each.
     std::function<void(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames)> frames;
     std::function<void(consensus::ReplicaId peer, bool up, const std::string& detail)> state;
-    // Somebody at `address` called who is no peer, or could not show it. May be empty.
-    std::function<void(const std::string& address, const std::string& why)> refused;
+    // An incoming connection failed its handshake. May be empty.
+    std::function<void(const FailedHandshake&)> refused;
     // A long frame of this peer is on its way, and a further part of it arrived. May be empty.
     std::function<void(consensus::ReplicaId from)> grows = {};
 };
@@ -84,7 +84,7 @@ class PeerTransport final : public LinkSet {
     void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
     void frame_grows(Link& link) override;
     void link_down(Link& link, const std::string& why) override;
-    void handshake_failed(const Link& link, const std::string& why) override;
+    void handshake_failed(const Link& link, const FailedHandshake& failure) override;
     [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;
     static void give_up(Peer& peer);
     void dial(consensus::ReplicaId id);

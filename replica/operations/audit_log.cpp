@@ -362,10 +362,16 @@ void AuditLog::turned_away(const std::string& port, const std::string& address, 
     }
 }
 
-void AuditLog::handshake_failed(const std::string& port, const std::string& address, const std::string& why) {
-    if (why.starts_with("unknown ") || why.starts_with("bad signature") || why.starts_with("wrong cluster") ||
-        why.starts_with("kept out")) {
-        turned_away(port, address, why);
+void AuditLog::handshake_failed(const std::string& port, const std::string& address,
+                                crypto::HandshakeRefusal::Reason reason, const std::string& why) {
+    using Cause = crypto::HandshakeRefusal::Reason;
+    switch (reason) {
+        case Cause::unknown_key:
+        case Cause::bad_signature:
+        case Cause::wrong_cluster:
+        case Cause::banned: return turned_away(port, address, why);
+        case Cause::wrong_epoch:  // normal during a membership change
+        case Cause::other: return;
     }
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "crypto/link.h"
 #include "replica/disk/execution_witness.h"
 #include "replica/operations/operations_report.h"
 
@@ -43,7 +44,8 @@ class AuditLog final : public ExecutionWitness {
     // `port`: "peer", "client" or "http".
     void turned_away(const std::string& port, const std::string& address, const std::string& why);
     // Of a link. The same, if the caller has said who it is: probes of the port do not.
-    void handshake_failed(const std::string& port, const std::string& address, const std::string& why);
+    void handshake_failed(const std::string& port, const std::string& address, crypto::HandshakeRefusal::Reason reason,
+                          const std::string& why);
     // `fields` is a JSON object.
     void note(const std::string& event, const std::string& fields = "{}");
 

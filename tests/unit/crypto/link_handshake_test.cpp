@@ -198,6 +198,7 @@ TEST_F(LinkHandshakeTest, another_epoch_is_refused_by_name) {
     const auto result = callee.receive(LinkHandshake::initiator(options, this->callee()).first_frame());
     ASSERT_FALSE(result);
     EXPECT_NE(error_of(result).find("wrong epoch"), std::string::npos) << error_of(result);
+    EXPECT_EQ(callee.refusal().reason, HandshakeRefusal::Reason::wrong_epoch);
     EXPECT_EQ(public_key_work(), 0);
 }
 

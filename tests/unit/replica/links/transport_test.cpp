@@ -102,28 +102,28 @@ struct Peer {
          PeerTransportOptions options = {})
         : cluster(std::move(the_cluster)),
           identity(identity_of(static_cast<std::uint8_t>(id + 1))),
-          transport(
-              loop, cluster, ReplicaId(id), identity, verifier,
-              PeerEvents{
-                  [this](ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
-                      for (Bytes& one : frames) {
-                          if (handles) {
-                              link.handled(one.size());
-                          }
-                          got.emplace_back(from.value, string_of(one));
-                      }
-                  },
-                  [this](ReplicaId peer, bool up, const std::string&) { (up ? ups : downs).push_back(peer.value); },
-                  [this](const std::string& address, const std::string& why) { refused.emplace_back(address, why); },
-                  [this](ReplicaId) { ++grown; }},
-              options) {}
+          transport(loop, cluster, ReplicaId(id), identity, verifier,
+                    PeerEvents{[this](ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
+                                   for (Bytes& one : frames) {
+                                       if (handles) {
+                                           link.handled(one.size());
+                                       }
+                                       got.emplace_back(from.value, string_of(one));
+                                   }
+                               },
+                               [this](ReplicaId peer, bool up, const std::string&) {
+                                   (up ? ups : downs).push_back(peer.value);
+                               },
+                               [this](const FailedHandshake& failure) { refused.push_back(failure); },
+                               [this](ReplicaId) { ++grown; }},
+                    options) {}
 
     config::Cluster cluster;
     crypto::Identity identity;
     crypto::Ed25519Verifier verifier;
     std::vector<std::pair<std::uint16_t, std::string>> got;
     std::vector<std::uint16_t> ups, downs;
-    std::vector<std::pair<std::string, std::string>> refused;
+    std::vector<FailedHandshake> refused;
     std::size_t grown = 0;
     bool handles = true;
     PeerTransport transport;
@@ -317,6 +317,8 @@ TEST_F(TransportTest, an_unknown_key_is_refused_and_told_why) {
     EXPECT_FALSE(stranger->up);
     EXPECT_FALSE(stranger->why.empty());
     ASSERT_TRUE(until([&] { return callee_->transport.stats().refused == 1; }));
+    EXPECT_EQ(callee_->refused.at(0).refusal.reason, crypto::HandshakeRefusal::Reason::unknown_key);
+    EXPECT_EQ(callee_->refused.at(0).refusal.claimed.key, identity_of(77).public_key());
     EXPECT_EQ(callee_->transport.links_up(), 0U);
     still_alive();
 }
@@ -337,8 +339,9 @@ TEST_F(TransportTest, another_cluster_is_refused) {
     ASSERT_TRUE(until([&] { return foreign->closed; }));
     EXPECT_FALSE(foreign->up);
     ASSERT_TRUE(until([&] { return callee_->refused.size() == 1; }));
-    EXPECT_EQ(callee_->refused[0].first, "127.0.0.1");
-    EXPECT_NE(callee_->refused[0].second.find("wrong cluster"), std::string::npos) << callee_->refused[0].second;
+    EXPECT_EQ(callee_->refused[0].host, "127.0.0.1");
+    EXPECT_EQ(callee_->refused[0].refusal.reason, crypto::HandshakeRefusal::Reason::wrong_cluster);
+    EXPECT_NE(callee_->refused[0].why.find("wrong cluster"), std::string::npos) << callee_->refused[0].why;
     cluster_ = mine;
     still_alive();
 }
@@ -423,7 +426,8 @@ TEST_F(TransportTest, three_bad_messages_disconnect_and_keep_out_for_a_while) {
     ASSERT_TRUE(until([&] { return again->closed; }));
     EXPECT_FALSE(again->up);
     ASSERT_TRUE(until([&] { return !callee_->refused.empty(); }));
-    EXPECT_EQ(callee_->refused[0].second, "kept out after bad messages") << "its key is a known one";
+    EXPECT_EQ(callee_->refused[0].refusal.reason, crypto::HandshakeRefusal::Reason::banned);
+    EXPECT_EQ(callee_->refused[0].why, "kept out after bad messages") << "its key is a known one";
     std::unique_ptr<Caller> later;
     EXPECT_TRUE(until([&] {
         if (!later || later->closed) {
