@@ -74,7 +74,7 @@ void Client::write(kvstore::Operation operation, OnWrite done, const CallOptions
     if (!state_->submit([state = state_.get(), operation = std::move(operation), shared, call]() mutable {
             state->write(std::move(operation), std::move(*shared), call);
         })) {
-        (*shared)({Certainty::not_applied, {}, {}, std::string("not applied: ") + closed_text, false});
+        (*shared)({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + closed_text, false});
     }
 }
 

@@ -349,7 +349,7 @@ bool Client::State::take_place(const char*& why) {
 void Client::State::write(kvstore::Operation operation, OnWrite done, const CallOptions& call) {
     const char* why = nullptr;
     if (!take_place(why)) {
-        done({Certainty::not_applied, {}, {}, std::string("not applied: ") + why, false});
+        done({Certainty::not_applied, {}, {}, std::string(not_applied_prefix) + why, false});
         return;
     }
     OnWrite counted = [this, done = std::move(done)](const WriteResult& result) {
@@ -388,7 +388,7 @@ void Client::State::read_from(ReplicaId number, kvstore::Query query, OnRead don
     } else {
         ReadResult refused;
         refused.status = kvstore::Status::invalid;
-        refused.why = "invalid: " + place.error().message;
+        refused.why = invalid_prefix + place.error().message;
         done(refused);
     }
 }

@@ -33,7 +33,7 @@ struct Asked {
 };
 
 [[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {
-    return {Certainty::not_applied, {}, {}, "not applied: " + why, denied};
+    return {Certainty::not_applied, {}, {}, not_applied_prefix + why, denied};
 }
 
 struct Agreed {

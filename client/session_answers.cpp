@@ -73,7 +73,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
                    {Certainty::not_applied,
                     outcome,
                     members_of(agreed.replicas),
-                    "not applied: the replicas find the operation malformed",
+                    std::string(not_applied_prefix) + "the replicas find the operation malformed",
                     false,
                     {},
                     true});
@@ -81,7 +81,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
         case Status::denied:
             settle(envelope, operation,
                    {Certainty::not_applied, outcome, members_of(agreed.replicas),
-                    "not applied: this client has no right to do that", true});
+                    std::string(not_applied_prefix) + "this client has no right to do that", true});
             return;
         case Status::too_large:
             // A query finds room in another block; anything else, alone in its envelope, may still be too large.
@@ -217,6 +217,7 @@ WriteResult SessionWrites::timed_out(const SentEnvelope& envelope, const SentOpe
     }
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
+    result.timed_out = true;
     result.denied = count_of(envelope.refused_denied) >= cluster_.quorum.w;  // replicas of earlier releases
     result.why = "no answer from " + std::to_string(cluster_.quorum.w) + " replicas that agree " +
                  operation.asked.patience.within() + " (" + cluster_.connection_text() + ")" +

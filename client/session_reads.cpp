@@ -128,10 +128,10 @@ std::optional<std::uint64_t> SessionReads::add(kvstore::Query query, OnRead done
                                                const CallOptions& call) {
     ReadResult refused;
     if (const auto checked = kvstore::check_operation(kvstore::to_operation(query)); !checked) {
-        refused.why = "invalid: " + checked.error().message;
+        refused.why = invalid_prefix + checked.error().message;
         refused.status = Status::invalid;
     } else if (stale_from && stale_from->value >= cluster_.quorum.n) {
-        refused.why = "invalid: there is no replica " + std::to_string(stale_from->value);
+        refused.why = std::string(invalid_prefix) + "there is no replica " + std::to_string(stale_from->value);
         refused.status = Status::invalid;
     } else if (closed_) {
         refused.why = "the session is closed";

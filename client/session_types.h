@@ -79,6 +79,10 @@ enum class Certainty : std::uint8_t {
     maybe_applied,  // timed out: may have been applied, or may be later
 };
 
+// Prefixes of `why` in results. Callers that state the verdict themselves can strip them.
+inline constexpr const char* not_applied_prefix = "not applied: ";
+inline constexpr const char* invalid_prefix = "invalid: ";
+
 struct WriteResult {
     Certainty certainty = Certainty::done;
     kvstore::Outcome outcome;                    // with done; otherwise only a status of `invalid` says something
@@ -88,6 +92,7 @@ struct WriteResult {
     consensus::SessionId session = {};           // with done: that the operation was of, for its receipt
     // The replicas find it malformed: a bug, or they are of a release that does not know such an operation.
     bool malformed = false;
+    bool timed_out = false;  // with maybe_applied: `why` already advises to read before repeating the write
 
     [[nodiscard]] Verdict verdict() const {
         if (certainty == Certainty::maybe_applied) {

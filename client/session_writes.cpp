@@ -26,7 +26,7 @@ constexpr std::size_t old_streams_max = 8;
 constexpr std::size_t operations_bytes_max = limits::envelope_bytes_max - limits::envelope_overhead_bytes_max;
 
 WriteResult refused_as_invalid(const std::string& why) {
-    WriteResult result = not_applied("invalid: " + why);
+    WriteResult result = not_applied(invalid_prefix + why);
     result.outcome.status = Status::invalid;
     return result;
 }

@@ -36,7 +36,7 @@ Result<EpochAnswer> decode_answer_frame(ByteView bytes) {
     answer.epoch = consensus::Epoch(in.number<std::uint32_t>());
     const ByteView handovers = in.raw(in.left());
     if (!is_answer || !in.finish() || !framed.finish()) {
-        return fail(Errc::unavailable, "who answers there is no replica of this cluster, or of an earlier release");
+        return fail(Errc::conflict, "who answers there is no replica of this cluster, or of an earlier release");
     }
     answer.handovers.assign(handovers.begin(), handovers.end());
     return answer;

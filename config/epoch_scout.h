@@ -45,7 +45,8 @@ class EpochScout {
     EpochScout(const EpochScout&) = delete;
     EpochScout& operator=(const EpochScout&) = delete;
 
-    // In the place of the question before. `done` is called from the loop, within `timeout_ms`; Errc::unavailable.
+    // In the place of the question before. `done` is called from the loop, within `timeout_ms`. Errc::unavailable: the
+    // connection failed or timed out. Errc::conflict: the other side closed it without a valid answer.
     void ask(boost::asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuestion& question,
              std::uint64_t timeout_ms, Done done);
     // `done` is not called any more.

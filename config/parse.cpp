@@ -27,6 +27,7 @@ class ClusterParser {
     }
 
     [[nodiscard]] const Problems& problems() const { return problems_; }
+    [[nodiscard]] bool id_mismatch() const { return id_mismatch_; }
     [[nodiscard]] Cluster take() { return std::move(cluster_); }
 
     // Entry: there is one.
@@ -244,6 +245,7 @@ class ClusterParser {
             is_wrong(clients_, {"name", "public_key", "rights"}) ||
             is_wrong({&head}, {"instance", "fault_model", "replicas", "approvals", "genesis_state", "genesis_cluster"});
         if (!follows && compute_cluster_id(cluster_).hex() != declared_id_) {
+            id_mismatch_ = problems_.all().empty();
             problems_.add(head, "id", head.get("id"),
                           "[cluster] id: does not belong to the other fields; the instance, fault model, replicas' and "
                           "clients' ids, keys, names and rights cannot be edited after init: take the file as init "
@@ -258,6 +260,7 @@ class ClusterParser {
     Tables replicas_, clients_;  // as the cluster's
     std::string declared_id_;
     std::size_t declared_replicas_ = 0;
+    bool id_mismatch_ = false;
 };
 
 Result<std::filesystem::path> cluster_file_at(const std::filesystem::path& path) {
@@ -298,7 +301,7 @@ Result<Cluster> load_cluster(const std::filesystem::path& path) {
 
 ExaminedCluster examine_cluster(std::string_view text, const std::filesystem::path& file) {
     ClusterParser parser(text, file);
-    return {file, parser.problems().by_line(), parser.take()};
+    return {file, parser.problems().by_line(), parser.take(), parser.id_mismatch()};
 }
 
 ExaminedCluster examine_cluster(const std::filesystem::path& path) {

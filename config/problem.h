@@ -20,6 +20,7 @@ struct ExaminedCluster {
     std::vector<Problem> problems;  // by line; none: load_cluster() takes it
     // With problems: as far as it can be read, with the id that the file states, and no rule holds for it.
     Cluster cluster;
+    bool id_mismatch = false;  // every field is valid, but the stated cluster id is not the hash of those fields
 };
 // `path` is the file or its folder.
 [[nodiscard]] ExaminedCluster examine_cluster(const std::filesystem::path& path);

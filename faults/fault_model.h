@@ -90,7 +90,7 @@ class FaultModel {
 
 // The behaviours of Lies, one around the other in their order; a null pointer for other faults, which are not the
 // node's. Errc::invalid_argument: an argument that makes no sense in this cluster (a replica id, an accomplice whose
-// key is not in the context).
+// key is not in the context). Errc::not_found: an argument names an unknown client.
 [[nodiscard]] Result<std::unique_ptr<FaultModel>> make_fault(const Fault& fault, const FaultContext& context);
 
 }  // namespace loyal::faults

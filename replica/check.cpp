@@ -230,7 +230,7 @@ class StartCheck {
             }
             const std::string who =
                 fmt::format("replica {} at {}", replica.id, host_and_port(replica.advertise, replica.peer_port));
-            if (!answer && answer.error().message.ends_with("earlier release")) {
+            if (!answer && answer.error().code == Errc::conflict) {
                 warning(who + " takes the call and says nothing: it is of release 2c1d6a4, or not of this cluster");
             } else if (!answer) {
                 warning(who + " does not answer: " + answer.error().message);

@@ -86,7 +86,9 @@ Result<std::unique_ptr<faults::FaultModel>> Replica::make_model(const faults::Fa
         context.client_names[client.name] = config::client_id_of(client.public_key);
     }
     TRY(add_accomplices(fault, context));
-    return faults::make_fault(fault, context);
+    return faults::make_fault(fault, context).map_error([](Error error) {
+        return Error{Errc::invalid_argument, std::move(error.message)};  // also an unknown client name
+    });
 }
 
 // Before the node is built: a traitor who forgets does so before the core sees what the log holds.

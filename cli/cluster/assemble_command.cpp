@@ -8,6 +8,7 @@
 #include "cli/cluster/init_options.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
+#include "config/problem.h"
 #include "config/validate.h"
 #include "crypto/identity.h"
 
@@ -172,8 +173,9 @@ Answer<std::string> holder_of(const config::Cluster& cluster, const std::filesys
 }
 
 Answer<Exit> check_cluster_file(const Globals& globals, const CheckArguments& arguments) {
-    Answer<config::Cluster> cluster = load_cluster_of(arguments.file.empty() ? globals.cluster : arguments.file);
-    if (!cluster && cluster.error().message.find("does not belong to the other fields") != std::string::npos) {
+    const std::filesystem::path path = arguments.file.empty() ? globals.cluster : arguments.file;
+    Answer<config::Cluster> cluster = load_cluster_of(path);
+    if (!cluster && config::examine_cluster(cluster_path_of(path)).id_mismatch) {
         return refuse(Exit::integrity, "not_authentic", cluster.error().message);
     }
     TRY(cluster);

@@ -200,7 +200,7 @@ Answer<Exit> down(const Globals& globals, const ClusterArguments& arguments) {
     const std::vector<ReplicaLine> lines = TRY(bring_down(cluster, arguments.only, globals.timeout_or(down_grace_ms)));
     print_lines(globals, lines, gateway, Json::object());
     const bool left =
-        std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.state == "does not end"; });
+        std::any_of(lines.begin(), lines.end(), [](const ReplicaLine& line) { return line.survived_kill; });
     return left ? Answer<Exit>(refuse(Exit::internal, "system", "a replica does not end, even after SIGKILL"))
                 : Exit::done;
 }

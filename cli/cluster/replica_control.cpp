@@ -274,11 +274,12 @@ Answer<std::vector<ReplicaLine>> bring_down(const config::Cluster& cluster, cons
             if (!processes[i]->wait_for_end(static_cast<int>(std::max<std::int64_t>(left, 0)))) {
                 (void)processes[i]->signal(SIGKILL);
                 const bool ended = processes[i]->wait_for_end(5'000);
+                lines[i].survived_kill = !ended;
                 lines[i].state =
                     ended ? fmt::format("killed: it did not stop within {} s", grace_ms / 1000) : "does not end";
             }
         }
-        if (lines[i].state != "does not end") {
+        if (!lines[i].survived_kill) {
             config::remove_pid_file(wanted[i]);
         }
     }

@@ -15,7 +15,8 @@ namespace loyal::cli {
 struct ReplicaLine {
     config::ReplicaEntry entry;
     std::optional<std::int64_t> pid;
-    std::string state;  // primary, backup, ..., starting, stopped, "died: exit code 64"
+    std::string state;           // primary, backup, ..., starting, stopped, "died: exit code 64"
+    bool survived_kill = false;  // still running after SIGKILL
 };
 
 struct UpResult {

@@ -123,8 +123,7 @@ Answer<void> store(const fs::path& folder, const std::string& scenario_toml, con
 Answer<lab::Runner> runner_for(const lab::Scenario& scenario, bool simulate) {
     const lab::Runner runner = simulate || !scenario.runs_real ? lab::Runner::simulator : lab::Runner::processes;
     if (const auto able = lab::check_runner(scenario, runner); !able) {
-        const bool is_for_processes = able.error().message.find("needs real processes") != std::string::npos;
-        return refuse_input(able.error().message + (is_for_processes && simulate ? "; leave out --sim" : ""));
+        return refuse_input(able.error().message + (simulate && scenario.runs_real ? "; leave out --sim" : ""));
     }
     return runner;
 }

@@ -14,12 +14,16 @@ std::uint64_t Globals::timeout_or(std::uint64_t default_ms) const {
     return timeout.empty() ? default_ms : parse_duration_ms(timeout, timeout_ms_max).value_or(default_ms);
 }
 
+std::filesystem::path cluster_path_of(const std::filesystem::path& path) {
+    std::error_code ignored;
+    const bool is_here = path == Globals().cluster && !std::filesystem::exists(path, ignored) &&
+                         std::filesystem::exists("cluster.toml", ignored);
+    return is_here ? "cluster.toml" : path;
+}
+
 Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path) {
     const bool is_default = path == Globals().cluster;
-    std::error_code ignored;
-    const bool is_here =
-        is_default && !std::filesystem::exists(path, ignored) && std::filesystem::exists("cluster.toml", ignored);
-    Result<config::Cluster> cluster = config::load_cluster(is_here ? "cluster.toml" : path);
+    Result<config::Cluster> cluster = config::load_cluster(cluster_path_of(path));
     if (!cluster) {
         Failure failure = input_failure_of(cluster.error());
         if (cluster.error().code == Errc::not_found) {

@@ -37,6 +37,8 @@ struct Connection {
 };
 
 // Where there is no ./loyal-cluster, which is the default, it is ./cluster.toml.
+[[nodiscard]] std::filesystem::path cluster_path_of(const std::filesystem::path& path);
+// Loads cluster_path_of(path).
 [[nodiscard]] Answer<config::Cluster> load_cluster_of(const std::filesystem::path& path);
 // --key, else --as, else LOYAL_KEY, else the key of client `fallback`. A client's is keys/client-NAME.key, or NAME.key
 // beside the cluster file.

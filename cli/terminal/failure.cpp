@@ -13,16 +13,16 @@ namespace {
 
 // The library's reasons may already say which of the two it was; it is said exactly once.
 std::string definitely_not_applied(std::string_view why) {
-    constexpr std::string_view said = "not applied: ";
+    constexpr std::string_view said = client::not_applied_prefix;
     return fmt::format("definitely not applied: {}. It is safe to try again.",
                        why.starts_with(said) ? why.substr(said.size()) : why);
 }
 
-std::string maybe_applied(const std::string& why) {
-    if (why.find("may have been applied") != std::string::npos) {
-        return why;
+std::string maybe_applied(const client::Failure& failure) {
+    if (failure.timed_out) {
+        return failure.why;
     }
-    return why + "; it may have been applied, or may be later: read before you repeat it";
+    return failure.why + "; it may have been applied, or may be later: read before you repeat it";
 }
 
 // What the past says no with.
@@ -93,7 +93,7 @@ Failure refusal_of(kvstore::Status status, kvstore::Revision revision) {
 
 // What was not even sent, or what every correct replica finds malformed.
 Failure invalid_input(std::string_view why) {
-    for (const std::string_view said : {std::string_view("not applied: "), std::string_view("invalid: ")}) {
+    for (const std::string_view said : {client::not_applied_prefix, client::invalid_prefix}) {
         why.remove_prefix(why.starts_with(said) ? said.size() : 0);
     }
     return {Exit::usage, "bad_input", std::string(why)};
@@ -157,7 +157,7 @@ Failure failure_of_write(const client::Failure& failure) {
         return {Exit::integrity, "no_agreement", failure.why};
     }
     if (failure.verdict == client::Verdict::maybe_applied) {
-        return {Exit::maybe_applied, "timed_out", maybe_applied(failure.why)};
+        return {Exit::maybe_applied, "timed_out", maybe_applied(failure)};
     }
     if (failure.verdict == client::Verdict::not_applied) {
         return {Exit::not_applied, "unavailable", definitely_not_applied(failure.why)};

@@ -24,8 +24,9 @@ Answer<void> answer_to(const WriteResult& result) {
         return {};
     }
     const kvstore::Outcome& outcome = result.outcome;
-    return in_words({result.verdict(), outcome.status, result.why, outcome.revision, false, result.malformed},
-                    result.denied, outcome.result);
+    return in_words(
+        {result.verdict(), outcome.status, result.why, outcome.revision, false, result.malformed, result.timed_out},
+        result.denied, outcome.result);
 }
 
 Answer<void> answer_to(const ReadResult& result) {

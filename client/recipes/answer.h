@@ -14,6 +14,7 @@ struct Failure {
     kvstore::Revision revision{};  // with Status::compacted the oldest that can be read, otherwise the store's
     bool integrity = false;        // as ReadResult::integrity
     bool malformed = false;        // as WriteResult::malformed
+    bool timed_out = false;        // as WriteResult::timed_out
 };
 
 template <class T>

@@ -147,7 +147,7 @@ Result<std::set<ClientId>> clients_named(const FaultContext& context, std::strin
         }
     }
     if (found.empty()) {
-        return fail(Errc::invalid_argument, "no client has the name, or an id that begins with, " + quoted(word));
+        return fail(Errc::not_found, "no client has the name, or an id that begins with, " + quoted(word));
     }
     return found;
 }

@@ -150,7 +150,7 @@ Result<void> check_lies(const Step& step, const Scenario& scenario, const std::v
             context.client_names[name] = {};
         }
         if (const auto made = faults::make_fault(*fault_of(step), context); !made) {
-            const bool about_clients = made.error().message.find("no client has") != std::string::npos;
+            const bool about_clients = made.error().code == Errc::not_found;
             return fail(Errc::invalid_argument,
                         made.error().message +
                             (about_clients ? fmt::format("; here they are called {}", fmt::join(clients, ", ")) : ""));

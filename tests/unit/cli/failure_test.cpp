@@ -113,6 +113,9 @@ TEST(ExitCodes, of_errors_of_the_library) {
 TEST(Failures, say_whether_the_write_was_applied) {
     EXPECT_THAT(judge(not_executed(Certainty::not_applied)).error().message, HasSubstr("definitely not applied"));
     EXPECT_THAT(judge(not_executed(Certainty::maybe_applied)).error().message, HasSubstr("may have been applied"));
+    WriteResult timed_out = not_executed(Certainty::maybe_applied);
+    timed_out.timed_out = true;
+    EXPECT_EQ(judge(timed_out).error().message, timed_out.why) << "the library's advice is not repeated";
 }
 
 TEST(Failures, are_text_or_json) {

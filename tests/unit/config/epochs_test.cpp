@@ -158,7 +158,7 @@ TEST(EpochScout, takes_nothing_that_is_cut_short_or_too_long) {
             frame.resize(size);
             return frame;
         };
-        EXPECT_EQ(scout_with(resized, question).error().code, Errc::unavailable) << size;
+        EXPECT_EQ(scout_with(resized, question).error().code, Errc::conflict) << size;
     }
 }
 
