@@ -104,7 +104,7 @@ void Client::read_stale(kvstore::Query query, OnRead done, std::optional<Replica
     auto shared = std::make_shared<OnRead>(std::move(done));
     if (!state_->submit([state = state_.get(), query = std::move(query), call, shared, from]() mutable {
             if (from) {
-                state->read_from(*from, std::move(query), std::move(*shared), call);
+                state->read_from(from_public_id(*from), std::move(query), std::move(*shared), call);
             } else {
                 state->read_from_somebody(
                     query, *shared, call, state->links.size(),
@@ -134,7 +134,7 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
     auto shared = std::make_shared<OnControl>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, command = std::move(command)]() mutable {
             state->ask_for<wire::ControlReply>(
-                replica, wire::Control{0, std::move(command)}, state->options.timeout_ms,
+                from_public_id(replica), wire::Control{0, std::move(command)}, state->options.timeout_ms,
                 [shared](const Result<wire::ControlReply>& answered) {
                     (*shared)(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
                 });
@@ -146,8 +146,8 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
 void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height snapshot) {
     auto shared = std::make_shared<OnCheckpoint>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
-            state->ask_for<wire::CheckpointAnswer>(replica, wire::CheckpointAsk{0, snapshot}, state->options.timeout_ms,
-                                                   *shared);
+            state->ask_for<wire::CheckpointAnswer>(from_public_id(replica), wire::CheckpointAsk{0, snapshot},
+                                                   state->options.timeout_ms, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -157,7 +157,7 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
     auto shared = std::make_shared<OnStatePart>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
             state->ask_for<wire::StateAnswer>(
-                replica, wire::StateAsk{0, std::move(request)}, state->options.timeout_ms,
+                from_public_id(replica), wire::StateAsk{0, std::move(request)}, state->options.timeout_ms,
                 [shared](const Result<wire::StateAnswer>& answered) {
                     (*shared)(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
                 });
@@ -169,7 +169,7 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
 void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
     auto shared = std::make_shared<OnReceipt>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, ask] {
-            state->ask_for<wire::ReceiptAnswer>(replica, ask, state->options.timeout_ms, *shared);
+            state->ask_for<wire::ReceiptAnswer>(from_public_id(replica), ask, state->options.timeout_ms, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -178,7 +178,7 @@ void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
 void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
     auto shared = std::make_shared<OnStateProof>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, key = std::move(key)]() mutable {
-            state->ask_for<wire::StateProofAnswer>(replica, wire::StateProofAsk{0, std::move(key)},
+            state->ask_for<wire::StateProofAnswer>(from_public_id(replica), wire::StateProofAsk{0, std::move(key)},
                                                    state->options.timeout_ms, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));

@@ -97,9 +97,6 @@ void Client::State::enter(config::Cluster later) {
         stopped_links.push_back(std::move(link));
     }
     auto open_asks = std::exchange(asks, {});
-    for (auto& [nonce, each] : open_asks) {
-        each.replica.value = membership.number_of(each.replica);
-    }
     membership = later.membership();
     {
         const std::lock_guard lock(mutex);
@@ -116,16 +113,16 @@ void Client::State::enter(config::Cluster later) {
         if (each.sent && std::holds_alternative<wire::Control>(each.message)) {
             each.done(fail(Errc::unavailable, "the members changed before it answered"));
         } else {
-            ask(each.replica, std::move(each.message), each.deadline_ms - std::min(each.deadline_ms, now_ms()),
+            ask(each.number, std::move(each.message), each.deadline_ms - std::min(each.deadline_ms, now_ms()),
                 std::move(each.done));
         }
     }
 }
 
-Result<ReplicaId> Client::State::place_of(ReplicaId number) const {
-    const config::ReplicaEntry* entry = cluster.replica(number.value);
+Result<ReplicaId> Client::State::place_of(consensus::MemberNumber number) const {
+    const config::ReplicaEntry* entry = cluster.replica(number);
     if (entry == nullptr) {
-        return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number.value));
+        return fail(Errc::invalid_argument, "there is no replica " + std::to_string(number));
     }
     return ReplicaId(static_cast<std::uint16_t>(entry - cluster.replicas.data()));
 }
@@ -133,7 +130,7 @@ Result<ReplicaId> Client::State::place_of(ReplicaId number) const {
 SessionStatus Client::State::session_status() const {
     SessionStatus now = session.status();
     if (now.primary) {
-        now.primary->value = membership.number_of(*now.primary);
+        now.primary = to_public_id(membership.number_of(*now.primary));
     }
     return now;
 }

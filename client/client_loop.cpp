@@ -382,7 +382,8 @@ void Client::State::read(kvstore::Query query, OnRead done, const CallOptions& c
     }
 }
 
-void Client::State::read_from(ReplicaId number, kvstore::Query query, OnRead done, const CallOptions& call) {
+void Client::State::read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done,
+                              const CallOptions& call) {
     if (const auto place = place_of(number)) {
         read(std::move(query), std::move(done), call, *place);
     } else {
@@ -424,7 +425,7 @@ ReplicaId Client::State::some_replica() {
 
 // ---- Status and faults
 
-void Client::State::ask(ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
+void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
                         std::function<void(Result<wire::ReplicaMessage>)> done) {
     const auto place = place_of(number);
     if (!place) {
@@ -434,7 +435,7 @@ void Client::State::ask(ReplicaId number, wire::ClientMessage message, std::uint
     const std::uint64_t nonce = next_nonce++;
     std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
     Ask& each = asks[nonce];
-    each = Ask{replica, std::move(message), now_ms() + timeout_ms, false, std::move(done)};
+    each = Ask{number, replica, std::move(message), now_ms() + timeout_ms, false, std::move(done)};
     if (links[replica.value]->is_up()) {
         send_ask(each);
     } else {
@@ -522,7 +523,8 @@ void Client::State::status(OnStatus done, std::uint64_t timeout_ms) {
                 gathering->done();
             }
         };
-        ask_for<wire::StatusReply>(gathering->replicas[place].replica, wire::StatusRequest{}, timeout_ms, take);
+        ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{},
+                                   timeout_ms, take);
     }
 }
 

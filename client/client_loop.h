@@ -25,9 +25,19 @@ namespace loyal::client {
 // Nonces of status and fault requests; a session's sequence numbers and read nonces stay far below.
 inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
 
+// Client's public interface carries permanent replica IDs in the type ReplicaId. Inside the library, ReplicaId is an
+// index, as in the protocol.
+[[nodiscard]] constexpr consensus::MemberNumber from_public_id(consensus::ReplicaId id) {
+    return consensus::MemberNumber{id.value};
+}
+[[nodiscard]] constexpr consensus::ReplicaId to_public_id(consensus::MemberNumber number) {
+    return consensus::ReplicaId(number);
+}
+
 // A request to one replica that is no operation: status, orders, checkpoints.
 struct Ask {
-    consensus::ReplicaId replica;  // its place
+    consensus::MemberNumber number = {};
+    consensus::ReplicaId replica;  // its index in this epoch
     wire::ClientMessage message;
     std::uint64_t deadline_ms = 0;
     bool sent = false;
@@ -78,11 +88,11 @@ struct Client::State final : LinkObserver {
     // A replica named one, and is being asked for the proof.
     [[nodiscard]] bool hears_of_later_epoch() const;
     void enter(config::Cluster later);
-    [[nodiscard]] Result<consensus::ReplicaId> place_of(consensus::ReplicaId number) const;
+    [[nodiscard]] Result<consensus::ReplicaId> place_of(consensus::MemberNumber number) const;
     template <class Answer>
     [[nodiscard]] Answer with_numbers(Answer answer) const {
         for (consensus::ReplicaId& replica : answer.replicas) {
-            replica.value = membership.number_of(replica);
+            replica = to_public_id(membership.number_of(replica));
         }
         return answer;
     }
@@ -91,17 +101,17 @@ struct Client::State final : LinkObserver {
     void write(kvstore::Operation operation, OnWrite done, const CallOptions& call);
     void read(kvstore::Query query, OnRead done, const CallOptions& call,
               std::optional<consensus::ReplicaId> stale_from, bool in_order = false);
-    void read_from(consensus::ReplicaId number, kvstore::Query query, OnRead done, const CallOptions& call);
+    void read_from(consensus::MemberNumber number, kvstore::Query query, OnRead done, const CallOptions& call);
     void read_from_somebody(const kvstore::Query& query, const OnRead& done, const CallOptions& call,
                             std::size_t attempts, std::uint64_t deadline_ms);
     [[nodiscard]] consensus::ReplicaId some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
-    void ask(consensus::ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
              std::function<void(Result<wire::ReplicaMessage>)> done);
     // An answer of another kind than `Reply` is none.
     template <class Reply>
-    void ask_for(consensus::ReplicaId number, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask_for(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
                  std::function<void(Result<Reply>)> done) {
         ask(number, std::move(message), timeout_ms,
             [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {

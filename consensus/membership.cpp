@@ -49,13 +49,22 @@ ReplicaId Membership::place_of(const crypto::PublicKey& key) const {
     return ReplicaId(static_cast<std::uint16_t>(member - replicas.begin() + beyond));
 }
 
-std::uint16_t Membership::number_of(ReplicaId place) const {
-    if (handovers.empty() || place.value >= first_newcomer()) {
-        return place.value;
+std::optional<ReplicaId> Membership::place_of(MemberNumber number) const {
+    for (ReplicaId place; place.value < replicas.size(); place = place.next()) {
+        if (number_of(place) == number) {
+            return place;
+        }
     }
-    return place.value < replicas.size()
-               ? roster().members[place.value].number
-               : roster(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number;
+    return std::nullopt;
+}
+
+MemberNumber Membership::number_of(ReplicaId place) const {
+    if (handovers.empty() || place.value >= first_newcomer()) {
+        return MemberNumber{place.value};
+    }
+    return MemberNumber{place.value < replicas.size()
+                            ? roster().members[place.value].number
+                            : roster(epoch().minus(1)).member(leavers[place.value - replicas.size()])->number};
 }
 
 bool Membership::was_ever_member(const crypto::PublicKey& key) const {

@@ -41,8 +41,10 @@ struct Membership {
     [[nodiscard]] std::size_t first_newcomer() const { return replicas.size() + leavers.size(); }
     // Of a member or a leaver; anybody else is the first newcomer.
     [[nodiscard]] ReplicaId place_of(const crypto::PublicKey& key) const;
-    // What people call whoever has that place.
-    [[nodiscard]] std::uint16_t number_of(ReplicaId place) const;
+    // Returns nullopt if no member of this epoch has that ID.
+    [[nodiscard]] std::optional<ReplicaId> place_of(MemberNumber number) const;
+    // The permanent ID of the member or removed member at that index.
+    [[nodiscard]] MemberNumber number_of(ReplicaId place) const;
 
     // ---- These need `founders`, and an epoch up to this one.
     [[nodiscard]] const Roster& roster(Epoch of) const {

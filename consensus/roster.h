@@ -10,6 +10,14 @@
 
 namespace loyal::consensus {
 
+// A replica's permanent ID, as operators, logs and metrics know it. The protocol uses ReplicaId instead: the index in
+// the epoch's member list, which shifts when a member is removed. Membership::number_of and place_of convert.
+// An unscoped enum, so that it can be read as an integer, but neither an integer nor an index becomes one by accident.
+enum MemberNumber : std::uint16_t {};
+[[nodiscard]] constexpr std::uint16_t format_as(MemberNumber number) {  // for fmt
+    return number;
+}
+
 struct Address {
     std::string host;  // empty: where cluster.toml has the replica of that number
     std::uint16_t peer_port = 0, client_port = 0, http_port = 0;

@@ -93,10 +93,7 @@ Result<std::set<ReplicaId>> ids_of(const FaultContext& context, const std::strin
     const std::set<ReplicaId> numbers = TRY(parse_ids(argument));
     std::set<ReplicaId> ids;
     for (const ReplicaId id : numbers) {
-        ReplicaId place;
-        while (place < end && members.number_of(place) != id.value) {
-            place = place.next();
-        }
+        const ReplicaId place = members.place_of(consensus::MemberNumber{id.value}).value_or(end);
         ids.insert(place);
         if (place == end) {
             return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) + " among " +

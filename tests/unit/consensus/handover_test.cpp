@@ -120,6 +120,8 @@ TEST(Membership, members_have_the_first_places_and_who_left_the_next_and_all_kee
     EXPECT_EQ(places, (std::vector{0, 4, 1, 2}));
     EXPECT_EQ(numbers, (std::vector{0, 1, 2, 3}));
     EXPECT_EQ(now.number_of(ReplicaId(3)), 4);
+    EXPECT_EQ(now.place_of(MemberNumber{4}), ReplicaId(3));
+    EXPECT_EQ(now.place_of(now.number_of(ReplicaId(4))), std::nullopt) << "a removed member";
     EXPECT_EQ(now.place_of(epochs.new_key()).value, now.first_newcomer());
     EXPECT_EQ(now.in(Epoch()).replicas, first.replicas);
     EXPECT_TRUE(now.in(Epoch()).leavers.empty());
