@@ -177,7 +177,7 @@ class Replica final : private NodePort {
     void serve_client(LinkId link, const consensus::ClientId& client, ServeClient task);
     void prove_to_client(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
     void on_client_answer(AnswerClient answer);
-    void install(StateRebuilt whole);
+    void install(StateRebuilt rebuilt);
     void drain_log();
     // Now and then: what depends on how far the state and the log are on disk.
     void watch_state();

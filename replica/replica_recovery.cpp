@@ -23,7 +23,6 @@ KeeperOptions Replica::keeper_options() const {
     for (consensus::Epoch epoch; epoch < membership_.epoch(); epoch = epoch.next()) {
         result.earlier_quorums.push_back(membership_.in(epoch).quorum().q);
     }
-    result.genesis_state = cluster_.genesis_state;
     return result;
 }
 
@@ -110,14 +109,10 @@ void Replica::release_log() {
     }
 }
 
-// A process that starts again before the transfer is through must not use the state either. One that is only too old is
-// not wrong.
+// On a full disk the next watch_state() tries again.
 void Replica::mark_loss(const consensus::StateLost& loss) {
-    if (loss.kind == consensus::StateLoss::fell_behind) {
-        recovery_.loss_marked = true;
-        return;
-    }
-    const Result<void> marked = mark_lost(data_.path, data_.state.generation, loss);
+    StateFolder folder(state_setup(cluster_, data_.path, data_.disk_faults));
+    const Result<void> marked = StateRecovery::record_loss(folder, data_.state.generation, loss);
     if (!marked && marked.error().code != Errc::disk_full) {
         fatal(fatal_code_of(marked.error().code),
               "it cannot be noted that the state must not be used: " + marked.error().message);
@@ -155,37 +150,15 @@ void Replica::drain_log() {
     }
 }
 
-// Order: the log learns that the blocks below are not needed before the state that makes them so is in force; a crash
-// in between finds the old state and the new one beside it, and fetches again.
-void Replica::install(StateRebuilt whole) {
-    const auto must = [](const auto& result, const char* what) {
-        if (!result) {
-            fatal(fatal_code_of(result.error().code), std::string(what) + ": " + result.error().message);
-        }
-    };
+void Replica::install(StateRebuilt rebuilt) {
     begin_input();
     drain_log();
     workers_.abandon_state();
-    data_.state = OpenState{};
-    const consensus::Header& block = whole.from.block;
-    const auto logged = data_.log->committed_block(whole.from.checkpoint.height);
-    const bool installed = whole.from.checkpoint.height.value > 0 && !(logged && *logged);
-    if (installed) {
-        consensus::Persist record;
-        record.records.emplace_back(consensus::InstalledRecord{block});
-        must(data_.log->append({record}), "the consensus log cannot be written");
-    }
-    must(replica::put_in_force(data_.path, whole.state.generation), "the state cannot be put in force");
-    forget_lost_mark(data_.path);
-    remove_other_generations(data_.path, whole.state.generation);
-    data_.state = std::move(whole.state);
-    // What was committed since the background thread looked.
-    const auto again = execute_again(*data_.state.machine, *data_.log, data_.witness);
-    must(again, "the blocks of the consensus log cannot be executed");
-    auto recovered = recover_with(data_.state, *data_.log);
-    must(recovered, "the consensus log cannot be read");
-    if (installed) {
-        recovered->installed = block;
+    const consensus::Height checkpoint = rebuilt.from.checkpoint.height;
+    StateFolder folder(state_setup(cluster_, data_.path, data_.disk_faults));
+    const auto recovered = StateRecovery::install(std::move(rebuilt), data_.state, *data_.log, folder, data_.witness);
+    if (!recovered) {
+        fatal(fatal_code_of(recovered.error().code), recovered.error().message);
     }
     if (auto found = data_.log->evidence()) {
         evidence_.replace(std::move(*found));
@@ -196,9 +169,8 @@ void Replica::install(StateRebuilt whole) {
     recovery_.loss_told = recovery_.loss_marked = false;
     ++recovery_.installed;
     alarms_.clear("state");
-    spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}",
-                 whole.from.checkpoint.height.value, data_.state.generation,
-                 data_.state.machine == nullptr ? 0 : recovered->executed.value, recovered->committed.height.value);
+    spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}", checkpoint.value,
+                 data_.state.generation, recovered->executed.value, recovered->committed.height.value);
     node_.restart(*recovered, evidence_.proofs_by_place());
 }
 

@@ -41,10 +41,10 @@ gateway/transport   :
 gateway/etcd        : gateway/transport
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
-replica/disk        :
+replica/disk        : replica/node
 replica/links       :
 replica/workers     : replica/node replica/disk
-replica/operations  : replica/disk replica/links
+replica/operations  : replica/node replica/disk replica/links
 sim                 : base crypto consensus kvstore wire faults client replica/node
 lab                 : base crypto consensus config faults client sim
 lab/plan            :

@@ -17,14 +17,14 @@ bool SimReplica::open_data() {
         return false;
     }
     folder_gone_ = false;
-    if (machine_ && machine_->executed().value > 0) {
-        const auto found = log_->recover(machine_->executed_block());
+    if (state_.machine && state_.machine->executed().value > 0) {
+        const auto found = log_->recover(state_.machine->executed_block());
         if (found && found->fresh && !open_log(true)) {  // a state that was executed, and a log that knows of nothing
             return false;
         }
     }
-    if (machine_ && state_lost_.empty()) {
-        if (auto begun = log_->begin_above(machine_->executed_block()); !begun) {
+    if (state_.machine) {
+        if (auto begun = log_->begin_above(state_.machine->executed_block()); !begun) {
             disk_failed("cannot write its log", begun.error());
             return false;
         }
@@ -46,73 +46,84 @@ bool SimReplica::open_log(bool lost) {
     return true;
 }
 
-// False: the process has ended. A state that is damaged is none: it is fetched.
+// Returns false if the process has exited. A corrupt state counts as lost, and is fetched again.
 bool SimReplica::open_state() {
-    state_lost_.clear();
-    state_loss_ = consensus::StateLoss::damaged;
+    loss_ = state_mark_;
+    state_.generation = active_generation_;
+    state_.store = kv_store_;
     const auto opened = [this]() -> Result<void> {
-        machine_ = TRY(kvstore::StateMachine::open(*kv_store_, context_.state_options));
-        return open_checkpoints().and_then([this] { return state_mark_ ? Result<void>() : execute_again(); });
+        TRY(replica::open_machine(state_options(), state_));
+        if (!loss_) {
+            TRY(replica::execute_again(*state_.machine, *log_, this));
+        }
+        return {};
     }();
-    if (opened && state_mark_) {
-        lose_state(*state_mark_);
-    }
-    if (opened) {
-        return true;
-    }
-    if (opened.error().code != Errc::corrupted || !disk_may_fail()) {
+    if (!opened && (opened.error().code != Errc::corrupted || !disk_may_fail())) {
         disk_failed("cannot open its state", opened.error());
         return false;
     }
-    lose_state({opened.error().message});
+    if (!opened) {
+        loss_ = {opened.error().message};
+        state_.checkpoints.reset();
+    }
+    if (loss_) {
+        state_.machine.reset();
+    }
     return true;
 }
 
-// Blocks that the log has and the state store has not, before there is a core: one at a time, so memory is bounded.
-Result<void> SimReplica::execute_again() {
-    for (consensus::Height next = machine_->executed().next();; next = next.next()) {
-        auto block = log_->committed_block(next);
-        if (!block && block.error().code != Errc::corrupted) {
-            return tl::unexpected(block.error());
-        }
-        if (!block || !*block) {
-            return {};  // the core fetches it
-        }
-        auto result = TRY(machine_->execute(***block));
-        context_.trace.event("executed-again", id_.value, next.value, brief(result.digest));
-        context_.world.on_executed(id_, ***block, result);
-        const auto durability = machine_->freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
-        if (machine_->freeze()) {
-            if (auto written = machine_->write_frozen(durability); !written) {
-                return written;
-            }
-            machine_->drop_frozen();
-        }
-    }
+void SimReplica::executed(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
+    context_.trace.event("executed-again", id_.value, block.header.height.value, brief(result.digest));
+    context_.world.on_executed(id_, block, result);
 }
 
 Result<consensus::Recovered> SimReplica::recover_data() {
-    const consensus::BlockRef executed = machine_ ? machine_->executed_block() : consensus::BlockRef{};
-    return log_->recover(executed).map([this](consensus::Recovered&& recovered) {
-        if (machine_) {
-            recovered.executed_digests = machine_->recent_digests();
-            recovered.executed_hlc = machine_->hlc();
-            recovered.governance = machine_->governance();
-            recovered.due = machine_->due(recovered);
-        }
-        if (checkpoints_) {
-            recovered.roots = checkpoints_->roots();
-        }
-        recovered.state_lost = state_lost_;
-        recovered.state_loss = state_loss_;
-        return std::move(recovered);
-    });
+    auto recovered = state_.machine ? replica::recover_with(state_, *log_) : replica::recover_without_state(*log_);
+    if (recovered && loss_) {
+        recovered->state_lost = loss_->why;
+        recovered->state_loss = loss_->kind;
+    }
+    return recovered;
 }
 
-std::unique_ptr<SimStore> SimReplica::new_state_store() {
-    auto store = std::make_unique<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random_.next(), 2));
-    store->set_faults(log_store_.faults());
-    return store;
+// ---- Generations of the state
+
+Result<std::shared_ptr<kvstore::Store>> SimReplica::open(std::uint64_t generation) {
+    LOYAL_ASSERT(generation == active_generation_ + 1, "recovery builds only the next generation");
+    if (!next_store_) {
+        next_store_ =
+            std::make_shared<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random_.next(), 2));
+        next_store_->set_faults(log_store_.faults());
+    }
+    return next_store_;
+}
+
+Result<void> SimReplica::remove(std::uint64_t generation) {
+    LOYAL_ASSERT(generation == active_generation_ + 1, "recovery never removes the active generation");
+    next_store_.reset();
+    return {};
+}
+
+// A crash or a failing disk can end the process here, after the log has recorded the new state's block.
+Result<void> SimReplica::activate(std::uint64_t generation) {
+    LOYAL_ASSERT(generation == active_generation_ + 1 && next_store_, "only a generation that was built is activated");
+    if (!alive_for_call() || (log_store_.faults().any() && random_.one_in(3))) {
+        return fail(Errc::io, "simulated disk: a rename failed");
+    }
+    active_generation_ = generation;
+    kv_store_ = std::move(next_store_);
+    return {};
+}
+
+Result<void> SimReplica::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
+    LOYAL_ASSERT(generation == active_generation_, "only the active generation is marked");
+    state_mark_ = loss;
+    return {};
+}
+
+void SimReplica::remove_obsolete(std::uint64_t active) {
+    LOYAL_ASSERT(active == active_generation_, "the mark stays until the next generation is active");
+    state_mark_.reset();
 }
 
 // ---- Errors
@@ -125,23 +136,21 @@ void SimReplica::state_failed(const char* what, const Error& error) {
     if (error.code != Errc::corrupted || !disk_may_fail()) {
         return disk_failed(what, error);
     }
-    if (state_lost_.empty()) {
+    if (!loss_) {
         lose_state({fmt::format("{}: {}", what, error.message)});
-        post([this, why = state_lost_] { node_->state_lost(why); });
+        post([this, why = loss_->why] { node_->state_lost(why); });
     }
 }
 
 void SimReplica::lose_state(consensus::StateLost loss) {
     context_.trace.text([&] { return fmt::format("  replica {} loses its state: {}", id_.value, loss.why); });
-    diverged_ = loss.kind == consensus::StateLoss::diverged;
-    if (loss.kind != consensus::StateLoss::fell_behind) {
-        state_mark_ = loss;
-    }
-    state_lost_ = std::move(loss.why);
-    state_loss_ = loss.kind;
+    recovery_->lose(loss.kind);
+    const Result<void> recorded = replica::StateRecovery::record_loss(*this, active_generation_, loss);
+    LOYAL_ASSERT(recorded.has_value(), "mark_lost does not fail");
+    loss_ = std::move(loss);
     frozen_.reset();
     ++generation_;
-    machine_.reset();
+    state_.machine.reset();
 }
 
 // What could not be made durable must not be relied on: the process ends (PROTOCOL.md D4), and what it had handed to
@@ -174,7 +183,7 @@ void SimReplica::end_process() {
     } else if (up()) {
         crash();
     } else {  // it did not even begin
-        machine_.reset();
+        state_.close();
         log_.reset();
         log_store_.crash(random_);
         kv_store_->crash(random_);
@@ -192,8 +201,9 @@ void SimReplica::write_back() {
 }
 
 void SimReplica::freeze() {
-    const bool at_checkpoint = machine_ && machine_->freeze_due();  // the log is cut only below what is durable
-    if (!machine_ || frozen_ || !machine_->freeze()) {
+    const bool at_checkpoint =
+        state_.machine && state_.machine->freeze_due();  // the log is cut only below what is durable
+    if (!state_.machine || frozen_ || !state_.machine->freeze()) {
         return;
     }
     const bool synced = context_.scenario.disk.write_back_synced || random_.one_in(8) || at_checkpoint;
@@ -208,22 +218,22 @@ void SimReplica::freeze() {
 
 // A generation ends at each checkpoint (S3). False: the disk is not ready for that, or the state is gone.
 bool SimReplica::freeze_if_due() {
-    if (!machine_ || !machine_->freeze_due()) {
+    if (!state_.machine || !state_.machine->freeze_due()) {
         return true;
     }
     if (frozen_) {
         write_frozen();
     }
     freeze();
-    return machine_ && !machine_->freeze_due();
+    return state_.machine && !state_.machine->freeze_due();
 }
 
 void SimReplica::write_frozen() {
-    if (!machine_ || !frozen_) {
+    if (!state_.machine || !frozen_) {
         return;
     }
     const kvstore::Durability durability = *frozen_;
-    const auto done = machine_->write_frozen(durability);
+    const auto done = state_.machine->write_frozen(durability);
     if (!done && done.error().code == Errc::disk_full && disk_may_fail()) {
         // Nothing of it was written: no more is taken in, and it is tried again until there is room.
         set_full(true);
@@ -238,7 +248,7 @@ void SimReplica::write_frozen() {
         return state_failed("state", done.error());
     }
     syncs_ += durability == kvstore::Durability::synced ? 1 : 0;
-    machine_->drop_frozen();
+    state_.machine->drop_frozen();
     frozen_.reset();
     set_full(false);
     release_log();

@@ -1,12 +1,11 @@
-// Checkpoints, state transfer and repair of a simulated replica, as loyald's background thread and executor do them.
+// The background work of a simulated replica: it schedules checkpoints and scrubs, and drives the production
+// StateRecovery, as StateKeeper does on loyald's background thread.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
 #include "base/limits.h"
-#include "kvstore/transfer/old_state.h"
-#include "kvstore/transfer/serve_state.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {
@@ -16,26 +15,41 @@ namespace {
 constexpr TimeUs background_us = 500;  // between two steps of low-priority work
 constexpr std::size_t records_a_step = 256;
 constexpr int fetch_steps_a_turn = 64;
+constexpr TimeUs recovery_poll_us = 10 * ms;
 
 }  // namespace
 
-kvstore::CheckpointOptions SimReplica::checkpoint_options() const {
-    return {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()};
+replica::StateOptions SimReplica::state_options() const {
+    return {context_.state_options,
+            {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()}};
+}
+
+void SimReplica::start_recovery() {
+    replica::RecoveryOptions options{state_options(), context_.membership.context, id_,
+                                     context_.membership.first_newcomer()};
+    // Shorter than loyald's, like all timers of a scenario.
+    options.peers.timeout_min_ms = 100;
+    options.peers.timeout_first_ms = 200;
+    options.peers.timeout_max_ms = 1'000;
+    options.peers.ask_again_ms = 200;
+    options.retry_ms = 50;
+    options.replay_witness = this;
+    replica::StateStorage& storage = *this;
+    replica::RecoveryListener& listener = *this;
+    recovery_.emplace(std::move(options), *log_, storage, listener);
+    adopt_state();
+    if (loss_) {
+        lose_state(*loss_);
+    }
+}
+
+void SimReplica::adopt_state() {
+    // The core has these roots in Recovered.
+    roots_told_ = state_.checkpoints ? state_.checkpoints->roots() : std::vector<kvstore::StateRoot>();
+    recovery_->adopt(state_.generation, std::move(state_.checkpoints));
 }
 
 // ---- Checkpoints
-
-Result<void> SimReplica::open_checkpoints() {
-    checkpoints_.reset();
-    roots_told_ = {};
-    if (context_.membership.checkpoint_interval == 0) {
-        return {};
-    }
-    return kvstore::Checkpoints::open(*kv_store_, checkpoint_options()).map([this](auto&& opened) {
-        checkpoints_ = std::forward<decltype(opened)>(opened);
-        roots_told_ = checkpoints_->roots();  // the core has them in Recovered
-    });
-}
 
 void SimReplica::background_soon() {
     if (!background_scheduled_) {
@@ -51,8 +65,8 @@ void SimReplica::background() {
         return after(paused_until_ - context_.scheduler.now(), [this] { background(); });
     }
     bool more = false;
-    if (checkpoints_ && state_lost_.empty()) {
-        const auto worked = checkpoints_->work(records_a_step);
+    if (kvstore::Checkpoints* checkpoints = recovery_->maintained()) {
+        const auto worked = checkpoints->work(records_a_step);
         if (!worked && worked.error().code == Errc::disk_full && disk_may_fail()) {
             after(context_.scenario.disk.write_back_us, [this] { background_soon(); });
         } else if (!worked) {
@@ -61,9 +75,8 @@ void SimReplica::background() {
             more = *worked;
             tell_roots();
         }
-    }
-    if (fetch_) {
-        more = step_fetch() || more;
+    } else {
+        more = step_recovery();
     }
     if (more) {
         background_soon();
@@ -71,7 +84,7 @@ void SimReplica::background() {
 }
 
 void SimReplica::tell_roots() {
-    const std::vector<kvstore::StateRoot> roots = checkpoints_->roots();
+    const std::vector<kvstore::StateRoot> roots = recovery_->maintained()->roots();
     for (const kvstore::StateRoot& root : roots) {
         if (std::find(roots_told_.begin(), roots_told_.end(), root) == roots_told_.end()) {
             context_.trace.event("root", id_.value, root.height.value, brief(root.root));
@@ -88,11 +101,12 @@ void SimReplica::scrub() {
     if (disk_touched_ && !paused()) {
         scrub_log();
     }
+    kvstore::Checkpoints* checkpoints = up() ? recovery_->maintained() : nullptr;
     // Where no disk ever failed, only a writer that is wrong could show, and what it wrote stays wrong.
     const bool is_due = disk_touched_ || ++scrubs_ % untouched_scrub_every == 0;
-    if (checkpoints_ && state_lost_.empty() && !paused() && is_due) {
+    if (checkpoints != nullptr && !paused() && is_due) {
         for (bool wrapped = false; !wrapped;) {
-            const auto step = checkpoints_->scrub(records_a_step);
+            const auto step = checkpoints->scrub(records_a_step);
             if (!step) {
                 return state_failed("scrub", step.error());
             }
@@ -127,8 +141,8 @@ void SimReplica::stable(const consensus::Stable& stable) {
         return;
     }
     context_.trace.event("stable", id_.value, stable.checkpoint.height.value);
-    if (checkpoints_ && state_lost_.empty()) {
-        checkpoints_->release_below(stable.checkpoint.height);
+    if (kvstore::Checkpoints* checkpoints = recovery_->maintained()) {
+        checkpoints->release_below(stable.checkpoint.height);
         background_soon();
     }
     log_release_.stable(stable.checkpoint.height);
@@ -146,8 +160,8 @@ std::string SimReplica::log_trouble() const {
 }
 
 void SimReplica::release_log() {
-    if (machine_) {
-        log_->release_below(log_release_.below(machine_->durable_height(), true, context_.scheduler.now_ms()));
+    if (state_.machine) {
+        log_->release_below(log_release_.below(state_.machine->durable_height(), true, context_.scheduler.now_ms()));
     }
 }
 
@@ -159,12 +173,9 @@ void SimReplica::serve_state(consensus::ReplicaId to, consensus::StateRequest re
     }
     log_release_.asked(to, request.checkpoint, context_.scheduler.now_ms());
     after(context_.scenario.execute_us, [this, to, request = std::move(request)] {
-        if (!checkpoints_ || diverged_) {
-            return post([this, to, request] { node_->state_served(to, kvstore::no_such_checkpoint(request)); });
-        }
-        kvstore::ServedPart part = kvstore::serve_state_part(*checkpoints_, request);
-        if (part.error) {
-            return state_failed("checkpoint", *part.error);
+        kvstore::ServedPart part = recovery_->serve(request);
+        if (part.error && (part.error->code == Errc::corrupted || !disk_may_fail())) {
+            state_failed("checkpoint", *part.error);
         }
         post([this, to, chunk = std::move(part.chunk)] { node_->state_served(to, chunk); });
     });
@@ -177,185 +188,98 @@ void SimReplica::fetch_state(const consensus::FetchState& target) {
         return;
     }
     context_.trace.event("fetch-state", id_.value, target.checkpoint.height.value);
-    if (fetch_ && target.checkpoint != target_->checkpoint) {
-        newer_ = target;
-        fetch_->want(target.checkpoint);
-        return background_soon();
-    }
-    if (!fetch_ && next_store_ && target_ && is_of_target(*next_store_).value_or(false)) {
-        return;  // about to be put in force; the core that comes with it asks again
-    }
-    target_ = target;
-    after(context_.scenario.execute_us, [this] { begin_fetch(); });
-}
-
-void SimReplica::begin_fetch() {
-    if (!target_ || fetch_) {
-        return;
-    }
-    if (newer_) {
-        target_ = std::exchange(newer_, std::nullopt);
-    }
-    if (target_->checkpoint.height.value == 0) {  // nothing was certified yet: all of it is executed again
-        next_store_ = new_state_store();
-        return install();
-    }
-    if (!next_store_) {
-        next_store_ = new_state_store();
-    } else if (is_of_target(*next_store_).value_or(false)) {
-        return install();
-    }
-    auto builder = kvstore::StateBuilder::begin(*next_store_, checkpoint_options(), target_->checkpoint);
-    if (!builder) {
-        return fetch_failed(builder.error());
-    }
-    builder_ = std::move(*builder);
-    kvstore::FetchOptions options;
-    options.self = id_;
-    options.replicas = context_.membership.first_newcomer();
-    options.salt = checkpoint_options().salt;
-    options.peers.timeout_min_ms = 100;
-    options.peers.timeout_first_ms = 200;
-    options.peers.timeout_max_ms = 1'000;
-    options.peers.ask_again_ms = 200;
-    local_ = std::make_unique<kvstore::OldState>(checkpoints_.get());
-    fetch_ = std::make_unique<kvstore::StateFetch>(options, target_->checkpoint, *builder_, *local_);
-    fetch_tick();
+    recovery_->fetch(target, context_.scheduler.now_ms());
     background_soon();
 }
 
-void SimReplica::fetch_tick() {
-    if (fetch_) {
-        fetch_->tick(context_.scheduler.now_ms());
-        background_soon();
-        after(10 * ms, [this] { fetch_tick(); });
-    }
-}
-
 void SimReplica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
-    if (fetch_) {
-        fetch_->on_chunk(from, chunk);
+    if (recovery_->lost()) {
+        recovery_->receive(from, chunk, context_.scheduler.now_ms());
         background_soon();
     }
 }
 
-bool SimReplica::step_fetch() {
-    bool more = true;
-    for (int i = 0; i < fetch_steps_a_turn && more; ++i) {
-        more = fetch_->work();
-    }
-    if (newer_ && fetch_->target() == newer_->checkpoint) {
-        target_ = std::exchange(newer_, std::nullopt);
-    }
-    for (auto& [to, request] : fetch_->take_requests()) {
-        sent(request, to.value);
-        context_.world.peer_send(id_, {to}, node_->frame_for(to, std::move(request)));
-    }
-    for (const kvstore::DroppedPeer& dropped : fetch_->take_dropped()) {
-        context_.trace.event("drop-peer", id_.value, dropped.peer.value);
-        context_.world.on_dropped(id_, dropped.peer, dropped.why);
-    }
-    if (fetch_->failed()) {
-        fetch_failed(*fetch_->failed());
+// Returns true if the next step is due now.
+bool SimReplica::step_recovery() {
+    int steps_left = fetch_steps_a_turn;
+    const auto delay = recovery_->step(context_.scheduler.now_ms(), [&steps_left] { return steps_left-- > 0; });
+    if (!delay) {
+        disk_failed("state transfer", delay.error());
         return false;
     }
-    if (fetch_->done()) {
-        fetch_.reset();
-        builder_.reset();
-        local_.reset();
-        const Result<bool> right = is_of_target(*next_store_);
-        if (!right) {
-            fetch_failed(right.error());
-        } else if (*right) {
-            install();
-        }
-        return false;
+    if (delay->value_or(0) > 0 && !std::exchange(recovery_step_scheduled_, true)) {
+        after(recovery_poll_us, [this] {
+            recovery_step_scheduled_ = false;
+            background_soon();
+        });
     }
-    return more;
+    return *delay == 0U;
 }
 
-// The state under the root holds the id of its block: a header of another block is a lie, and another one is waited
-// for. A state that cannot be opened says nothing of the header.
-Result<bool> SimReplica::is_of_target(SimStore& state) {
-    return kvstore::StateMachine::open(state, context_.state_options).map([this](const auto& machine) {
-        return machine->executed_block().height == target_->checkpoint.height &&
-               machine->executed_block().id == consensus::header_id(context_.membership.context, target_->block);
-    });
+void SimReplica::request_part(consensus::ReplicaId peer, consensus::StateRequest request) {
+    sent(request, peer.value);
+    context_.world.peer_send(id_, {peer}, node_->frame_for(peer, std::move(request)));
 }
 
-// What was built is not the target: from the beginning. Anything else is the disk's.
-void SimReplica::fetch_failed(Error error) {
-    context_.trace.text([&] { return fmt::format("  replica {}: state transfer: {}", id_.value, error.message); });
-    fetch_.reset();
-    builder_.reset();
-    local_.reset();
-    const bool of_the_store = error.code == Errc::io || error.code == Errc::disk_full;
-    if (error.code == Errc::conflict || (disk_touched_ && !of_the_store)) {  // as StateKeeper does
-        next_store_.reset();
-        return after(background_us, [this] { begin_fetch(); });
-    }
-    if (error.code == Errc::disk_full && disk_may_fail()) {
-        return after(50 * ms, [this] { begin_fetch(); });
-    }
-    disk_failed("state transfer", error);
+void SimReplica::peer_dropped(const kvstore::DroppedPeer& dropped) {
+    context_.trace.event("drop-peer", id_.value, dropped.peer.value);
+    context_.world.on_dropped(id_, dropped.peer, dropped.why);
 }
 
-// ---- Switching
+// On a healthy disk the only reason is a complete generation that was left behind.
+void SimReplica::retrying(const Error& error) {
+    log("state transfer: " + error.message);
+    if (error.code != Errc::conflict && !disk_may_fail()) {
+        disk_failed("state transfer", error);
+    }
+}
 
-// Within a step, when nothing is under way between node, log and executor.
-void SimReplica::install() {
+void SimReplica::progress(const std::string& line, bool /*is_warning*/) {
+    log(line);
+}
+
+// ---- Installing
+
+void SimReplica::rebuilt(replica::StateRebuilt state) {
+    rebuilt_ = std::move(state);
+    install_when_idle();
+}
+
+// Node::restart requires that the log and the executor owe the node no result.
+void SimReplica::install_when_idle() {
     post([this] {
-        const bool idle = unanswered_persists_ == 0 && undelivered_ == 0 && (!state_lost_.empty() || jobs_.empty());
-        if (!next_store_ || fetch_) {
-            return;  // another target came
+        if (unanswered_persists_ == 0 && undelivered_ == 0 && (loss_ || jobs_.empty())) {
+            install();
+        } else {
+            after(background_us, [this] { install_when_idle(); });
         }
-        if (!idle) {
-            return after(background_us, [this] { install(); });
-        }
-        switch_state();
     });
 }
 
-void SimReplica::switch_state() {
-    const consensus::FetchState target = *std::exchange(target_, {});
-    const consensus::Height height = target.checkpoint.height;
-    context_.trace.event("install", id_.value, height.value);
+void SimReplica::install() {
+    context_.trace.event("install", id_.value, rebuilt_->from.checkpoint.height.value);
     jobs_.clear();
     frozen_.reset();
     ++generation_;
-    machine_.reset();
-    checkpoints_.reset();
-    diverged_ = false;
-    const auto logged = log_->committed_block(height);
-    const bool installed = height.value > 0 && !(logged && *logged);
-    if (installed) {
-        consensus::Persist record;
-        record.records.emplace_back(consensus::InstalledRecord{target.block});
-        if (const auto done = log_->append({record}); !done) {
-            return disk_failed("log", done.error());
-        }
-        context_.world.on_durable(id_, {record});
-    }
-    kv_store_ = std::move(next_store_);
-    state_mark_.reset();
-    if (!open_state()) {
+    const auto recovered =
+        replica::StateRecovery::install(*std::exchange(rebuilt_, std::nullopt), state_, *log_, *this, this);
+    if (dying_) {
         return;
     }
-    auto recovered = recover_data();
-    auto evidence = log_->evidence();
+    const auto evidence = log_->evidence();
     if (!recovered || !evidence) {
-        return disk_failed("cannot recover", recovered ? evidence.error() : recovered.error());
+        return disk_failed("cannot install a state", recovered ? evidence.error() : recovered.error());
     }
-    if (installed) {
-        recovered->installed = target.block;
-    }
+    loss_.reset();
+    adopt_state();
+    background_soon();
     context_.world.on_installed(id_, *recovered);
     node_->restart(*recovered, *evidence);
 }
 
 // What the core found out by itself: that its state is not the certified one, or that it fell behind.
 void SimReplica::watch_state(const consensus::Stance& status) {
-    if (!status.state_lost.empty() && state_lost_.empty()) {
+    if (!status.state_lost.empty() && !loss_) {
         lose_state({status.state_lost, status.state_loss});
     }
     if (log_->wants_append() && to_sync_.empty() && syncing_.empty() && !append_scheduled_) {

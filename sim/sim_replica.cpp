@@ -23,7 +23,7 @@ SimReplica::SimReplica(ReplicaId id, const ReplicaContext& context, const SimSig
       random_(random),
       clock_(context.scenario.clocks.at(id.value).offset_ms, context.scenario.clocks.at(id.value).drift_ppm),
       log_store_(kvstore::ConsensusLog::log_tables().size(), Random(random.next(), 1)),
-      kv_store_(std::make_unique<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random.next(), 2))) {}
+      kv_store_(std::make_shared<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random.next(), 2))) {}
 
 SimReplica::~SimReplica() = default;
 
@@ -44,6 +44,7 @@ void SimReplica::start() {
     if (context_.membership.founders) {
         id_ = replica::place_in(context_.membership, signer_.public_key(), recovered->voting);
     }
+    start_recovery();
     context_.trace.event("start", id_.value, executed().value, recovered->voting.promised.value);
     context_.world.on_recovered(id_, *recovered);
     std::unique_ptr<faults::FaultModel> fault = make_fault();
@@ -92,19 +93,15 @@ void SimReplica::crash() {
     ++incarnation_;
     signatures_before_ = signatures();
     node_.reset();
-    fetch_.reset();
-    builder_.reset();
-    local_.reset();
-    target_.reset();
-    newer_.reset();
+    rebuilt_.reset();
+    recovery_.reset();
     log_release_ = {};
     frozen_.reset();
-    state_lost_.clear();
-    checkpoints_.reset();
-    machine_.reset();
+    loss_.reset();
+    state_.close();
     log_.reset();
     unanswered_persists_ = undelivered_ = 0;
-    background_scheduled_ = append_scheduled_ = log_damage_told_ = diverged_ = false;
+    background_scheduled_ = append_scheduled_ = log_damage_told_ = recovery_step_scheduled_ = false;
     inbox_.clear();
     jobs_.clear();
     to_sync_.clear();
@@ -119,6 +116,9 @@ void SimReplica::crash() {
     }
     failed_sync_.clear();
     kv_store_->crash(random_);
+    if (next_store_) {
+        next_store_->crash(random_);
+    }
     context_.trace.event("crash", id_.value);
     context_.world.on_crashed(id_);
     if (std::exchange(ended_itself_, false)) {
@@ -198,16 +198,18 @@ std::uint64_t SimReplica::signatures() const {
 }
 
 crypto::Digest SimReplica::digest() const {
-    const auto digests = machine_ ? machine_->recent_digests() : decltype(machine_->recent_digests())();
+    const auto digests =
+        state_.machine ? state_.machine->recent_digests() : decltype(state_.machine->recent_digests())();
     return digests.empty() ? crypto::Digest() : digests.back().second;
 }
 
 // Asked at every poll, so what was found is kept until something changed.
 bool SimReplica::holds(const ReferenceModel& model) const {
-    if (!machine_ || machine_->revision() != model.revision()) {
+    if (!state_.machine || state_.machine->revision() != model.revision()) {
         return false;
     }
-    const Looked now{machine_->revision().value, machine_->executed().value, kv_store_->changes(), generation_};
+    const Looked now{state_.machine->revision().value, state_.machine->executed().value, kv_store_->changes(),
+                     generation_};
     if (looked_ != now) {
         looked_ = now;
         held_ = holds_all(model);
@@ -218,14 +220,14 @@ bool SimReplica::holds(const ReferenceModel& model) const {
 bool SimReplica::holds_all(const ReferenceModel& model) const {
     kvstore::Range everything;
     everything.end = Bytes();
-    const auto answer = machine_->read(everything);
+    const auto answer = state_.machine->read(everything);
     return answer && answer->result == kvstore::encode_query_answer(
                                            {kvstore::Status::ok,
                                             kvstore::encode_range_result(model.read(everything, model.revision()))});
 }
 
 consensus::Height SimReplica::executed() const {
-    return machine_ ? machine_->executed() : consensus::Height();
+    return state_.machine ? state_.machine->executed() : consensus::Height();
 }
 
 // ---- Its clock
@@ -539,10 +541,10 @@ void SimReplica::execute(consensus::BlockPtr block) {
         return;
     }
     submit([this, block = std::move(block), wanted = node_->watches().wanted()] {
-        if (!machine_) {
+        if (!state_.machine) {
             return;
         }
-        auto result = machine_->execute(*block);
+        auto result = state_.machine->execute(*block);
         if (!result) {
             return state_failed("execute", result.error());
         }
@@ -563,10 +565,10 @@ void SimReplica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelo
         return;
     }
     submit([this, link, envelope = std::move(envelope)] {
-        if (!machine_) {
+        if (!state_.machine) {
             return;
         }
-        auto result = machine_->admit(*envelope);
+        auto result = state_.machine->admit(*envelope);
         if (!result) {
             return state_failed("admit", result.error());
         }
@@ -579,14 +581,14 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
         return;
     }
     submit([this, link, request = std::move(request), lock] {
-        if (!machine_) {
+        if (!state_.machine) {
             return;
         }
         const auto client = links_.find(link);
         if (client == links_.end()) {
             return;  // closed meanwhile
         }
-        Result<kvstore::ReadAnswer> answer = machine_->read(client->second, request.query);
+        Result<kvstore::ReadAnswer> answer = state_.machine->read(client->second, request.query);
         if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument) {
             return state_failed("read", answer.error());
         }
@@ -600,17 +602,18 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
         return;
     }
     submit([this, link, ticket, query = std::move(query)] {
-        if (!machine_) {
+        if (!state_.machine) {
             return;
         }
         const auto client = links_.find(link);
-        const bool allowed = client != links_.end() && machine_->may_ask(client->second, kvstore::range_of(query));
+        const bool allowed =
+            client != links_.end() && state_.machine->may_ask(client->second, kvstore::range_of(query));
         Result<kvstore::ChangePage> page =
-            allowed ? machine_->changes(query) : fail(Errc::permission, "no right to read");
+            allowed ? state_.machine->changes(query) : fail(Errc::permission, "no right to read");
         if (!page && page.error().code != Errc::permission) {
             return state_failed("changes", page.error());
         }
-        deliver([this, ticket, page = std::move(page), revision = machine_->revision()] {
+        deliver([this, ticket, page = std::move(page), revision = state_.machine->revision()] {
             node_->changes_read(ticket, page, revision);
         });
     });

@@ -1,7 +1,7 @@
-// SimReplica: one replica process of a run: the production Node, ConsensusLog and StateMachine over a simulated disk,
-// clock and event loop. It does what loyald's threads do, as events: inputs collect in an inbox and are handled in
-// batches; one sync at a time writes every Persist that waits; one executor answers execute, admit and read in order;
-// the overlay is written back in the background. A crash forgets everything but what the disk holds.
+// SimReplica: one replica process of a run: the production Node, ConsensusLog, StateMachine and StateRecovery over a
+// simulated disk, clock and event loop. It does what loyald's threads do, as events: inputs collect in an inbox and are
+// handled in batches; one sync at a time writes every Persist that waits; one executor answers execute, admit and read
+// in order; the overlay is written back in the background. A crash forgets everything but what the disk holds.
 #pragma once
 
 #include <array>
@@ -12,14 +12,12 @@
 #include <optional>
 #include <string>
 
-#include "kvstore/checkpoint/checkpoints.h"
-#include "kvstore/checkpoint/state_builder.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/transfer/log_release.h"
-#include "kvstore/transfer/state_fetch.h"
 #include "replica/node/node.h"
 #include "replica/node/slewed_clock.h"
+#include "replica/node/state_recovery.h"
 #include "sim/checkers/reference_model.h"
 #include "sim/clock.h"
 #include "sim/scenario.h"
@@ -73,7 +71,10 @@ struct ReplicaContext {  // all outlive the replica
     }
 };
 
-class SimReplica final : private replica::NodePort {
+class SimReplica final : private replica::NodePort,
+                         private replica::StateStorage,
+                         private replica::RecoveryListener,
+                         private replica::ExecutionWitness {
  public:
     SimReplica(consensus::ReplicaId id, const ReplicaContext& context, const SimSigner& signer, Random random);
     ~SimReplica() override;
@@ -165,6 +166,25 @@ class SimReplica final : private replica::NodePort {
     void accuse(const consensus::Accuse& evidence) override;
     void log(const std::string& text) override;
 
+    // StateStorage (sim_disk.cpp)
+    Result<std::shared_ptr<kvstore::Store>> open(std::uint64_t generation) override;
+    Result<void> remove(std::uint64_t generation) override;
+    Result<void> activate(std::uint64_t generation) override;
+    Result<void> mark_lost(std::uint64_t generation, const consensus::StateLost& loss) override;
+    void remove_obsolete(std::uint64_t active) override;
+
+    // RecoveryListener (sim_recovery.cpp)
+    void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override;
+    void peer_dropped(const kvstore::DroppedPeer& dropped) override;
+    void retrying(const Error& error) override;
+    void rebuilt(replica::StateRebuilt state) override;
+    void progress(const std::string& line, bool is_warning) override;
+
+    // ExecutionWitness: the checkers also see blocks that are replayed from the log.
+    void begins_at(const kvstore::StateMachine& /*machine*/) override {}
+    [[nodiscard]] bool wants_changes() const override { return true; }
+    void executed(const consensus::Block& block, const kvstore::ExecutedBlock& result) override;
+
     // False when the process died before this call (crash_midway).
     [[nodiscard]] bool alive_for_call();
     void after(TimeUs delay, Job job);  // dropped when the process has died meanwhile
@@ -202,7 +222,6 @@ class SimReplica final : private replica::NodePort {
     [[nodiscard]] bool open_data();
     [[nodiscard]] bool open_log(bool lost);
     [[nodiscard]] Result<consensus::Recovered> recover_data();
-    [[nodiscard]] Result<void> execute_again();
     // What an error of a store means: the state is damaged, or the process ends. Of its own disk, or a violation.
     void state_failed(const char* what, const Error& error);
     void disk_failed(const char* what, const Error& error);
@@ -212,23 +231,19 @@ class SimReplica final : private replica::NodePort {
     [[nodiscard]] bool open_state();
     void lose_state(consensus::StateLost loss);
     void release_log();
-    [[nodiscard]] std::unique_ptr<SimStore> new_state_store();
 
     // ---- sim_recovery.cpp
-    [[nodiscard]] kvstore::CheckpointOptions checkpoint_options() const;
-    [[nodiscard]] Result<void> open_checkpoints();
+    [[nodiscard]] replica::StateOptions state_options() const;
+    void start_recovery();
+    void adopt_state();
     void background_soon();
     void background();
     void tell_roots();
     void scrub();
     void scrub_log();
-    void begin_fetch();
-    void fetch_tick();
-    [[nodiscard]] bool step_fetch();
-    void fetch_failed(Error error);
+    [[nodiscard]] bool step_recovery();
+    void install_when_idle();
     void install();
-    void switch_state();
-    [[nodiscard]] Result<bool> is_of_target(SimStore& state);
     void watch_state(const consensus::Stance& status);
     void append_nothing();
     [[nodiscard]] bool holds_all(const ReferenceModel& model) const;
@@ -236,8 +251,9 @@ class SimReplica final : private replica::NodePort {
     // The disk.
     crypto::Digest folder_;
     SimStore log_store_;
-    std::unique_ptr<SimStore> kv_store_;    // of the generation in force
-    std::unique_ptr<SimStore> next_store_;  // the next one, under construction
+    std::uint64_t active_generation_ = replica::first_generation;
+    std::shared_ptr<SimStore> kv_store_;    // of the generation in force
+    std::shared_ptr<SimStore> next_store_;  // the next one, under construction
     bool folder_gone_ = false;              // made anew by who starts the process, never as new (A1)
     std::optional<SimStore::Image> log_image_, kv_image_;
     std::optional<consensus::StateLost> state_mark_, image_mark_;  // why the state must not be used, as the folder says
@@ -249,19 +265,15 @@ class SimReplica final : private replica::NodePort {
 
     // The process; gone after a crash.
     std::unique_ptr<kvstore::ConsensusLog> log_;
-    std::unique_ptr<kvstore::StateMachine> machine_;  // none: the state is damaged
-    std::unique_ptr<kvstore::Checkpoints> checkpoints_;
-    std::optional<kvstore::Durability> frozen_;  // how the generation that is with the writer is written
+    replica::OpenState state_;  // without a machine while the state is lost; `recovery_` takes its checkpoints
+    std::optional<replica::StateRecovery> recovery_;
+    std::optional<replica::StateRebuilt> rebuilt_;  // waits until the log and the executor are idle
+    std::optional<kvstore::Durability> frozen_;     // how the generation that is with the writer is written
     std::uint64_t generation_ = 0;
     std::vector<kvstore::StateRoot> roots_told_;
-    std::string state_lost_;  // why neither is used any more; empty: they are
-    consensus::StateLoss state_loss_ = consensus::StateLoss::damaged;
+    std::optional<consensus::StateLost> loss_;
     kvstore::LogRelease log_release_;
-    std::optional<consensus::FetchState> target_, newer_;  // newer_: that the fetcher was told of
-    std::unique_ptr<kvstore::StateBuilder> builder_;
-    std::unique_ptr<kvstore::StateFetch> fetch_;
-    std::unique_ptr<kvstore::LocalState> local_;
-    bool diverged_ = false;  // why it was lost: what is there is of no use to others
+    bool recovery_step_scheduled_ = false;
     bool append_scheduled_ = false;
     bool log_damage_told_ = false;
     std::unique_ptr<replica::Node> node_;

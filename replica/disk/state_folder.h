@@ -6,36 +6,19 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "base/result.h"
 #include "config/cluster.h"
-#include "kvstore/checkpoint/checkpoints.h"
-#include "kvstore/log/consensus_log.h"
-#include "kvstore/state/state_machine.h"
-#include "kvstore/store/store.h"
-#include "replica/disk/execution_witness.h"
 #include "replica/disk/faulty_store.h"
+#include "replica/node/state_recovery.h"
 
 namespace loyal::replica {
 
-inline constexpr std::uint64_t first_generation = 1;
-
-// A generation that is open. Without a machine the state in it cannot be executed or read, but may be of use to a
-// transfer; without a store not even that.
-struct OpenState {
-    std::uint64_t generation = first_generation;
-    std::unique_ptr<kvstore::Store> store;
-    std::unique_ptr<kvstore::StateMachine> machine;
-    std::unique_ptr<kvstore::Checkpoints> checkpoints;
-};
-
 // How states of this cluster are opened.
-struct StateSetup {
+struct StateSetup : StateOptions {
     std::filesystem::path data;
-    kvstore::StateMachineOptions machine;
-    kvstore::CheckpointOptions checkpoints;
     std::shared_ptr<DiskFaults> faults;  // null unless the cluster allows experiments
-    crypto::Digest genesis_state = {};   // root of the state at height 0; zero: empty
 };
 [[nodiscard]] StateSetup state_setup(const config::Cluster& cluster, const std::filesystem::path& data,
                                      std::shared_ptr<DiskFaults> faults);
@@ -61,17 +44,20 @@ void remove_other_generations(const std::filesystem::path& data, std::uint64_t i
 
 [[nodiscard]] Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup,
                                                                       std::uint64_t generation);
-// Machine and checkpoints of `state.store`. Errc::unavailable: it is under construction; corrupted: it is damaged.
-[[nodiscard]] Result<void> open_machine(const StateSetup& setup, OpenState& state);
-// Executes what the log holds above the machine's state again, one block at a time, at most `blocks_max`, and writes
-// generations as it goes. Gives how many blocks there were. `witness` may be null.
-[[nodiscard]] Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
-                                                  ExecutionWitness* witness,
-                                                  std::uint64_t blocks_max = ~std::uint64_t{0});
-// What a core begins with, for a machine that is whole (Recovered).
-[[nodiscard]] Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore::ConsensusLog& log);
 
-// The same when the state is lost: the log alone.
-[[nodiscard]] Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log);
+// The functions above, as StateRecovery uses them.
+class StateFolder final : public StateStorage {
+ public:
+    explicit StateFolder(StateSetup setup) : setup_(std::move(setup)) {}
+
+    [[nodiscard]] Result<std::shared_ptr<kvstore::Store>> open(std::uint64_t generation) override;
+    [[nodiscard]] Result<void> remove(std::uint64_t generation) override;
+    [[nodiscard]] Result<void> activate(std::uint64_t generation) override;
+    [[nodiscard]] Result<void> mark_lost(std::uint64_t generation, const consensus::StateLost& loss) override;
+    void remove_obsolete(std::uint64_t active) override;
+
+ private:
+    StateSetup setup_;
+};
 
 }  // namespace loyal::replica

@@ -317,7 +317,7 @@ bool AuditLog::wants_changes() const {
     return execution_->has_prefixes;
 }
 
-void AuditLog::executed(const kvstore::ExecutedBlock& block) {
+void AuditLog::executed(const consensus::Block& /*ordered*/, const kvstore::ExecutedBlock& block) {
     const Execution::Prefixes prefixes = wants_changes() ? execution_->prefixes_now() : nullptr;
     static const std::vector<std::string> none;
     std::optional<AuditedBlock> entries = audited(block, execution_->rules, prefixes ? *prefixes : none);

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "crypto/link.h"
-#include "replica/disk/execution_witness.h"
+#include "replica/node/execution_witness.h"
 #include "replica/operations/operations_report.h"
 
 namespace loyal::replica {
@@ -30,7 +30,7 @@ class AuditLog final : public ExecutionWitness {
 
     void begins_at(const kvstore::StateMachine& machine) override;
     [[nodiscard]] bool wants_changes() const override;
-    void executed(const kvstore::ExecutedBlock& block) override;
+    void executed(const consensus::Block& /*ordered*/, const kvstore::ExecutedBlock& block) override;
 
     // ---- What only this replica sees.
     struct Caller {

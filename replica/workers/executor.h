@@ -14,7 +14,7 @@
 #include "crypto/verified.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
-#include "replica/disk/execution_witness.h"
+#include "replica/node/execution_witness.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/durations.h"
 #include "replica/workers/inbox.h"

@@ -1,7 +1,6 @@
-// StateKeeper: what the background thread does with the state: takes checkpoints, serves their parts to others, scrubs,
-// and, when the state is lost, builds the next generation from a certified checkpoint: from the old one as far as its
-// records are right, from the peers otherwise (PROTOCOL.md §13 S2 to S6). Every call is one bounded step but for the
-// one of a transfer that puts the whole state in its place.
+// StateKeeper: the background thread's work on the state. It takes checkpoints, serves their parts to peers and
+// clients, scrubs, and drives StateRecovery when the state is lost (PROTOCOL.md §13 S2 to S6). Every call is one
+// bounded step, except the step of a transfer that merges the fetched records.
 //
 // Threads: all calls from one thread, but for status() and works(). It reads the state that it was told to keep while
 // others read and write it; what it builds is its own until it is handed over (StateRebuilt).
@@ -9,7 +8,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -22,8 +20,8 @@
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/log/consensus_log.h"
-#include "kvstore/transfer/state_fetch.h"
 #include "replica/disk/state_folder.h"
+#include "replica/node/state_recovery.h"
 #include "replica/workers/scrub_pace.h"
 
 namespace loyal::replica {
@@ -56,24 +54,10 @@ struct AnswerClient {
                  SnapshotNews>
         answer;
 };
-// A whole state, with the blocks above its checkpoint that the own log holds executed again. The keeper has let go of
-// the old one.
-struct StateRebuilt {
-    OpenState state;
-    consensus::FetchState from;
-};
 using KeeperEvent = std::variant<CheckpointTaken, StateDamaged, AskPeer, AnswerPeer, AnswerClient, StateRebuilt>;
 
-enum class TransferPhase : std::uint8_t { none, fetching, opening, executing, waiting, handed_over };
-
-// For status and metrics; monotone but for what its name says.
-struct KeeperStatus {
-    bool transferring = false;
-    consensus::Height target;         // of the transfer under way
-    kvstore::FetchProgress progress;  // of it, or of the last one
-    TransferPhase phase = TransferPhase::none;
-    std::uint64_t transfers = 0;
-    std::uint64_t peers_dropped = 0;
+// For status and metrics.
+struct KeeperStatus : TransferStatus {
     std::uint64_t records_scrubbed = 0, scrubs = 0;  // scrubs: rounds through all of it
     std::uint64_t damaged = 0;                       // times that the state was found damaged
     std::uint64_t parts_served = 0;
@@ -85,18 +69,17 @@ struct KeeperOptions {
     consensus::ReplicaId self;
     std::size_t replicas = 0;
     consensus::ClusterContext context;
-    crypto::Digest genesis_state;  // root at height 0; zero: empty
     consensus::Quorum quorum;
     kvstore::FetchPeers::IsLinked is_linked = {};   // called by the background's thread
     std::vector<std::size_t> earlier_quorums = {};  // q, by epoch
 };
 
-class StateKeeper {
+class StateKeeper final : private RecoveryListener {
  public:
     using Clock = std::chrono::steady_clock;
     // `log` outlives it. `tell` is called on the keeper's thread.
     StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log, std::function<void(KeeperEvent)> tell);
-    ~StateKeeper();
+    ~StateKeeper() override;
 
     // The state in force from now on; `checkpoints` may be null when it is lost.
     void keep(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints);
@@ -124,45 +107,31 @@ class StateKeeper {
     [[nodiscard]] const std::atomic<bool>& works() const { return works_; }
 
  private:
-    using Phase = TransferPhase;
+    // RecoveryListener
+    void request_part(consensus::ReplicaId peer, consensus::StateRequest request) override;
+    void peer_dropped(const kvstore::DroppedPeer& dropped) override;
+    void retrying(const Error& error) override;
+    void rebuilt(StateRebuilt state) override;
+    void progress(const std::string& line, bool is_warning) override;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
     [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof() const;
     [[nodiscard]] Result<kvstore::StateProof> proof_of(ByteView key);
-    void begin_fetching();
-    void begin_again_later(const std::string& why);
-    [[nodiscard]] Clock::time_point fetch_step(Clock::time_point now);
-    void open_rebuilt();
-    void execute_step();
-    void hand_over();
+    [[nodiscard]] Clock::time_point recover(Clock::time_point now);
     [[nodiscard]] Clock::time_point take_and_scrub(Clock::time_point now);
     [[nodiscard]] ScrubPace::Step scrub();
     void damaged(const std::string& why);
     void note_progress();
-    [[nodiscard]] kvstore::StateRoot root_of(const consensus::FetchState& target) const;
-    void follow_target();
 
     KeeperOptions options_;
     const kvstore::ConsensusLog& log_;
     std::function<void(KeeperEvent)> tell_;
 
-    std::uint64_t generation_ = first_generation;
-    std::unique_ptr<kvstore::Checkpoints> checkpoints_;
-    bool lost_ = false;
-    bool diverged_ = false;
+    StateFolder folder_;
+    StateRecovery recovery_;
     bool damage_told_ = false;
     consensus::Height told_;  // highest checkpoint that was reported
     ScrubPace scrub_pace_;
-
-    std::optional<consensus::FetchState> target_;
-    std::optional<consensus::FetchState> newer_;  // that the fetcher was told of
-    Phase phase_ = Phase::none;
-    Clock::time_point again_at_;
-    OpenState next_;
-    std::unique_ptr<kvstore::StateBuilder> builder_;
-    std::unique_ptr<kvstore::LocalState> old_;
-    std::unique_ptr<kvstore::StateFetch> fetch_;
-    bool stale_told_ = false;
 
     mutable std::mutex mutex_;
     KeeperStatus status_;

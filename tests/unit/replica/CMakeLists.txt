@@ -7,6 +7,10 @@ loyal_test(node_test
             ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
     LINK loyal_node rapidcheck rapidcheck_gtest
     LABELS unit)
+loyal_test(state_recovery_test
+    SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
+    LINK loyal_node
+    LABELS unit memory)
 # loyald's parts: sockets on 127.0.0.1, threads, folders.
 loyal_test(replica_test
     SOURCES clock_test.cpp health_test.cpp disk/data_folder_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp report_test.cpp links/transport_test.cpp

@@ -13,7 +13,7 @@ class ExecutionWitness {
     // The next block is the one above this state, whatever was told before.
     virtual void begins_at(const kvstore::StateMachine& machine) = 0;
     [[nodiscard]] virtual bool wants_changes() const = 0;
-    virtual void executed(const kvstore::ExecutedBlock& block) = 0;
+    virtual void executed(const consensus::Block& block, const kvstore::ExecutedBlock& result) = 0;
 };
 
 // `witness` may be null.
@@ -24,7 +24,7 @@ class ExecutionWitness {
     const bool is_listed = witness != nullptr && witness->wants_changes();
     Result<kvstore::ExecutedBlock> executed = machine.execute(block, is_listed ? kvstore::Changes::listed : changes);
     if (executed && witness != nullptr) {
-        witness->executed(*executed);
+        witness->executed(block, *executed);
     }
     return executed;
 }

@@ -1,0 +1,102 @@
+#include "replica/node/open_state.h"
+
+#include <utility>
+
+namespace loyal::replica {
+namespace {
+
+// A generation of the overlay is written when it is so large, as the executor does.
+constexpr std::size_t replay_freeze_bytes = std::size_t{8} << 20;
+
+Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability durability) {
+    if (!machine.freeze()) {
+        return {};
+    }
+    return machine.write_frozen(durability).map([&] { machine.drop_frozen(); });
+}
+
+}  // namespace
+
+Result<void> open_machine(const StateOptions& options, OpenState& state) {
+    auto machine = TRY(kvstore::StateMachine::open(*state.store, options.machine));
+    if (options.checkpoints.grid.any()) {
+        auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, options.checkpoints));
+        // While the state at height 0 is still kept.
+        const auto genesis = checkpoints->subtree(consensus::Height(0), 0);
+        if (genesis && kvstore::node_digest(*genesis) != options.genesis_state) {
+            return fail(Errc::corrupted, "it begins with another state than genesis_state in cluster.toml says");
+        }
+        state.checkpoints = std::move(checkpoints);
+    }
+    state.machine = std::move(machine);
+    return {};
+}
+
+Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
+                                    ExecutionWitness* witness, std::uint64_t blocks_max) {
+    if (witness != nullptr) {
+        witness->begins_at(machine);
+    }
+    std::uint64_t blocks = 0;
+    for (; blocks < blocks_max; ++blocks) {
+        const auto block = log.committed_block(machine.executed().next());
+        if (!block || !*block) {
+            break;  // from here on the peers have it: damage of the log is not damage of the state
+        }
+        const auto executed = execute_before(witness, machine, ***block, kvstore::Changes::left_out);
+        if (!executed) {
+            return tl::unexpected(executed.error());
+        }
+        if (machine.freeze_due() || machine.overlay_bytes() >= replay_freeze_bytes) {
+            const auto durability = machine.freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
+            TRY(write_frozen(machine, durability));
+        }
+    }
+    return write_frozen(machine, kvstore::Durability::lazy).map([blocks] { return blocks; });
+}
+
+Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log) {
+    // As if all that is committed were executed, so that no more of the log is read than a core needs.
+    consensus::BlockRef head;
+    if (const auto block = log.committed_block(log.committed()); block && *block) {
+        head = (**block)->ref();
+    }
+    auto recovered = log.recover(head);
+    if (!recovered) {
+        return recovered;
+    }
+    auto proof = log.checkpoint_proof(log.newest_checkpoint());
+    if (proof && *proof) {
+        recovered->stable = std::move(**proof);
+    }
+    return recovered;
+}
+
+Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore::ConsensusLog& log) {
+    auto recovered = log.recover(state.machine->executed_block());
+    if (!recovered) {
+        return recovered;
+    }
+    recovered->executed_digests = state.machine->recent_digests();
+    recovered->executed_hlc = state.machine->hlc();
+    recovered->governance = state.machine->governance();
+    recovered->due = state.machine->due(*recovered);
+    if (state.checkpoints) {
+        recovered->roots = state.checkpoints->roots();
+    }
+    auto proof = log.checkpoint_proof(log.newest_checkpoint());
+    if (proof && *proof) {
+        recovered->stable = std::move(**proof);
+    }
+    // The state came as such, and nothing was executed since: the log has no block of this height.
+    const consensus::BlockRef executed = state.machine->executed_block();
+    if (recovered->stable && recovered->stable->block.height == executed.height) {
+        const auto block = log.block(executed.id);
+        if (block && !*block) {
+            recovered->installed = recovered->stable->block;
+        }
+    }
+    return recovered;
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,317 @@
+#include "replica/node/state_recovery.h"
+
+#include <utility>
+
+#include "kvstore/transfer/old_state.h"
+
+namespace loyal::replica {
+namespace {
+
+constexpr std::uint64_t replayed_blocks_per_step = 64;
+constexpr std::uint64_t fetch_poll_ms = 5;
+// With a million records that is 500 of them, two requests' worth.
+constexpr std::size_t fetched_buckets_per_request = 32;
+
+auto explained_as(const char* what) {
+    return [what](const Error& error) { return Error{error.code, std::string(what) + ": " + error.message}; };
+}
+
+}  // namespace
+
+StateRecovery::StateRecovery(RecoveryOptions options, const kvstore::ConsensusLog& log, StateStorage& storage,
+                             RecoveryListener& listener)
+    : options_(std::move(options)), log_(log), storage_(storage), listener_(listener) {}
+
+// ---- The active state
+
+void StateRecovery::adopt(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints) {
+    generation_ = generation;
+    checkpoints_ = std::move(checkpoints);
+    lost_ = diverged_ = false;
+    target_.reset();
+    newer_.reset();
+    status_.phase = TransferPhase::none;
+}
+
+void StateRecovery::lose(consensus::StateLoss kind) {
+    lost_ = true;
+    diverged_ = diverged_ || kind == consensus::StateLoss::diverged;
+}
+
+kvstore::ServedPart StateRecovery::serve(const consensus::StateRequest& request) const {
+    return servable() != nullptr ? kvstore::serve_state_part(*servable(), request)
+                                 : kvstore::ServedPart{kvstore::no_such_checkpoint(request), std::nullopt};
+}
+
+// ---- The transfer
+
+void StateRecovery::fetch(const consensus::FetchState& target, std::uint64_t now_ms) {
+    now_ms_ = now_ms;
+    lost_ = true;
+    const bool same = target_ && target_->checkpoint == target.checkpoint;  // perhaps with another header
+    switch (status_.phase) {
+        case TransferPhase::none:
+            target_ = target;
+            begin();
+            break;
+        case TransferPhase::fetching:
+        case TransferPhase::opening:
+            (same ? target_ : newer_) = target;
+            if (!same && fetch_) {
+                fetch_->want(root_of(target));
+            }
+            break;
+        case TransferPhase::waiting:
+            target_ = target;
+            newer_.reset();
+            if (!same) {
+                begin();
+            } else if (next_.machine) {
+                status_.phase = TransferPhase::opening;
+            }
+            break;
+        case TransferPhase::executing:  // the header has been checked, and must not change
+            if (!same) {
+                newer_ = target;
+            }
+            break;
+        case TransferPhase::handed_over: break;  // the core that starts on the new state asks again
+    }
+}
+
+void StateRecovery::receive(consensus::ReplicaId from, const consensus::StateChunk& chunk, std::uint64_t now_ms) {
+    if (fetch_) {
+        fetch_->tick(now_ms);
+        fetch_->on_chunk(from, chunk);
+    }
+}
+
+Result<StateRecovery::Delay> StateRecovery::step(std::uint64_t now_ms, const std::function<bool()>& has_time) {
+    now_ms_ = now_ms;
+    switch (status_.phase) {
+        case TransferPhase::none:
+        case TransferPhase::handed_over: return Delay();
+        case TransferPhase::fetching: return fetch_step(has_time);
+        case TransferPhase::opening: check_header(); break;
+        case TransferPhase::executing: TRY(replay_step()); break;
+        case TransferPhase::waiting:
+            if (!retry_at_ms_ || now_ms < *retry_at_ms_) {
+                return retry_at_ms_ ? Delay(*retry_at_ms_ - now_ms) : Delay();
+            }
+            begin();
+            break;
+    }
+    return Delay(0);
+}
+
+TransferStatus StateRecovery::status() const {
+    TransferStatus now = status_;
+    now.transferring = target_.has_value();
+    now.target = target_ ? target_->checkpoint.height : consensus::Height(0);
+    if (fetch_) {
+        now.progress = fetch_->progress();
+    }
+    return now;
+}
+
+kvstore::StateRoot StateRecovery::root_of(const consensus::FetchState& target) const {
+    return target.checkpoint.height.value == 0 ? kvstore::StateRoot{consensus::Height(0), options_.state.genesis_state}
+                                               : target.checkpoint;
+}
+
+void StateRecovery::begin() {
+    if (newer_) {
+        target_ = std::exchange(newer_, std::nullopt);
+    }
+    close_next();
+    next_.generation = generation_ + 1;
+    const kvstore::StateRoot wanted = root_of(*target_);
+    report("transfer_begin", " generation=" + std::to_string(next_.generation));
+    const bool empty = wanted.root.is_zero();  // nothing to fetch: the whole log is replayed
+    if (empty) {
+        if (const auto removed = storage_.remove(next_.generation); !removed) {
+            return retry_later(removed.error(), Leftover::keep);
+        }
+    }
+    auto store = storage_.open(next_.generation);
+    if (!store) {
+        return retry_later(store.error(), store.error().code == Errc::corrupted ? Leftover::remove : Leftover::keep);
+    }
+    next_.store = std::move(*store);
+    if (empty) {
+        status_.phase = TransferPhase::opening;
+        return;
+    }
+    auto builder = kvstore::StateBuilder::begin(*next_.store, options_.state.checkpoints, wanted);
+    if (!builder) {
+        // A conflict is a complete state that was never activated. Its root is unknown, so it is built again.
+        const bool unusable = builder.error().code == Errc::conflict || builder.error().code == Errc::corrupted;
+        return retry_later(builder.error(), unusable ? Leftover::remove : Leftover::keep);
+    }
+    builder_ = std::move(*builder);
+    old_ = std::make_unique<kvstore::OldState>(checkpoints_.get());
+    kvstore::FetchOptions options;
+    options.self = options_.self;
+    options.replicas = options_.sources;
+    options.is_linked = options_.is_linked;
+    options.peers = options_.peers;
+    options.salt = options_.state.checkpoints.salt;
+    options.buckets_per_request = fetched_buckets_per_request;
+    fetch_ = std::make_unique<kvstore::StateFetch>(options, wanted, *builder_, *old_);
+    fetch_->tick(now_ms_);
+    stale_reported_ = false;
+    status_.phase = TransferPhase::fetching;
+    ++status_.transfers;
+}
+
+Result<StateRecovery::Delay> StateRecovery::fetch_step(const std::function<bool()>& has_time) {
+    fetch_->tick(now_ms_);
+    bool more = true;
+    while (more && has_time()) {
+        more = fetch_->work();
+    }
+    follow_fetcher();
+    if (const std::optional<Error> failed = fetch_->failed()) {  // a copy: it outlives the fetcher
+        TRY(build_failed(*failed));
+        return Delay(options_.retry_ms);
+    }
+    if (!fetch_->done()) {
+        return Delay(more ? 0 : fetch_poll_ms);
+    }
+    end_fetch();
+    const kvstore::FetchProgress& total = status_.progress;
+    report("transfer_whole",
+           " fetched=" + std::to_string(total.records_fetched) + " local=" + std::to_string(total.records_local) +
+               " kept=" + std::to_string(total.records_kept) + " bytes=" + std::to_string(total.bytes) +
+               " late=" + std::to_string(total.late) + " unasked=" + std::to_string(total.unasked));
+    status_.phase = TransferPhase::opening;
+    return Delay(0);
+}
+
+void StateRecovery::follow_fetcher() {
+    // The fetcher decides when a newer checkpoint replaces the one that it began with.
+    if (newer_ && fetch_->target() == root_of(*newer_)) {
+        target_ = std::exchange(newer_, std::nullopt);
+        stale_reported_ = false;
+        report("transfer_retarget", "");
+    }
+    for (auto& [peer, request] : fetch_->take_requests()) {
+        listener_.request_part(peer, std::move(request));
+    }
+    for (const kvstore::DroppedPeer& dropped : fetch_->take_dropped()) {
+        ++status_.peers_dropped;
+        listener_.peer_dropped(dropped);
+    }
+    if (fetch_->stale() && !std::exchange(stale_reported_, true)) {
+        report("transfer_stale", R"( why="no peer has this checkpoint; a newer one is waited for")", true);
+    }
+}
+
+// The certificate covers the root, not the header that came with it. The state holds the id of its block, which does.
+void StateRecovery::check_header() {
+    if (!next_.machine) {
+        if (const auto opened = open_machine(options_.state, next_); !opened) {
+            return retry_later(opened.error(), Leftover::remove);
+        }
+    }
+    const consensus::BlockRef block = next_.machine->executed_block();
+    const bool genesis = target_->checkpoint.height.value == 0;
+    if (block.height == target_->checkpoint.height &&
+        (genesis || block.id == consensus::header_id(options_.context, target_->block))) {
+        status_.phase = TransferPhase::executing;
+        return;
+    }
+    report("transfer_header_false", R"( why="the header that came with it is of another block")", true);
+    status_.phase = TransferPhase::waiting;
+    retry_at_ms_ = newer_ ? std::optional(now_ms_) : std::nullopt;
+}
+
+Result<void> StateRecovery::replay_step() {
+    const auto blocks = execute_again(*next_.machine, log_, options_.replay_witness, replayed_blocks_per_step);
+    if (!blocks) {
+        return build_failed(blocks.error());
+    }
+    if (*blocks < replayed_blocks_per_step) {
+        checkpoints_.reset();  // install() closes their store
+        status_.phase = TransferPhase::handed_over;
+        listener_.rebuilt({std::exchange(next_, OpenState{}), *target_});
+    }
+    return {};
+}
+
+void StateRecovery::end_fetch() {
+    if (fetch_) {
+        status_.progress = fetch_->progress();
+    }
+    fetch_.reset();
+    old_.reset();
+    builder_.reset();
+}
+
+void StateRecovery::close_next() {
+    end_fetch();
+    next_.close();
+}
+
+void StateRecovery::retry_later(const Error& error, Leftover leftover) {
+    listener_.retrying(error);
+    close_next();
+    if (leftover == Leftover::remove) {
+        (void)storage_.remove(generation_ + 1);  // if that fails, so does the next attempt, which removes it again
+    }
+    status_.phase = TransferPhase::waiting;
+    retry_at_ms_ = now_ms_ + options_.retry_ms;
+}
+
+// On a full disk the next attempt resumes; after any other error what was built cannot be trusted.
+Result<void> StateRecovery::build_failed(const Error& error) {
+    if (error.code == Errc::io) {
+        return fail(error.code, "the state store cannot be written: " + error.message);
+    }
+    retry_later(error, error.code == Errc::disk_full ? Leftover::keep : Leftover::remove);
+    return {};
+}
+
+void StateRecovery::report(const char* event, const std::string& details, bool is_warning) {
+    listener_.progress(
+        std::string("event=") + event + " checkpoint=" + std::to_string(target_->checkpoint.height.value) + details,
+        is_warning);
+}
+
+// ---- What must survive a crash
+
+Result<void> StateRecovery::record_loss(StateStorage& storage, std::uint64_t generation,
+                                        const consensus::StateLost& loss) {
+    return loss.kind == consensus::StateLoss::fell_behind ? Result<void>() : storage.mark_lost(generation, loss);
+}
+
+// The order matters:
+// 1. The log records the checkpoint's block, so that no active state is ever ahead of the log. After a crash here the
+//    replica restarts on the old state and fetches again.
+// 2. The new generation is activated.
+// 3. Only then are the old generation and its mark deleted: without the mark, a restart would trust the old state.
+Result<consensus::Recovered> StateRecovery::install(StateRebuilt rebuilt, OpenState& active, kvstore::ConsensusLog& log,
+                                                    StateStorage& storage, ExecutionWitness* witness) {
+    active.close();
+    const consensus::Height height = rebuilt.from.checkpoint.height;
+    const auto logged = log.committed_block(height);
+    const bool log_lacks_block = height.value > 0 && !(logged && *logged);
+    if (log_lacks_block) {
+        consensus::Persist record;
+        record.records.emplace_back(consensus::InstalledRecord{rebuilt.from.block});
+        TRY(log.append({record}).map_error(explained_as("the consensus log cannot be written")));
+    }
+    TRY(storage.activate(rebuilt.state.generation).map_error(explained_as("the state cannot be put in force")));
+    storage.remove_obsolete(rebuilt.state.generation);
+    active = std::move(rebuilt.state);
+    // Blocks that were committed since the last replay step.
+    TRY(execute_again(*active.machine, log, witness)
+            .map_error(explained_as("the blocks of the consensus log cannot be executed")));
+    auto recovered = TRY(recover_with(active, log).map_error(explained_as("the consensus log cannot be read")));
+    if (log_lacks_block) {
+        recovered.installed = rebuilt.from.block;
+    }
+    return recovered;
+}
+
+}  // namespace loyal::replica
