@@ -123,14 +123,21 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                    [this](const std::string& address, const std::string& why) {
                        operations_.audit().turned_away("http", address, why);
                    }}),
-      epochs_(loop_, membership_, identity_.public_key(), own_.peer_port,
-              [this](ByteView handovers) { take_handovers(handovers); }),
       first_fault_(first_model()),
       node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
       disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
+      transition_(loop_, host_, operations_, data_, signatures_, node_, peers_, alarms_,
+                  EpochEvents{[this](config::Cluster next) {
+                                  ending_.next = std::move(next);
+                                  begin_stop("epoch");
+                              },
+                              [this] {
+                                  ending_.retired = true;
+                                  begin_stop("retired");
+                              }}),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    const auto tell = [this](ByteView question, const std::string& from) { return epochs_.answer(question, from); };
+    const auto tell = [this](ByteView question, const std::string& from) { return transition_.answer(question, from); };
     peers_.answer_strangers(tell);
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
@@ -156,7 +163,7 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
 }
 
 Result<void> Replica::listen() {
-    close_other_ports();
+    transition_.close_other_ports();
     TRY(peers_.listen(own_, &host_.ports));
     TRY(clients_.listen(own_, &host_.ports));
     return http_.listen(operations_.http_host(own_), own_.http_port, &host_.ports);
@@ -227,7 +234,7 @@ void Replica::begin_stop(const std::string& why) {
     clients_.stop();
     peers_.stop();
     tick_timer_.cancel();
-    epochs_.stop();
+    transition_.stop();
     // Whatever those closed sockets have to say is said first.
     asio::post(loop_, [this] { asio::post(loop_, [this] { loop_.stop(); }); });
 }

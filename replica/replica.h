@@ -29,12 +29,12 @@
 #include "replica/counted_verifier.h"
 #include "replica/disk/data_folder.h"
 #include "replica/disk/disk_watch.h"
+#include "replica/epoch_transition.h"
 #include "replica/evidence_book.h"
 #include "replica/experiments.h"
 #include "replica/faulty_clock.h"
 #include "replica/host.h"
 #include "replica/links/client_links.h"
-#include "replica/links/epoch_watch.h"
 #include "replica/links/http_server.h"
 #include "replica/links/peer_transport.h"
 #include "replica/links/refusal_news.h"
@@ -120,15 +120,6 @@ class Replica final : private NodePort {
         std::chrono::steady_clock::time_point clocks_compared_at, settings_compared_at, pace_taken_at;
     };
 
-    // The change of members that is approved.
-    struct Change {
-        crypto::Digest id;                                 // zero: there is none
-        std::vector<config::ReplicaEntry> elsewhere = {};  // numbers that get another address
-        bool listens = false;                              // where it is to
-        std::string problem = {};                          // why it does not
-        std::chrono::steady_clock::time_point next_look = {};
-    };
-
     // ---- NodePort: the node's effects (replica_outputs.cpp)
     void send(consensus::ReplicaId to, const OutgoingFrame& frame) override;
     void to_client(LinkId link, const wire::ReplicaMessage& message) override;
@@ -201,17 +192,6 @@ class Replica final : private NodePort {
     void flush();
     void relieve_pressure();
 
-    // ---- Changes of members (replica_epochs.cpp)
-    void end_epoch_if_over();
-    void take_handovers(ByteView handovers);
-    void watch_members();
-    void prepare_links(const consensus::Proposal* change);
-    [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);
-    void close_other_ports();
-    [[nodiscard]] const config::ReplicaEntry* silent_address() const;
-    [[nodiscard]] std::optional<ChangeReport> change_report() const;
-    [[nodiscard]] std::uint16_t number_of(consensus::ReplicaId place) const;
-
     // ---- Operators (replica_report.cpp)
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
@@ -278,8 +258,6 @@ class Replica final : private NodePort {
     PeerTransport peers_;
     ClientLinks clients_;
     HttpServer http_;
-    EpochWatch epochs_;
-    Change change_;
     std::map<LinkId, consensus::ClientId> client_of_;
     std::set<consensus::ReplicaId> peers_up_;
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};  // the same, for a state transfer
@@ -304,6 +282,7 @@ class Replica final : private NodePort {
     Alarms alarms_;
     Rejections rejected_;  // frames, by author and reason
     EvidenceBook evidence_{membership_};
+    EpochTransition transition_;
 
     Workers workers_;  // last, so that its threads end before anything that they use
 };

@@ -49,18 +49,16 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
                                                                     : "";
     if (up) {
         peers_up_.insert(peer);
-        spdlog::info("event=peer_up peer={} address={}{}", number_of(peer), detail, guest);
+        spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), detail, guest);
         peers_unreachable_.well(std::to_string(peer.value));
         callers_refused_.well(detail.substr(0, detail.rfind(':')));
         node_.peer_up(peer);
     } else if (peers_up_.erase(peer) > 0) {
         node_.peer_down(peer);
-        spdlog::info("event=peer_down peer={} why=\"{}\"{}", number_of(peer), detail, guest);
-        if (peer.value < cluster_.replicas.size()) {  // it may have gone on to the next epoch
-            epochs_.ask({cluster_.replicas[peer.value].advertise, cluster_.replicas[peer.value].peer_port});
-        }
+        spdlog::info("event=peer_down peer={} why=\"{}\"{}", transition_.number_of(peer), detail, guest);
+        transition_.peer_down(peer);
     } else if (peers_unreachable_.is_new(std::to_string(peer.value), detail, RefusalNews::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", number_of(peer), detail, guest);
+        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", transition_.number_of(peer), detail, guest);
     }
 }
 
@@ -392,7 +390,7 @@ void Replica::on_tick() {
         watch_progress();
         rest_if_quiet();
         clients_.bound_memory();
-        watch_members();
+        transition_.poll();
     }
     relieve_pressure();
     flush();
@@ -455,7 +453,7 @@ void Replica::end_batch() {
     ending_batch_ = false;
     flush();
     write_here();
-    end_epoch_if_over();
+    transition_.end_epoch_if_over();
 }
 
 void Replica::write_here() {

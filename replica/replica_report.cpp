@@ -127,13 +127,13 @@ void Replica::keep_clock() {
 
 Report Replica::report() const {
     Report r;
-    r.id = number_of(self_);
+    r.id = transition_.number_of(self_);
     for (const config::ReplicaEntry& member : cluster_.replicas) {
         r.numbers.push_back(member.id);
     }
     r.epoch = membership_.epoch().value;
     r.guest = node_.standing().has_left() ? "leaver" : node_.standing().is_guest() ? "newcomer" : "";
-    r.change = change_report();
+    r.change = transition_.report();
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;
     r.history_revisions = cluster_.history_revisions;

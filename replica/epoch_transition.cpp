@@ -1,5 +1,5 @@
-// A running replica and changes of members (PROTOCOL.md G4, G7 to G11): whom it links with besides the members, what
-// has to be there before it says READY, and when its epoch is over.
+#include "replica/epoch_transition.h"
+
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -7,7 +7,6 @@
 
 #include "config/epochs.h"
 #include "replica/links/listener.h"
-#include "replica/replica.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,9 +21,38 @@ bool is_every_address(const std::string& listen) {
 
 }  // namespace
 
+EpochTransition::EpochTransition(boost::asio::io_context& loop, Host& host, const Operations& operations,
+                                 const OpenedData& data, const crypto::SignatureVerifier& signatures, Node& node,
+                                 PeerTransport& peers, Alarms& alarms, EpochEvents events)
+    : loop_(loop),
+      host_(host),
+      operations_(operations),
+      data_(data),
+      signatures_(signatures),
+      node_(node),
+      peers_(peers),
+      alarms_(alarms),
+      events_(std::move(events)),
+      cluster_(host.cluster()),
+      membership_(node.standing().membership),
+      own_(host.entry()),
+      epochs_(loop, membership_, host.key().public_key(), own_.peer_port,
+              [this](ByteView handovers) { take_handovers(handovers); }) {}
+
+void EpochTransition::stop() {
+    stopped_ = true;
+    epochs_.stop();
+}
+
 // ---- The end of the epoch
 
-void Replica::end_epoch_if_over() {
+void EpochTransition::peer_down(consensus::ReplicaId peer) {
+    if (peer.value < cluster_.replicas.size()) {
+        epochs_.ask(peers_address(cluster_.replicas[peer.value]));
+    }
+}
+
+void EpochTransition::end_epoch_if_over() {
     if (!node_.standing().is_over()) {
         return;
     }
@@ -35,28 +63,26 @@ void Replica::end_epoch_if_over() {
     }
 }
 
-void Replica::take_handovers(ByteView handovers) {
+void EpochTransition::take_handovers(ByteView handovers) {
     const consensus::Proposal* change = node_.standing().change();
     consensus::Membership later = membership_;
     // As far as they are good.
     (void)later.learn(handovers, signatures_, {false, change != nullptr ? change->roster.id() : crypto::Digest()});
-    if (later.epoch() == membership_.epoch() || stopping_) {
+    if (later.epoch() == membership_.epoch() || stopped_) {
         return;
     }
     if (const Result<void> kept = host_.keep(later); !kept) {
         alarms_.set("epoch", "members have changed, and this replica cannot follow: " + kept.error().message);
         return;
     }
-    ending_.next = config::in_epoch(cluster_, later);
-    begin_stop("epoch");
+    events_.ended(config::in_epoch(cluster_, later));
 }
 
 // ---- A change under way
 
-void Replica::watch_members() {
+void EpochTransition::poll() {
     if (node_.may_retire()) {
-        ending_.retired = true;
-        return begin_stop("retired");
+        return events_.retired();
     }
     const consensus::Proposal* change = node_.standing().change();
     if (const crypto::Digest id = change != nullptr ? change->roster.id() : crypto::Digest(); id != change_.id) {
@@ -78,7 +104,7 @@ void Replica::watch_members() {
         change_.next_look = now + std::chrono::milliseconds(250);
         // Without a nonce it could not be told from another folder of that key (G8).
         const crypto::Identity* next_key = data_.nonce.is_zero() ? nullptr : host_.next_key();
-        const consensus::Member* own = change->roster.member(identity_.public_key());
+        const consensus::Member* own = change->roster.member(host_.key().public_key());
         own = own == nullptr && next_key != nullptr ? change->roster.member(next_key->public_key()) : own;
         if (own != nullptr && !change_.listens) {
             const Result<void> listening = listen_as(host_.entry_as(*own));
@@ -89,7 +115,7 @@ void Replica::watch_members() {
     }
 }
 
-void Replica::prepare_links(const consensus::Proposal* change) {
+void EpochTransition::prepare_links(const consensus::Proposal* change) {
     node_.prepare({nullptr, false});
     peers_.stop_listening_elsewhere();
     close_other_ports();
@@ -113,7 +139,7 @@ void Replica::prepare_links(const consensus::Proposal* change) {
 }
 
 // A replica that is to move answers at both addresses meanwhile, and only if it can have all of its new ports.
-Result<void> Replica::listen_as(const config::ReplicaEntry& next) {
+Result<void> EpochTransition::listen_as(const config::ReplicaEntry& next) {
     const auto is_new = [&](std::uint16_t port, std::uint16_t now) {
         return port != now || (next.listen != own_.listen && !is_every_address(next.listen));
     };
@@ -126,7 +152,7 @@ Result<void> Replica::listen_as(const config::ReplicaEntry& next) {
     return is_new(next.peer_port, own_.peer_port) ? peers_.listen(next, &host_.ports) : Result<void>();
 }
 
-void Replica::close_other_ports() {
+void EpochTransition::close_other_ports() {
     std::erase_if(host_.ports, [this](const auto& kept) {
         const auto& [address, port] = kept.first;
         const bool is_of_links = address == own_.listen && (port == own_.peer_port || port == own_.client_port);
@@ -135,7 +161,7 @@ void Replica::close_other_ports() {
 }
 
 // Who takes a next key and moves at once still answers with the old one.
-const config::ReplicaEntry* Replica::silent_address() const {
+const config::ReplicaEntry* EpochTransition::silent_address() const {
     const auto silent = std::find_if(change_.elsewhere.begin(), change_.elsewhere.end(), [this](const auto& entry) {
         const auto key = epochs_.who_is_at(peers_address(entry));
         return key != entry.public_key && key != cluster_.replica(entry.id)->public_key;
@@ -143,17 +169,17 @@ const config::ReplicaEntry* Replica::silent_address() const {
     return silent == change_.elsewhere.end() ? nullptr : &*silent;
 }
 
-std::uint16_t Replica::number_of(consensus::ReplicaId place) const {
+consensus::MemberNumber EpochTransition::number_of(consensus::ReplicaId place) const {
     const config::ReplicaEntry* entry = peers_.entry_of(place);
-    if (entry != nullptr || place != self_) {
-        return entry != nullptr ? entry->id : place.value;
+    if (entry != nullptr || place != node_.standing().self) {
+        return consensus::MemberNumber{entry != nullptr ? entry->id : place.value};
     }
     const consensus::Proposal* change = node_.standing().change();
-    const consensus::Member* own = change != nullptr ? change->roster.member(identity_.public_key()) : nullptr;
-    return own != nullptr ? own->number : own_.id;
+    const consensus::Member* own = change != nullptr ? change->roster.member(host_.key().public_key()) : nullptr;
+    return consensus::MemberNumber{own != nullptr ? own->number : own_.id};
 }
 
-std::optional<ChangeReport> Replica::change_report() const {
+std::optional<ChangeReport> EpochTransition::report() const {
     const Standing& standing = node_.standing();
     if (!standing.governance || standing.governance->epoch() != membership_.epoch()) {
         return std::nullopt;
