@@ -64,14 +64,6 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     return result;
 }
 
-std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
-    std::vector<std::uint16_t> numbers;
-    for (const config::ReplicaEntry& member : cluster.replicas) {
-        numbers.push_back(member.id);
-    }
-    return numbers;
-}
-
 // Below the map, which LMDB cannot grow.
 constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
 
@@ -108,15 +100,22 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                         [this](const FailedHandshake& failure) { on_peer_refused(failure); },
                         [this](consensus::ReplicaId from) { node_.peer_transfers(from); }}),
       clients_(loop_, cluster_, identity_, signatures_,
-               ClientEvents{[this](Link& link, const consensus::ClientId& client) { on_client_up(link, client); },
+               ClientEvents{[this](Link& link, const consensus::ClientId& client) {
+                                spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
+                                node_.client_connected(link.id(), client);
+                            },
                             [this](Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
                                 on_client_frames(link, client, std::move(frames));
                             },
-                            [this](LinkId link) { on_client_down(link); },
+                            [this](LinkId link) {
+                                transport_.client_closed(link);
+                                node_.client_disconnected(link);
+                            },
                             [this](const FailedHandshake& failure) {
                                 operations_.audit().handshake_failed("client", failure.host, failure.refusal.reason,
                                                                      failure.why);
                             }}),
+      sockets_(peers_, clients_, [this](VerifyResult result) { deliver(std::move(result)); }),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },
           HttpDoor{[this] { return operations_.http_access(); },
@@ -125,6 +124,12 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                    }}),
       first_fault_(first_model()),
       node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
+      experiments_(cluster_.experiments
+                       ? std::make_unique<Experiments>(loop_, sockets_, host_, data_, node_, clock_, options_.arguments,
+                                                       ExperimentHooks{[this] { begin_input(); }, [this] { flush(); },
+                                                                       [this] { on_disk(disk_use_measured_); }})
+                       : nullptr),
+      transport_(experiments_ ? static_cast<Transport&>(*experiments_) : sockets_),
       disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
       transition_(loop_, host_, operations_, data_, signatures_, node_, peers_, alarms_,
                   EpochEvents{[this](config::Cluster next) {
@@ -135,31 +140,45 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                                   ending_.retired = true;
                                   begin_stop("retired");
                               }}),
-      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
+      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
+      admin_(own_.id, node_, clients_, sockets_, workers_.background, operations_.audit(), evidence_,
+             experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
     const auto tell = [this](ByteView question, const std::string& from) { return transition_.answer(question, from); };
     peers_.answer_strangers(tell);
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.stance().committed.height;
-    if (cluster_.experiments) {
-        experiments_ = std::make_unique<Experiments>(
-            loop_, numbers_of(cluster_), self_, data_.disk_faults,
-            [this](const LinkEnd& to, SharedBytes frame) {
-                if (const auto* peer = std::get_if<consensus::ReplicaId>(&to)) {
-                    peers_.send(*peer, std::move(frame));
-                } else {
-                    clients_.send(std::get<ClientLinkId>(to), std::move(frame));
-                }
-            },
-            [this] { flush(); });
-    }
     workers_.executor_options.witness = data_.witness;
     if (data_.state.machine) {
         clients_.set_clients(data_.state.machine->clients());
         workers_.open_state(data_.state);
     }
     workers_.background.submit(KeepState{data_.state.generation, std::move(data_.state.checkpoints)});
+}
+
+// Runs before the node is built: a behaviour that forgets votes does so before the core sees the log.
+Result<std::unique_ptr<faults::FaultModel>> Replica::first_model() {
+    const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
+    auto model = TRY(make_fault_model(fault, host_, membership_, self_));
+    if (model) {
+        model->recovered(data_.recovered);
+    }
+    return model;
+}
+
+Result<void> Replica::begin_first_fault() {
+    if (!first_fault_) {
+        return tl::unexpected(first_fault_.error());
+    }
+    const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
+    if (std::holds_alternative<faults::Mend>(fault)) {
+        return {};
+    }
+    if (!experiments_) {
+        return fail(Errc::permission, "this cluster was not initialised with --experiments");
+    }
+    return experiments_->begin(fault, std::move(*first_fault_));
 }
 
 Result<void> Replica::listen() {
@@ -215,6 +234,9 @@ Ending Replica::run() {
     }
     host_.results = node_.receipts().results();
     ending_.state_is_whole = workers_.executor && node_.stance().state_lost.empty();
+    if (experiments_) {
+        ending_.fault = experiments_->behaviour();
+    }
     workers_.stop();
     keep_clock();
     workers_.background.clock_record().write();
@@ -235,6 +257,9 @@ void Replica::begin_stop(const std::string& why) {
     peers_.stop();
     tick_timer_.cancel();
     transition_.stop();
+    if (experiments_) {
+        experiments_->stop();
+    }
     // Whatever those closed sockets have to say is said first.
     asio::post(loop_, [this] { asio::post(loop_, [this] { loop_.stop(); }); });
 }

@@ -10,7 +10,6 @@
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -21,8 +20,8 @@
 #include "config/cluster.h"
 #include "consensus/verifier.h"
 #include "crypto/identity.h"
-#include "faults/control.h"
 #include "kvstore/transfer/log_release.h"
+#include "replica/admin_requests.h"
 #include "replica/alarms.h"
 #include "replica/clock.h"
 #include "replica/clock_steps.h"
@@ -44,6 +43,7 @@
 #include "replica/pace.h"
 #include "replica/report.h"
 #include "replica/stage_times.h"
+#include "replica/transport.h"
 #include "replica/upgrade.h"
 #include "replica/workers.h"
 
@@ -145,16 +145,14 @@ class Replica final : private NodePort {
     void verify(VerifyTask task);
     void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);
     void on_client_frames(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames);
-    void on_client_up(Link& link, const consensus::ClientId& client);
-    void on_client_down(LinkId link);
     void on_bell();
     void take_verified();
     void give_executor(ExecutorTask task);
     void take_executed();
     void on_verified(VerifyResult result);
+    void deliver(VerifyResult result);
     void on_peer_result(consensus::ReplicaId from, VerifyResult result);
     void on_client_result(const consensus::ClientId& client, VerifyResult result);
-    void take_client_result(const consensus::ClientId& client, VerifyResult result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
     void on_served(ServedRange range);
@@ -164,10 +162,6 @@ class Replica final : private NodePort {
     [[nodiscard]] KeeperOptions keeper_options() const;
     void on_keeper_event(KeeperEvent event);
     void lose_state(const std::string& why);
-    // A client's backup (replica_backups.cpp).
-    void serve_client(LinkId link, const consensus::ClientId& client, ServeClient task);
-    void prove_to_client(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
-    void on_client_answer(AnswerClient answer);
     void install(StateRebuilt rebuilt);
     void drain_log();
     // Now and then: what depends on how far the state and the log are on disk.
@@ -195,7 +189,6 @@ class Replica final : private NodePort {
     // ---- Operators (replica_report.cpp)
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
-    [[nodiscard]] AuditLog::Caller caller_of(LinkId link, const consensus::ClientId& client) const;
     void watch_progress();
     void watch_clock();
     void keep_clock();
@@ -204,32 +197,7 @@ class Replica final : private NodePort {
     [[nodiscard]] std::int64_t cluster_ahead_us() const;  // of the wall clock
     void watch_settings();
 
-    // ---- Orders and experiments (replica_control.cpp)
-    void answer_control(LinkId link, const consensus::ClientId& client, const wire::Control& request);
-    [[nodiscard]] Result<std::string> answer(const faults::ControlCommand& command);
-    // Puts it in force; gives what is in force then, or was done.
-    [[nodiscard]] Result<std::string> apply(const faults::Fault& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
-    [[nodiscard]] Result<std::string> obey(const faults::Lies& lies);
-    [[nodiscard]] Result<std::string> obey(const faults::Crash& crash);
-    [[nodiscard]] Result<std::string> obey(const faults::Links& links);
-    [[nodiscard]] Result<std::string> obey(const faults::Clock& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Disk& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Pause& pause);
-    [[nodiscard]] Result<std::string> rot(std::uint64_t bits);
-    // Lies and crashes take each other's place; Mend ends both.
-    [[nodiscard]] Result<std::string> set_behaviour(const faults::Fault& fault);
-    // All of them, as `status` shows them: "byzantine silent; net to=1 drop=0.3"; "none".
-    [[nodiscard]] std::string faults_in_force() const;
     [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> first_model();
-    [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> make_model(const faults::Fault& fault) const;
-    [[nodiscard]] Result<void> add_accomplices(const faults::Fault& fault, faults::FaultContext& context) const;
-    [[nodiscard]] Result<void> check_crash(const faults::Fault& fault) const;
-    void put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model);
-    [[noreturn]] void crash();
-    // Past bad links: who can break them must be able to hear that they are broken.
-    void answer_operator(LinkId link, const wire::ReplicaMessage& message);
-
     void begin_stop(const std::string& why);
 
     ReplicaOptions options_;
@@ -257,15 +225,16 @@ class Replica final : private NodePort {
 
     PeerTransport peers_;
     ClientLinks clients_;
+    SocketTransport sockets_;
     HttpServer http_;
-    std::map<LinkId, consensus::ClientId> client_of_;
     std::set<consensus::ReplicaId> peers_up_;
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};  // the same, for a state transfer
     RefusalNews peers_unreachable_, callers_refused_, settings_refused_;
     AnswersUnderWay answers_;
-    std::unique_ptr<Experiments> experiments_;  // null in clusters that are not made for them
     Result<std::unique_ptr<faults::FaultModel>> first_fault_;
     Node node_;
+    const std::unique_ptr<Experiments> experiments_;  // null unless the cluster allows them
+    Transport& transport_;                            // `experiments_` if there is one, otherwise `sockets_`
 
     Batch batch_;
     bool executed_here_ = false;  // results are there that no bell was rung for
@@ -284,7 +253,8 @@ class Replica final : private NodePort {
     EvidenceBook evidence_{membership_};
     EpochTransition transition_;
 
-    Workers workers_;  // last, so that its threads end before anything that they use
+    Workers workers_;  // after everything that its threads use, so that they end first
+    AdminRequests admin_;
 };
 
 }  // namespace loyal::replica

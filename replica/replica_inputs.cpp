@@ -131,20 +131,6 @@ void Replica::on_client_frames(Link& link, const consensus::ClientId& client, st
     flush();
 }
 
-void Replica::on_client_up(Link& link, const consensus::ClientId& client) {
-    client_of_[link.id()] = client;
-    spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
-    node_.client_connected(link.id(), client);
-}
-
-void Replica::on_client_down(LinkId link) {
-    client_of_.erase(link);
-    if (experiments_) {
-        experiments_->links.closed(link);
-    }
-    node_.client_disconnected(link);
-}
-
 // ---- From the other threads
 
 void Replica::on_bell() {
@@ -180,23 +166,21 @@ void Replica::on_bell() {
     flush();
 }
 
-namespace {
-
-// Of what an experiment may lose: writes and reads. Operators' orders always pass.
-std::optional<Gist> gist_of_request(const VerifyResult& result) {
-    if (const auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
-        return gist_of(**envelope);
+void Replica::on_verified(VerifyResult result) {
+    const auto* peer = std::get_if<PeerFrame>(&result.author);
+    Link* link = peer != nullptr ? peers_.link_of(peer->from) : clients_.find(result.link);
+    if (link != nullptr && link->id() == result.link) {
+        link->handled(result.frame_bytes);
+    } else if (peer == nullptr) {
+        return;  // the client's connection closed meanwhile
     }
-    const auto* request = std::get_if<wire::ClientMessage>(&result.outcome);
-    return request != nullptr && std::holds_alternative<wire::Read>(*request) ? std::optional(gist_of(*request))
-                                                                              : std::nullopt;
+    transport_.receive(std::move(result));
 }
 
-}  // namespace
-
-void Replica::on_verified(VerifyResult result) {
+void Replica::deliver(VerifyResult result) {
     if (const auto* peer = std::get_if<PeerFrame>(&result.author)) {
-        on_peer_result(peer->from, std::move(result));
+        const consensus::ReplicaId from = peer->from;
+        on_peer_result(from, std::move(result));
     } else {
         const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
         on_client_result(client, std::move(result));
@@ -204,13 +188,7 @@ void Replica::on_verified(VerifyResult result) {
 }
 
 void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
-    if (Link* link = peers_.link_of(from); link != nullptr && link->id() == result.link) {
-        link->handled(result.frame_bytes);
-    }
     if (auto* message = std::get_if<PeerVerified>(&result.outcome)) {
-        if (experiments_) {
-            experiments_->trace.received(from, **message, monotonic_us());
-        }
         if (const auto* vote = std::get_if<consensus::Vote>(&**message)) {
             const std::uint64_t ahead = 2 * membership_.window;  // of what is executed here, at most
             pace_.voted(*vote, node_.executed_height().plus(ahead), std::chrono::steady_clock::now());
@@ -227,29 +205,6 @@ void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
 }
 
 void Replica::on_client_result(const consensus::ClientId& client, VerifyResult result) {
-    Link* link = clients_.find(result.link);
-    if (link == nullptr) {
-        return;  // closed meanwhile: nobody waits for an answer
-    }
-    link->handled(result.frame_bytes);
-    std::optional<Gist> gist = experiments_ ? gist_of_request(result) : std::nullopt;
-    if (!gist) {
-        return take_client_result(client, std::move(result));
-    }
-    if (!experiments_->links.spoils_requests()) {
-        experiments_->trace.asked(client, std::move(*gist), monotonic_us(), 0);
-        return take_client_result(client, std::move(result));
-    }
-    const auto delay = experiments_->links.hear(result.link, result.frame_bytes, [this, client, result] {
-        if (!stopping_ && clients_.find(result.link) != nullptr) {
-            begin_input();
-            take_client_result(client, result);
-        }
-    });
-    experiments_->trace.asked(client, std::move(*gist), monotonic_us(), delay);
-}
-
-void Replica::take_client_result(const consensus::ClientId& client, VerifyResult result) {
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
         if (node_.standing().is_guest()) {
             return;  // G9, G10: it answers no operation
@@ -278,17 +233,17 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&request)) {
         node_.client_unwatch(link, *unwatch);
     } else if (const auto* status = std::get_if<wire::StatusRequest>(&request)) {
-        answer_operator(link, wire::StatusReply{status->nonce, status_json(report())});
+        sockets_.send(link, wire::StatusReply{status->nonce, status_json(report())});
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
-        answer_control(link, client, *fault);
+        admin_.control(link, client, *fault);
     } else if (const auto* ask = std::get_if<wire::CheckpointAsk>(&request)) {
-        serve_client(link, client, {link, ask->nonce, std::nullopt, std::nullopt, ask->snapshot});
+        admin_.backup(link, client, {link, ask->nonce, std::nullopt, std::nullopt, ask->snapshot});
     } else if (auto* part = std::get_if<wire::StateAsk>(&request)) {
-        serve_client(link, client, {link, part->nonce, std::move(part->request)});
+        admin_.backup(link, client, {link, part->nonce, std::move(part->request)});
     } else if (const auto* receipt = std::get_if<wire::ReceiptAsk>(&request)) {
         node_.client_receipt(link, client, *receipt);
     } else if (auto* proof = std::get_if<wire::StateProofAsk>(&request)) {
-        prove_to_client(link, client, std::move(*proof));
+        admin_.prove(link, client, std::move(*proof));
     }
 }
 
@@ -296,7 +251,7 @@ void Replica::on_executor_result(ExecutorResult result) {
     if (const auto* block = std::get_if<kvstore::ExecutedBlock>(&result)) {
         stage_times_.executed(block->height);
         if (experiments_) {
-            experiments_->trace.executed(block->height, monotonic_us());
+            experiments_->trace().executed(block->height, monotonic_us());
         }
         if (block->clients) {
             clients_.set_clients(block->clients);
@@ -318,14 +273,13 @@ void Replica::on_executor_result(ExecutorResult result) {
         if (!answer->answer && answer->answer.error().code == Errc::io) {
             alarms_.set("state", "the state store cannot be read: " + answer->answer.error().message);
         }
-        if (const auto client = is_denial(answer->answer) ? client_of_.find(answer->link) : client_of_.end();
-            client != client_of_.end()) {
-            operations_.audit().denied(caller_of(answer->link, client->second), "", answer->request.query);
+        if (const auto* client = is_denial(answer->answer) ? clients_.client_of(answer->link) : nullptr) {
+            operations_.audit().denied(caller_of(clients_, answer->link, *client), "", answer->request.query);
         }
         node_.read_done(answer->link, answer->request, answer->lock, answer->answer);
     } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
         if (changes->denied) {
-            operations_.audit().denied(caller_of(0, changes->denied->client), "watch",
+            operations_.audit().denied(caller_of(clients_, 0, changes->denied->client), "watch",
                                        range_of(changes->denied->query));
         }
         node_.changes_read(changes->ticket, changes->page, changes->revision);
@@ -350,7 +304,7 @@ void Replica::on_served(ServedRange range) {
 // nothing).
 void Replica::on_disk(const DiskUse& use) {
     disk_use_ = disk_use_measured_ = use;
-    if (experiments_ && experiments_->disk->full()) {
+    if (data_.disk_faults && data_.disk_faults->full()) {
         disk_use_.free_bytes = std::min(use.free_bytes, disk_reserve_of(use.total_bytes) / 2);
         disk_use_.held_bytes = 0;
     }
@@ -424,7 +378,7 @@ void Replica::begin_input() {
     if (std::exchange(batch_.open, true)) {
         return;
     }
-    batch_.turns_left = std::min(2 * (peers_up_.size() + client_of_.size() + other_sources), turns_max);
+    batch_.turns_left = std::min(2 * (peers_up_.size() + clients_.connections() + other_sources), turns_max);
     node_.clock(clock_.now_ms());
     if (rest_.ticks_at_once > 1) {
         run_due_ticks();  // what comes now comes after them

@@ -1,13 +1,11 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/replica.h"
-#include "wire/codec.h"
 
 namespace loyal::replica {
 namespace {
@@ -31,42 +29,18 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
     if (std::holds_alternative<consensus::Blocks>(frame.message())) {
         answers_.queued(to, frame.bytes());
     }
-    if (!experiments_) {
-        peers_.send(to, frame.bytes());
-        return;
-    }
-    experiments_->trace.sent(to, frame.message(), monotonic_us());
-    experiments_->links.send(to, frame.bytes());
+    transport_.send(to, frame);
 }
 
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
-    FaultyLinks::Delay delay;
-    for (Bytes& frame : wire::encode_frames(message)) {
-        SharedBytes shared = std::make_shared<const Bytes>(std::move(frame));
-        if (experiments_) {
-            delay = experiments_->links.send(link, std::move(shared));
-        } else {
-            clients_.send(link, std::move(shared));
-        }
-    }
-    if (experiments_) {
-        if (const auto client = client_of_.find(link); client != client_of_.end()) {
-            experiments_->trace.answered(client->second, gist_of(message), monotonic_us(), delay);
-        }
-    }
-}
-
-void Replica::answer_operator(LinkId link, const wire::ReplicaMessage& message) {
-    for (Bytes& frame : wire::encode_frames(message)) {
-        clients_.send(link, std::make_shared<const Bytes>(std::move(frame)));
-    }
+    transport_.send(link, message);
 }
 
 // A disk may hesitate now and then, which a backup's loop can wait for: the others are a quorum. A primary's cannot, or
 // nobody could write meanwhile; its own write has a head start anyway.
 bool Replica::may_write_here(const consensus::Persist& persist) const {
     const bool leads = node_.standing().primary == self_;
-    const bool disk_is_slowed = experiments_ && experiments_->disk->slow_ms() > 0;
+    const bool disk_is_slowed = data_.disk_faults && data_.disk_faults->slow_ms() > 0;
     return ending_batch_ && to_write_here_.empty() && !leads && !disk_is_slowed && is_short(persist) &&
            takes(FastPath::work_on_loop);
 }
@@ -115,8 +89,8 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
 }
 
 void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
-    const auto client = client_of_.find(link);
-    if (client == client_of_.end()) {
+    const consensus::ClientId* client = clients_.client_of(link);
+    if (client == nullptr) {
         return;  // closed meanwhile
     }
     if (!workers_.executor || workers_.executor->waiting() > limits::pending_reads_max) {
@@ -124,16 +98,16 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
             ReadDone{link, std::move(request), lock, fail(Errc::unavailable, "too many reads wait here; ask again")});
         return;
     }
-    give_executor(ReadTask{link, client->second, std::move(request), lock});
+    give_executor(ReadTask{link, *client, std::move(request), lock});
 }
 
 void Replica::read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) {
-    const auto client = client_of_.find(link);
-    if (client == client_of_.end() || !workers_.executor || workers_.executor->waiting() > limits::pending_reads_max) {
+    const consensus::ClientId* client = clients_.client_of(link);
+    if (client == nullptr || !workers_.executor || workers_.executor->waiting() > limits::pending_reads_max) {
         workers_.executor_results.push(ChangesDone{ticket, fail(Errc::unavailable, "too many reads wait here"), {}});
         return;
     }
-    workers_.executor->submit(ChangesTask{client->second, ticket, std::move(query)});
+    workers_.executor->submit(ChangesTask{*client, ticket, std::move(query)});
 }
 
 std::size_t Replica::client_backlog(LinkId link) {

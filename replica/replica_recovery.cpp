@@ -61,7 +61,7 @@ void Replica::on_keeper_event(KeeperEvent event) {
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
         node_.state_served(answer->to, std::move(answer->chunk));
     } else if (auto* to_client = std::get_if<AnswerClient>(&event)) {
-        on_client_answer(std::move(*to_client));
+        admin_.reply(std::move(*to_client));
     } else if (auto* whole = std::get_if<StateRebuilt>(&event)) {
         recovery_.rebuilt = std::move(*whole);
         watch_state();

@@ -146,7 +146,7 @@ Report Replica::report() const {
         r.recent_digests.emplace_back(height.value, digest.hex());
     }
     r.durable_executed = workers_.executor ? workers_.executor->durable_height() : 0;
-    r.fault = faults_in_force();
+    r.fault = experiments_ ? experiments_->in_force() : "none";
     r.uptime_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - host_.started).count();
     r.replicas = membership_.replicas.size();
     r.quorum = membership_.quorum().q;
@@ -213,11 +213,6 @@ Report Replica::report() const {
     r.log_blocks_repaired = disk_use_.log_repairs.blocks;
     r.log_records_mended = disk_use_.log_repairs.records;
     return r;
-}
-
-AuditLog::Caller Replica::caller_of(LinkId link, const consensus::ClientId& client) const {
-    const Link* from = clients_.find(link);
-    return {clients_.clients().find(client), from == nullptr ? "" : from->remote_host()};
 }
 
 HttpAnswer Replica::http_answer(const std::string& path) const {

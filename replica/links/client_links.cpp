@@ -76,6 +76,11 @@ Link* ClientLinks::find(std::uint64_t link) const {
     return found == links().end() ? nullptr : found->second.get();
 }
 
+const consensus::ClientId* ClientLinks::client_of(std::uint64_t link) const {
+    const auto found = client_of_.find(link);
+    return found == client_of_.end() ? nullptr : &found->second;
+}
+
 void ClientLinks::send(std::uint64_t link, SharedBytes frame) {
     LinkSet::send(find(link), std::move(frame));
 }

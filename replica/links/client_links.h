@@ -46,7 +46,9 @@ class ClientLinks final : public LinkSet {
     // A message that did not decode or verify: after three the link is closed and its client refused for a while.
     void strike(std::uint64_t link, const std::string& why);
 
+    // Both return null if the connection is closed.
     [[nodiscard]] Link* find(std::uint64_t link) const;
+    [[nodiscard]] const consensus::ClientId* client_of(std::uint64_t link) const;
     // Who is known from now on; links of others are closed.
     void set_clients(std::shared_ptr<const kvstore::ClientDirectory> clients);
     [[nodiscard]] const kvstore::ClientDirectory& clients() const { return *clients_; }

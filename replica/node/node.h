@@ -130,6 +130,7 @@ class Node {
 
     // ---- Faults
     void set_fault(std::unique_ptr<faults::FaultModel> fault) { fault_ = std::move(fault); }  // null: honest
+    [[nodiscard]] bool is_faulty() const { return fault_ != nullptr; }
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
 
     // ---- What it is like now

@@ -1,0 +1,101 @@
+#include "replica/admin_requests.h"
+
+#include <utility>
+
+namespace loyal::replica {
+namespace {
+
+constexpr const char* background_busy_text = "too many parts of the state are asked for at once";
+
+}  // namespace
+
+AuditLog::Caller caller_of(const ClientLinks& clients, LinkId link, const consensus::ClientId& client) {
+    const Link* from = clients.find(link);
+    return {clients.clients().find(client), from == nullptr ? "" : from->remote_host()};
+}
+
+void AdminRequests::refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why) {
+    sockets_.send(link, wire::Refusal{node_.standing().self, code, true, {}, nonce, std::move(why)});
+}
+
+// ---- Commands
+
+void AdminRequests::control(LinkId link, const consensus::ClientId& client, const wire::Control& request) {
+    if (!clients_.is_operator(client)) {
+        audit_.denied(caller_of(clients_, link, client), "order");
+        return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
+                      "only a client with the admin right may give orders to a replica");
+    }
+    const Result<faults::ControlCommand> command =
+        faults::parse_control(request.command, node_.standing().membership.roster().unused_number);
+    if (!command) {
+        return refuse(link, request.nonce, wire::RefusalCode::invalid, command.error().message);
+    }
+    if (faults::is_experiment(*command)) {
+        if (experiments_ == nullptr) {
+            return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
+                          "this cluster was not initialised with --experiments");
+        }
+        audit_.served(caller_of(clients_, link, client), "order", request.command);
+    }
+    const Result<std::string> done = run(*command);
+    if (!done) {
+        const bool bad = done.error().code == Errc::invalid_argument;
+        return refuse(link, request.nonce, bad ? wire::RefusalCode::invalid : wire::RefusalCode::busy,
+                      done.error().message);
+    }
+    sockets_.send(link, wire::ControlReply{request.nonce, *done});
+}
+
+Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
+    if (const auto* fault = std::get_if<faults::Fault>(&command)) {
+        return experiments_->apply(*fault);
+    }
+    if (const auto* since = std::get_if<faults::TraceSince>(&command)) {
+        return experiments_->trace().json(since->us);
+    }
+    return std::holds_alternative<faults::NetShow>(command) ? experiments_->links().json() : evidence_.json(own_id_);
+}
+
+// ---- Backups and proofs
+
+void AdminRequests::backup(LinkId link, const consensus::ClientId& client, ServeClient task) {
+    const std::uint64_t nonce = task.nonce;
+    if (!clients_.is_operator(client)) {
+        audit_.denied(caller_of(clients_, link, client), "backup");
+        return refuse(link, nonce, wire::RefusalCode::not_allowed,
+                      "only a client with the admin right may take a backup");
+    }
+    if (!task.request) {
+        audit_.served(caller_of(clients_, link, client), "backup");
+    }
+    if (!background_.submit_client(std::move(task))) {
+        refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
+    }
+}
+
+void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
+    const kvstore::ClientRecord* record = clients_.clients().find(client);
+    if (record == nullptr || !kvstore::may(*record, {ask.key, std::nullopt}, kvstore::right_read)) {
+        audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{ask.key});
+        return refuse(link, ask.nonce, wire::RefusalCode::denied, "this client has no right to read that key");
+    }
+    if (!background_.submit_client({link, ask.nonce, std::nullopt, std::move(ask.key)})) {
+        refuse(link, ask.nonce, wire::RefusalCode::busy, background_busy_text);
+    }
+}
+
+void AdminRequests::reply(AnswerClient answer) {
+    if (auto* chunk = std::get_if<consensus::StateChunk>(&answer.answer)) {
+        sockets_.send(answer.link, wire::StateAnswer{answer.nonce, std::move(*chunk)});
+    } else if (auto* proof = std::get_if<std::optional<consensus::CheckpointProof>>(&answer.answer)) {
+        sockets_.send(answer.link, wire::CheckpointAnswer{answer.nonce, std::move(*proof), node_.executed_height()});
+    } else if (auto* state = std::get_if<Result<kvstore::StateProof>>(&answer.answer)) {
+        node_.client_state_proof(answer.link, answer.nonce, std::move(*state));
+    } else if (auto* news = std::get_if<SnapshotNews>(&answer.answer)) {
+        node_.client_snapshot(answer.link, {answer.nonce, std::nullopt, node_.executed_height(), std::move(news->proof),
+                                            news->looked_at});
+    }
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,54 @@
+// AdminRequests: the client requests that one replica answers by itself, outside consensus: admin commands
+// (faults/control.h), the parts of a backup, and state proofs. It checks permissions and writes the audit entries.
+// Replies bypass injected network faults, so that an operator can always clear them. Runs on the event loop.
+#pragma once
+
+#include <string>
+
+#include "faults/control.h"
+#include "replica/evidence_book.h"
+#include "replica/experiments.h"
+#include "replica/operations/audit_log.h"
+#include "replica/workers/background.h"
+
+namespace loyal::replica {
+
+// The client and its address, for an audit entry.
+[[nodiscard]] AuditLog::Caller caller_of(const ClientLinks& clients, LinkId link, const consensus::ClientId& client);
+
+class AdminRequests {
+ public:
+    // References outlive the object. `experiments` is null unless the cluster allows them.
+    AdminRequests(std::uint16_t own_id, Node& node, const ClientLinks& clients, SocketTransport& sockets,
+                  Background& background, AuditLog& audit, const EvidenceBook& evidence, Experiments* experiments)
+        : own_id_(own_id),
+          node_(node),
+          clients_(clients),
+          sockets_(sockets),
+          background_(background),
+          audit_(audit),
+          evidence_(evidence),
+          experiments_(experiments) {}
+
+    void control(LinkId link, const consensus::ClientId& client, const wire::Control& request);
+    // For administrators only, because the state holds every client's data.
+    void backup(LinkId link, const consensus::ClientId& client, ServeClient task);
+    void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
+    // The background thread's result for backup() or prove().
+    void reply(AnswerClient answer);
+
+ private:
+    [[nodiscard]] Result<std::string> run(const faults::ControlCommand& command);
+    void refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why);
+
+    const std::uint16_t own_id_;
+    Node& node_;
+    const ClientLinks& clients_;
+    SocketTransport& sockets_;
+    Background& background_;
+    AuditLog& audit_;
+    const EvidenceBook& evidence_;
+    Experiments* const experiments_;
+};
+
+}  // namespace loyal::replica

@@ -1,0 +1,356 @@
+#include "replica/experiments.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "crypto/identity.h"
+#include "kvstore/state/state_machine.h"
+#include "replica/clock.h"
+#include "replica/disk/bit_rot.h"
+#include "replica/disk/lasting_fault.h"
+#include "replica/process_faults.h"
+#include "wire/codec.h"
+
+namespace loyal::replica {
+namespace {
+
+using std::chrono::milliseconds;
+
+// So that the answer to the order leaves first.
+constexpr milliseconds answer_leaves_after{50};
+// Shorter, and nobody could take the fault back.
+constexpr std::uint64_t crash_every_ms_min = 200;
+
+tl::unexpected<Error> refuse_order(std::string message) {
+    return fail(Errc::invalid_argument, std::move(message));
+}
+
+std::vector<std::string_view> between_commas(std::string_view text) {
+    std::vector<std::string_view> words;
+    while (true) {
+        const std::size_t comma = std::min(text.find(','), text.size());
+        words.push_back(text.substr(0, comma));
+        if (comma == text.size()) {
+            return words;
+        }
+        text.remove_prefix(comma + 1);
+    }
+}
+
+std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
+    std::vector<std::uint16_t> numbers;
+    for (const config::ReplicaEntry& member : cluster.replicas) {
+        numbers.push_back(member.id);
+    }
+    return numbers;
+}
+
+// Returns nullopt unless it is a write or a read: admin commands are never delayed or dropped.
+std::optional<Gist> gist_of_request(const VerifyResult& result) {
+    if (const auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
+        return gist_of(**envelope);
+    }
+    const auto* request = std::get_if<wire::ClientMessage>(&result.outcome);
+    return request != nullptr && std::holds_alternative<wire::Read>(*request) ? std::optional(gist_of(*request))
+                                                                              : std::nullopt;
+}
+
+// Traitors who share their keys lie in one folder; a machine that holds one key only cannot collude.
+Result<void> add_accomplices(const faults::Fault& fault, const Host& host, faults::FaultContext& context) {
+    const auto* lies = std::get_if<faults::Lies>(&fault);
+    if (lies == nullptr) {
+        return {};
+    }
+    for (const faults::Behaviour& behaviour : lies->behaviours) {
+        if (!has(faults::Lies{{behaviour}}, faults::Special::needs_keys)) {
+            continue;
+        }
+        for (const std::string_view word : between_commas(behaviour.argument)) {
+            const auto id = static_cast<std::size_t>(std::strtoul(std::string(word).c_str(), nullptr, 10));
+            const config::ReplicaEntry* accomplice = host.cluster().replica(static_cast<std::uint16_t>(id));
+            if (accomplice == nullptr || id == host.entry().id) {
+                continue;  // the behaviour itself says what is wrong with it
+            }
+            const std::filesystem::path path = host.cluster().replica_key_path(static_cast<std::uint16_t>(id));
+            Result<crypto::KeyFile> key = crypto::read_key_file(path);
+            if (!key) {
+                return refuse_order(behaviour.name + " needs the key of replica " + std::to_string(id) + ": " +
+                                    key.error().message);
+            }
+            if (key->identity.public_key() != accomplice->public_key) {
+                return refuse_order(behaviour.name + ": " + path.string() + " is not the key of replica " +
+                                    std::to_string(id));
+            }
+            context.accomplices[context.membership.place_of(accomplice->public_key)] =
+                std::make_shared<crypto::Identity>(std::move(key->identity));
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
+                                                             const consensus::Membership& membership,
+                                                             consensus::ReplicaId self) {
+    if (self.value >= membership.replicas.size()) {
+        return nullptr;  // a guest has no voice to lie with
+    }
+    const config::Cluster& cluster = host.cluster();
+    faults::FaultContext context{
+        membership, self, host.key(), host.entry().id, {}, cluster.timers.progress_min_ms, cluster.timers.heartbeat_ms,
+        {}};
+    for (const config::ClientEntry& client : cluster.clients) {
+        context.client_names[client.name] = config::client_id_of(client.public_key);
+    }
+    TRY(add_accomplices(fault, host, context));
+    return faults::make_fault(fault, context).map_error([](Error error) {
+        return Error{Errc::invalid_argument, std::move(error.message)};  // also an unknown client name
+    });
+}
+
+Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets, const Host& host, OpenedData& data,
+                         Node& node, FaultyClock& clock, std::vector<std::string> arguments, ExperimentHooks hooks)
+    : sockets_(sockets),
+      host_(host),
+      data_(data),
+      node_(node),
+      clock_(clock),
+      arguments_(std::move(arguments)),
+      hooks_(std::move(hooks)),
+      own_id_(host.entry().id),
+      links_(
+          loop, numbers_of(host.cluster()), node.standing().self, node.standing().self.value,
+          [this](const LinkEnd& end, SharedBytes frame) {
+              std::visit([&](auto to) { sockets_.send_frame(to, std::move(frame)); }, end);
+          },
+          hooks_.flush),
+      trace_(node.standing().self),
+      crash_timer_(loop),
+      pause_timer_(loop) {}
+
+// ---- The transport
+
+void Experiments::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
+    trace_.sent(to, frame.message(), monotonic_us());
+    links_.send(to, frame.bytes());
+}
+
+void Experiments::send(LinkId to, const wire::ReplicaMessage& message) {
+    FaultyLinks::Delay delay;
+    for (Bytes& frame : wire::encode_frames(message)) {
+        delay = links_.send(to, std::make_shared<const Bytes>(std::move(frame)));
+    }
+    if (const consensus::ClientId* client = sockets_.client_of(to)) {
+        trace_.answered(*client, gist_of(message), monotonic_us(), delay);
+    }
+}
+
+void Experiments::receive(VerifyResult result) {
+    if (const auto* message = std::get_if<PeerVerified>(&result.outcome)) {
+        trace_.received(std::get<PeerFrame>(result.author).from, **message, monotonic_us());
+    }
+    std::optional<Gist> gist = gist_of_request(result);
+    if (!gist) {
+        return sockets_.receive(std::move(result));
+    }
+    const consensus::ClientId client = std::get<ClientFrame>(result.author).client;
+    if (!links_.spoils_requests()) {
+        trace_.asked(client, std::move(*gist), monotonic_us(), 0);
+        return sockets_.receive(std::move(result));
+    }
+    const auto delay = links_.hear(result.link, result.frame_bytes, [this, result] {
+        if (!stopped_ && sockets_.client_of(result.link) != nullptr) {
+            hooks_.begin_input();
+            sockets_.receive(result);
+        }
+    });
+    trace_.asked(client, std::move(*gist), monotonic_us(), delay);
+}
+
+// ---- Lies and crashes
+
+Result<void> Experiments::begin(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
+    TRY(check_crash(fault));
+    put_in_force(fault, std::move(model));
+    return {};
+}
+
+Result<void> Experiments::check_crash(const faults::Fault& fault) const {
+    const auto* crash = std::get_if<faults::Crash>(&fault);
+    if (crash == nullptr || crash->kind != faults::Crash::Kind::recovery) {
+        return {};
+    }
+    if (host_.cluster().fault_model == consensus::FaultModel::crash &&
+        host_.cluster().crash_mode == config::CrashMode::stop) {
+        return refuse_order(
+            "crash-recovery is impossible here: under crash_mode = \"stop\" a replica that crashed may not return; use "
+            "crash-stop, or a cluster with --crash-mode recovery");
+    }
+    if (crash->every_ms < crash_every_ms_min) {
+        return refuse_order("crash-recovery --every " + std::to_string(crash->every_ms) +
+                            "ms: a replica must be up for " + std::to_string(crash_every_ms_min) +
+                            "ms at least, or nobody could reach it to end this");
+    }
+    if (arguments_.empty()) {
+        return refuse_order("crash-recovery: this process does not know how it was started");
+    }
+    return {};
+}
+
+Result<std::string> Experiments::set_behaviour(const faults::Fault& fault) {
+    TRY(check_crash(fault));
+    auto model = TRY(make_fault_model(fault, host_, node_.standing().membership, node_.standing().self));
+    TRY(keep_fault(data_.path, fault));
+    put_in_force(fault, std::move(model));
+    return to_string(fault);
+}
+
+void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model) {
+    node_.set_fault(std::move(model));
+    behaviour_ = to_string(fault);
+    crash_timer_.cancel();
+    crash_.reset();
+    spdlog::warn("event=fault_set fault=\"{}\"", to_string(fault));
+    const auto* crash_told = std::get_if<faults::Crash>(&fault);
+    if (crash_told == nullptr) {
+        return;
+    }
+    crash_ = *crash_told;
+    const std::uint64_t after_ms =
+        crash_told->kind == faults::Crash::Kind::stop ? crash_told->after_ms : crash_told->every_ms;
+    crash_timer_.expires_after(std::max(milliseconds(after_ms), answer_leaves_after));
+    crash_timer_.async_wait([this](const boost::system::error_code& error) {
+        if (!error && !stopped_) {
+            crash();
+        }
+    });
+}
+
+void Experiments::crash() {
+    const faults::Crash told = *crash_;
+    spdlog::warn("event=crash fault=\"{}\"", to_string(told));
+    if (told.kind == faults::Crash::Kind::stop) {
+        crash_now();
+    }
+    crash_and_return(arguments_after_crash(arguments_, to_string(told), told.down_ms));
+}
+
+std::string Experiments::in_force() const {
+    std::string text;
+    const auto add = [&text](const std::string& fault) {
+        if (!fault.empty()) {
+            text += (text.empty() ? "" : "; ") + fault;
+        }
+    };
+    if (node_.is_faulty()) {
+        add(node_.fault());
+    }
+    if (crash_) {
+        add(to_string(*crash_));
+    }
+    add(links_.in_force());
+    add(clock_.in_force());
+    add(data_.disk_faults->in_force());
+    if (rotten_bits_ > 0) {
+        add(line_of(faults::Disk{faults::Disk::Kind::rot, rotten_bits_}));
+    }
+    return text.empty() ? "none" : text;
+}
+
+// ---- Faults
+
+Result<std::string> Experiments::apply(const faults::Fault& fault) {
+    return std::visit([this](const auto& each) { return obey(each); }, fault);
+}
+
+Result<std::string> Experiments::obey(const faults::Mend& mend) {
+    switch (mend.part) {
+        case faults::Mend::Part::behaviour: return set_behaviour(mend);
+        case faults::Mend::Part::links:
+            links_.heal();
+            spdlog::warn("event=net_healed");
+            return std::string("healed");
+        case faults::Mend::Part::clock:
+            clock_.mend();
+            spdlog::warn("event=clock_set clock=\"\"");
+            return std::string("right");
+        case faults::Mend::Part::disk: break;
+    }
+    data_.disk_faults->mend();
+    rotten_bits_ = 0;  // no longer reported; what rotted stays so
+    hooks_.disk_changed();
+    spdlog::warn("event=disk_set disk=\"\"");
+    return std::string("mended");
+}
+
+Result<std::string> Experiments::obey(const faults::Lies& lies) {
+    return set_behaviour(lies);
+}
+
+Result<std::string> Experiments::obey(const faults::Crash& told) {
+    return set_behaviour(told);
+}
+
+Result<std::string> Experiments::obey(const faults::Links& links) {
+    if (std::find(links.to.begin(), links.to.end(), own_id_) != links.to.end()) {
+        return refuse_order("replica " + std::to_string(own_id_) + " has no link to itself");
+    }
+    links_.set(links);
+    const std::string now = links_.in_force();
+    spdlog::warn("event=net_set net=\"{}\"", now);
+    return now.empty() ? std::string("no fault") : now;
+}
+
+Result<std::string> Experiments::obey(const faults::Clock& fault) {
+    clock_.set(fault);
+    const std::string now = clock_.in_force();
+    spdlog::warn("event=clock_set clock=\"{}\"", now);
+    return now.empty() ? std::string("right") : now;
+}
+
+Result<std::string> Experiments::obey(const faults::Pause& pause) {
+    pause_timer_.expires_after(answer_leaves_after);
+    pause_timer_.async_wait([this, pause](const boost::system::error_code& error) {
+        if (error || stopped_) {
+            return;
+        }
+        spdlog::warn("event=pause ms={}", pause.ms);
+        if (const auto paused = pause_process(pause.ms); !paused) {
+            spdlog::error("event=pause_failed why=\"{}\"", paused.error().message);
+        }
+    });
+    return "paused for " + std::to_string(pause.ms) + "ms";
+}
+
+Result<std::string> Experiments::obey(const faults::Disk& fault) {
+    if (fault.kind == faults::Disk::Kind::rot) {
+        return rot(fault.value);
+    }
+    data_.disk_faults->set(fault);
+    hooks_.disk_changed();
+    const std::string now = data_.disk_faults->in_force();
+    spdlog::warn("event=disk_set disk=\"{}\"", now);
+    return now.empty() ? std::string("mended") : now;
+}
+
+// Half of the bits in the log, half in the state.
+Result<std::string> Experiments::rot(std::uint64_t bits) {
+    // Other bits each time, and the same ones in a repetition of the experiment.
+    const std::uint64_t seed = (std::uint64_t{own_id_} << 32U) + rotten_bits_;
+    if (!data_.state.store) {
+        return fail(Errc::unavailable, "the state of this replica is being recovered; ask again later");
+    }
+    const auto in_state =
+        rot_bits(*data_.state.store, kvstore::StateMachine::state_tables().size(), bits - bits / 2, seed);
+    const auto in_log =
+        TRY(in_state.and_then([&](std::uint64_t) { return rot_bits(*data_.log_records, bits / 2, seed + 1); }));
+    rotten_bits_ += *in_state + in_log;
+    spdlog::warn("event=disk_rot state_bits={} log_bits={} seed={}", *in_state, in_log, seed);
+    return "flipped " + std::to_string(*in_state) + " bits of the state and " + std::to_string(in_log) + " of the log";
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,47 @@
+// Transport: the path of messages between the sockets and the node, in both directions. SocketTransport passes them
+// straight through; in a cluster that allows experiments, Experiments decorates it. Runs on the event loop.
+#pragma once
+
+#include <functional>
+
+#include "replica/links/client_links.h"
+#include "replica/links/peer_transport.h"
+#include "replica/node/node_port.h"
+#include "replica/workers/verify_pool.h"
+
+namespace loyal::replica {
+
+class Transport {
+ public:
+    virtual ~Transport() = default;
+    virtual void send(consensus::ReplicaId to, const OutgoingFrame& frame) = 0;
+    virtual void send(LinkId to, const wire::ReplicaMessage& message) = 0;
+    // A frame of a peer or a client was decoded and verified, or rejected.
+    virtual void receive(VerifyResult result) = 0;
+    virtual void client_closed(LinkId link) = 0;
+};
+
+class SocketTransport final : public Transport {
+ public:
+    // References outlive the object. `deliver` is called by receive().
+    SocketTransport(PeerTransport& peers, ClientLinks& clients, std::function<void(VerifyResult)> deliver)
+        : peers_(peers), clients_(clients), deliver_(std::move(deliver)) {}
+
+    void send(consensus::ReplicaId to, const OutgoingFrame& frame) override { send_frame(to, frame.bytes()); }
+    void send(LinkId to, const wire::ReplicaMessage& message) override;
+    void receive(VerifyResult result) override { deliver_(std::move(result)); }
+    void client_closed(LinkId /*link*/) override {}
+
+    // Queue one encoded frame.
+    void send_frame(consensus::ReplicaId to, SharedBytes frame) { peers_.send(to, std::move(frame)); }
+    void send_frame(LinkId to, SharedBytes frame) { clients_.send(to, std::move(frame)); }
+    // Returns null if the connection is closed.
+    [[nodiscard]] const consensus::ClientId* client_of(LinkId link) const { return clients_.client_of(link); }
+
+ private:
+    PeerTransport& peers_;
+    ClientLinks& clients_;
+    std::function<void(VerifyResult)> deliver_;
+};
+
+}  // namespace loyal::replica
