@@ -12,7 +12,8 @@ endif()
 loyal_library(loyal_replica
     SOURCES
         alarms.cpp clock.cpp evidence_book.cpp faulty_clock.cpp health.cpp message_trace.cpp metrics.cpp pace.cpp process_faults.cpp
-        replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp replica_recovery.cpp
+        replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
+        clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         replica_report.cpp report.cpp stage_times.cpp workers.cpp
         disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/disk_watch.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
         disk/state_folder.cpp

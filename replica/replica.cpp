@@ -9,8 +9,6 @@
 #include <utility>
 
 #include "base/fast_paths.h"
-#include "base/limits.h"
-#include "config/log_quota.h"
 
 namespace loyal::replica {
 namespace {
@@ -64,9 +62,6 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     return result;
 }
 
-// Below the map, which LMDB cannot grow.
-constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
-
 }  // namespace
 
 void hold_signals(bool held) {
@@ -97,7 +92,7 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                         [this](consensus::ReplicaId peer, bool up, const std::string& detail) {
                             on_peer_state(peer, up, detail);
                         },
-                        [this](const FailedHandshake& failure) { on_peer_refused(failure); },
+                        [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
                         [this](consensus::ReplicaId from) { node_.peer_transfers(from); }}),
       clients_(loop_, cluster_, identity_, signatures_,
                ClientEvents{[this](Link& link, const consensus::ClientId& client) {
@@ -127,10 +122,9 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
       experiments_(cluster_.experiments
                        ? std::make_unique<Experiments>(loop_, sockets_, host_, data_, node_, clock_, options_.arguments,
                                                        ExperimentHooks{[this] { begin_input(); }, [this] { flush(); },
-                                                                       [this] { on_disk(disk_use_measured_); }})
+                                                                       [this] { storage_.check_disk_space(); }})
                        : nullptr),
       transport_(experiments_ ? static_cast<Transport&>(*experiments_) : sockets_),
-      disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
       transition_(loop_, host_, operations_, data_, signatures_, node_, peers_, alarms_,
                   EpochEvents{[this](config::Cluster next) {
                                   ending_.next = std::move(next);
@@ -140,7 +134,12 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                                   ending_.retired = true;
                                   begin_stop("retired");
                               }}),
+      peer_log_(node_, transition_, operations_.audit()),
+      ticker_(loop_, node_, [this] { on_tick(); }),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
+      storage_(cluster_, data_, node_, workers_, clients_, evidence_, alarms_,
+               StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); }}),
+      clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, operations_.audit(), evidence_,
              experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
@@ -149,12 +148,20 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.stance().committed.height;
-    workers_.executor_options.witness = data_.witness;
-    if (data_.state.machine) {
-        clients_.set_clients(data_.state.machine->clients());
-        workers_.open_state(data_.state);
+}
+
+KeeperOptions Replica::keeper_options() const {
+    KeeperOptions result;
+    result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
+    result.self = self_;
+    result.replicas = membership_.first_newcomer();
+    result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
+    result.context = membership_.context;
+    result.quorum = membership_.quorum();
+    for (consensus::Epoch epoch; epoch < membership_.epoch(); epoch = epoch.next()) {
+        result.earlier_quorums.push_back(membership_.in(epoch).quorum().q);
     }
-    workers_.background.submit(KeepState{data_.state.generation, std::move(data_.state.checkpoints)});
+    return result;
 }
 
 // Runs before the node is built: a behaviour that forgets votes does so before the core sees the log.
@@ -223,8 +230,7 @@ Ending Replica::run() {
     node_.start(clock_.now_ms());
     begin_input();
     peers_.dial_all();
-    next_tick_ = std::chrono::steady_clock::now() + tick();
-    arm_tick();
+    ticker_.start();
     run_loop();
     hold_signals(true);
     loop_.restart();
@@ -238,7 +244,7 @@ Ending Replica::run() {
         ending_.fault = experiments_->behaviour();
     }
     workers_.stop();
-    keep_clock();
+    clock_monitor_.save();
     workers_.background.clock_record().write();
     spdlog::info("event={} executed={}", ending_.next ? "epoch_ended" : "stopped", node_.executed_height().value);
     return std::move(ending_);
@@ -255,7 +261,7 @@ void Replica::begin_stop(const std::string& why) {
     http_.stop();
     clients_.stop();
     peers_.stop();
-    tick_timer_.cancel();
+    ticker_.stop();
     transition_.stop();
     if (experiments_) {
         experiments_->stop();

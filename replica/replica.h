@@ -8,7 +8,6 @@
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -20,14 +19,12 @@
 #include "config/cluster.h"
 #include "consensus/verifier.h"
 #include "crypto/identity.h"
-#include "kvstore/transfer/log_release.h"
 #include "replica/admin_requests.h"
 #include "replica/alarms.h"
 #include "replica/clock.h"
-#include "replica/clock_steps.h"
+#include "replica/clock_monitor.h"
 #include "replica/counted_verifier.h"
 #include "replica/disk/data_folder.h"
-#include "replica/disk/disk_watch.h"
 #include "replica/epoch_transition.h"
 #include "replica/evidence_book.h"
 #include "replica/experiments.h"
@@ -36,13 +33,15 @@
 #include "replica/links/client_links.h"
 #include "replica/links/http_server.h"
 #include "replica/links/peer_transport.h"
-#include "replica/links/refusal_news.h"
 #include "replica/node/node.h"
 #include "replica/node/serve_committed.h"
 #include "replica/operations/operations.h"
 #include "replica/pace.h"
+#include "replica/peer_log.h"
 #include "replica/report.h"
 #include "replica/stage_times.h"
+#include "replica/storage_manager.h"
+#include "replica/ticker.h"
 #include "replica/transport.h"
 #include "replica/upgrade.h"
 #include "replica/workers.h"
@@ -92,32 +91,13 @@ class Replica final : private NodePort {
         std::size_t reads_left = 128;  // they have none; votes, whose signatures are checked later (N9), count as these
         std::size_t tasks_left = 16;   // of the executor
     };
-    // How far a state that was lost is back, and what of the log may go.
-    struct Recovery {
-        std::optional<StateRebuilt> rebuilt;  // waits until the log can be written
-        bool loss_told = false;               // to the background thread
-        bool loss_marked = false;             // in the data folder
-        std::uint64_t installed = 0;          // states
-        kvstore::LogRelease log_release;
-        consensus::Height log_released;
-        bool log_damage_told = false;  // to the node
-        kvstore::LogRepairs log_repairs;
-    };
-    // Nobody wants anything: ticks are run a few at a time, or before the next input, and spare memory goes.
-    struct Rest {
-        std::uint64_t frames = 0;  // of clients
-        consensus::Height executed;
-        std::chrono::steady_clock::time_point since;
-        bool gave_back_memory = false;
-        int ticks_at_once = 1;
-    };
-    // When this replica last got on, and when its clock and settings were last compared.
+    // When this replica last got on, and when settings and pace were last checked.
     struct Progress {
         consensus::Height height;  // executed
         std::chrono::steady_clock::time_point at;
         consensus::Height committed;
         std::optional<std::chrono::steady_clock::time_point> committed_at;  // in this run
-        std::chrono::steady_clock::time_point clocks_compared_at, settings_compared_at, pace_taken_at;
+        std::chrono::steady_clock::time_point settings_compared_at, pace_taken_at;
     };
 
     // ---- NodePort: the node's effects (replica_outputs.cpp)
@@ -130,7 +110,7 @@ class Replica final : private NodePort {
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
     void serve_committed(const consensus::ServeCommitted& request) override;
-    void stable(const consensus::Stable& checkpoint) override;  // replica_recovery.cpp
+    void stable(const consensus::Stable& checkpoint) override;
     void fetch_state(const consensus::FetchState& target) override;
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
     void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
@@ -140,7 +120,6 @@ class Replica final : private NodePort {
 
     // ---- Inputs (replica_inputs.cpp)
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
-    void on_peer_refused(const FailedHandshake& failure);
     [[nodiscard]] bool check_here(const VerifyTask& task);
     void verify(VerifyTask task);
     void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);
@@ -156,26 +135,10 @@ class Replica final : private NodePort {
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
     void on_served(ServedRange range);
-    void on_disk(const DiskUse& use);
-
-    // ---- Checkpoints, state transfer, repair (replica_recovery.cpp)
-    [[nodiscard]] KeeperOptions keeper_options() const;
     void on_keeper_event(KeeperEvent event);
-    void lose_state(const std::string& why);
-    void install(StateRebuilt rebuilt);
-    void drain_log();
-    // Now and then: what depends on how far the state and the log are on disk.
-    void watch_state();
-    void release_log();
-    void watch_log(const DiskUse& use);
-    void mark_loss(const consensus::StateLost& loss);
-    [[nodiscard]] std::chrono::milliseconds tick() const {
-        return std::chrono::milliseconds(node_.standing().options.core.tick_ms);
-    }
+
+    // ---- Batches (replica_inputs.cpp)
     void on_tick();
-    void arm_tick();
-    void run_due_ticks();
-    void rest_if_quiet();
     // Call before the first input of a batch; the batch ends when nothing more is ready.
     void begin_input();
     void run_loop();
@@ -190,13 +153,8 @@ class Replica final : private NodePort {
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
     void watch_progress();
-    void watch_clock();
-    void keep_clock();
-    // By more than a correct clock can be: the majority's clocks speak against it.
-    [[nodiscard]] bool is_clock_off() const;
-    [[nodiscard]] std::int64_t cluster_ahead_us() const;  // of the wall clock
-    void watch_settings();
 
+    [[nodiscard]] KeeperOptions keeper_options() const;
     [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> first_model();
     void begin_stop(const std::string& why);
 
@@ -212,13 +170,9 @@ class Replica final : private NodePort {
     CountedVerifier signatures_;
     const consensus::MessageVerifier verifier_;
     FaultyClock clock_;
-    ClockSteps clock_steps_;
-    std::optional<ClockRecord> clock_kept_;  // as the data folder has it, or soon will, if it is of this process
 
     boost::asio::io_context loop_{1};
     boost::asio::signal_set signals_{loop_};
-    boost::asio::steady_timer tick_timer_{loop_};
-    std::chrono::steady_clock::time_point next_tick_;
     std::chrono::steady_clock::time_point next_look_;
     bool stopping_ = false;
     Ending ending_;
@@ -229,7 +183,6 @@ class Replica final : private NodePort {
     HttpServer http_;
     std::set<consensus::ReplicaId> peers_up_;
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};  // the same, for a state transfer
-    RefusalNews peers_unreachable_, callers_refused_, settings_refused_;
     AnswersUnderWay answers_;
     Result<std::unique_ptr<faults::FaultModel>> first_fault_;
     Node node_;
@@ -241,19 +194,19 @@ class Replica final : private NodePort {
     bool ending_batch_ = false;
     std::vector<consensus::Persist> to_write_here_;  // decided at the end of this batch; what it sends leaves first
     Overload overload_;
-    Recovery recovery_;
     Progress progress_;
-    Rest rest_;
     StageTimes stage_times_;
     Pace pace_{membership_.replicas.size(), membership_.quorum().fb};
-    DiskWatch disk_watch_;
-    DiskUse disk_use_, disk_use_measured_;  // a disk that is told to be full is less free than it is
     Alarms alarms_;
     Rejections rejected_;  // frames, by author and reason
     EvidenceBook evidence_{membership_};
     EpochTransition transition_;
+    PeerLog peer_log_;
+    Ticker ticker_;
 
     Workers workers_;  // after everything that its threads use, so that they end first
+    StorageManager storage_;
+    ClockMonitor clock_monitor_;
     AdminRequests admin_;
 };
 

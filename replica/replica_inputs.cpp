@@ -6,17 +6,11 @@
 #include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/replica.h"
-#include "replica/workers/spare_memory.h"
 #include "wire/codec.h"
 
 namespace loyal::replica {
 namespace {
 
-// Ticks that are made up for after a pause of the process; the rest of a long one is forgotten.
-constexpr int missed_ticks_max = 4;
-// While nobody wants anything: as many as there are in a heartbeat, which wakes the others anyway.
-constexpr int primary_ticks_at_rest = 5, backup_ticks_at_rest = 10;
-constexpr std::chrono::seconds rest_after{1};
 constexpr std::chrono::milliseconds slow_look_every{45};  // at what changes slowly: every fifth tick
 constexpr std::size_t other_sources = 2;                  // of inputs, beside links: the workers' bell and the clock
 constexpr std::size_t turns_max = 128;                    // of a batch: the protocol waits for its end
@@ -38,44 +32,21 @@ bool take_one(std::size_t& left) {
 
 // ---- From the sockets
 
-// Changes are worth a line, and each reason for which a peer cannot be reached, but not each attempt.
 void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail) {
     if (stopping_) {
         return;
     }
     is_linked_[peer.value] = up;
-    const char* guest = peer.value >= membership_.first_newcomer()  ? " guest=newcomer"
-                        : peer.value >= membership_.replicas.size() ? " guest=leaver"
-                                                                    : "";
     if (up) {
         peers_up_.insert(peer);
-        spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), detail, guest);
-        peers_unreachable_.well(std::to_string(peer.value));
-        callers_refused_.well(detail.substr(0, detail.rfind(':')));
+        peer_log_.up(peer, detail);
         node_.peer_up(peer);
     } else if (peers_up_.erase(peer) > 0) {
         node_.peer_down(peer);
-        spdlog::info("event=peer_down peer={} why=\"{}\"{}", transition_.number_of(peer), detail, guest);
+        peer_log_.down(peer, detail);
         transition_.peer_down(peer);
-    } else if (peers_unreachable_.is_new(std::to_string(peer.value), detail, RefusalNews::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", transition_.number_of(peer), detail, guest);
-    }
-}
-
-void Replica::on_peer_refused(const FailedHandshake& failure) {
-    using Cause = crypto::HandshakeRefusal::Reason;
-    const auto& [reason, claimed] = failure.refusal;
-    // During a key rotation, members dial the next key before this replica answers with it.
-    const bool is_member = reason == Cause::unknown_key && claimed.role == crypto::LinkRole::replica &&
-                           membership_.place_of(claimed.key).value < membership_.replicas.size();
-    if (!is_member) {
-        operations_.audit().handshake_failed("peer", failure.host, reason, failure.why);
-    }
-    if (callers_refused_.is_new(failure.host, failure.why, RefusalNews::Clock::now())) {
-        // Replicas do not all complete a membership change at the same moment.
-        const bool is_usual = reason == Cause::wrong_epoch || node_.standing().change() != nullptr;
-        spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why=\"{}\"",
-                    failure.host, failure.why);
+    } else {
+        peer_log_.unreachable(peer, detail);
     }
 }
 
@@ -156,8 +127,7 @@ void Replica::on_bell() {
         on_served(std::move(range));
     }
     for (const DiskUse& use : disk_uses) {
-        on_disk(use);
-        watch_log(use);
+        storage_.disk_measured(use);
     }
     for (KeeperEvent& event : of_state) {
         on_keeper_event(std::move(event));
@@ -196,7 +166,7 @@ void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
         node_.peer_message(from, std::move(*message));
     } else if (const auto* error = std::get_if<Error>(&result.outcome)) {
         rejected_.add("peer: " + std::string(to_string(error->code)));
-        spdlog::debug("event=rejected peer={} why=\"{}\"", from.value, error->message);
+        peer_log_.rejected(from, error->message);
         if (result.proof) {
             node_.refused_peer_message(*result.proof);
         }
@@ -256,9 +226,7 @@ void Replica::on_executor_result(ExecutorResult result) {
         if (block->clients) {
             clients_.set_clients(block->clients);
         }
-        if (node_.standing().is_clocks_time(*block)) {
-            clock_steps_.moved(clock_.merge(block->hlc.wall_ms(), cluster_.timers.precision_ms));
-        }
+        clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
         if (!admission->result) {
@@ -284,7 +252,7 @@ void Replica::on_executor_result(ExecutorResult result) {
         }
         node_.changes_read(changes->ticket, changes->page, changes->revision);
     } else if (const auto* failed = std::get_if<StateFailed>(&result)) {
-        lose_state(failed->error.message);
+        storage_.state_damaged(failed->error.message);
     }
 }
 
@@ -300,78 +268,40 @@ void Replica::on_served(ServedRange range) {
     node_.served(range.to, std::move(*range.blocks));
 }
 
-// A disk that is nearly full takes no new writes, says so, and recovers by itself (contract: a full disk loses
-// nothing).
-void Replica::on_disk(const DiskUse& use) {
-    disk_use_ = disk_use_measured_ = use;
-    if (data_.disk_faults && data_.disk_faults->full()) {
-        disk_use_.free_bytes = std::min(use.free_bytes, disk_reserve_of(use.total_bytes) / 2);
-        disk_use_.held_bytes = 0;
-    }
-    const bool log_waits = workers_.log_writer.shortage().lasts();
-    disk_use_.finds_none = log_waits || (workers_.executor && workers_.executor->shortage().lasts());
-    disk_use_.executes_on = !log_waits && workers_.executor && workers_.executor->holds_more();
-    node_.log_waits(log_waits);
-    disk_watch_.look(disk_use_);
-    for (const DiskWatch::Alarm& alarm : disk_watch_.alarms()) {
-        alarms_.raise(std::string(alarm.name), alarm.raised, std::string(alarm.text));
-    }
-    node_.refuse_writes(disk_watch_.refuses_writes() ? std::optional(wire::RefusalCode::disk_full) : std::nullopt,
-                        !disk_watch_.refuses_deletes());
-    if (workers_.executor) {
-        workers_.executor->spare_room(disk_watch_.spares_room());
+void Replica::on_keeper_event(KeeperEvent event) {
+    if (const auto* taken = std::get_if<CheckpointTaken>(&event)) {
+        spdlog::info("event=checkpoint height={} root={}", taken->root.height.value, taken->root.root.short_hex());
+        node_.checkpoint_ready(taken->root);
+    } else if (const auto* damaged = std::get_if<StateDamaged>(&event)) {
+        storage_.state_damaged(damaged->why);
+    } else if (auto* ask = std::get_if<AskPeer>(&event)) {
+        if (!node_.standing().has_left()) {  // G10: it is given nothing any more
+            send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
+        }
+    } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
+        node_.state_served(answer->to, std::move(answer->chunk));
+    } else if (auto* to_client = std::get_if<AnswerClient>(&event)) {
+        admin_.reply(std::move(*to_client));
+    } else if (auto* whole = std::get_if<StateRebuilt>(&event)) {
+        storage_.state_rebuilt(std::move(*whole));
     }
 }
 
 // ---- Time and batches
 
-void Replica::arm_tick() {
-    tick_timer_.expires_at(next_tick_ + (rest_.ticks_at_once - 1) * tick());
-    tick_timer_.async_wait([this](const boost::system::error_code& error) {
-        if (!error && !stopping_) {
-            on_tick();
-            arm_tick();
-        }
-    });
-}
-
 void Replica::on_tick() {
     begin_input();
-    run_due_ticks();
+    ticker_.run_due();
     if (const auto now = std::chrono::steady_clock::now(); now >= next_look_) {
         next_look_ = now + slow_look_every;
-        watch_state();
+        storage_.poll();
         watch_progress();
-        rest_if_quiet();
+        ticker_.rest_if_quiet(clients_.stats().frames_in);
         clients_.bound_memory();
         transition_.poll();
     }
     relieve_pressure();
     flush();
-}
-
-void Replica::run_due_ticks() {
-    const auto now = std::chrono::steady_clock::now();
-    const int due_max = missed_ticks_max + rest_.ticks_at_once - 1;
-    for (int i = 0; i < due_max && next_tick_ <= now; ++i) {
-        node_.tick();
-        next_tick_ += tick();
-    }
-    if (next_tick_ <= now) {
-        next_tick_ = now + tick();
-    }
-}
-
-void Replica::rest_if_quiet() {
-    const auto now = std::chrono::steady_clock::now();
-    const std::uint64_t frames = clients_.stats().frames_in;
-    if (frames != rest_.frames || node_.executed_height() != rest_.executed || !node_.is_at_rest()) {
-        rest_ = {frames, node_.executed_height(), now, false, 1};
-    } else if (now - rest_.since >= rest_before_giving_back && !std::exchange(rest_.gave_back_memory, true)) {
-        give_back_memory();
-    } else if (now - rest_.since >= rest_after) {
-        rest_.ticks_at_once = node_.standing().primary == self_ ? primary_ticks_at_rest : backup_ticks_at_rest;
-    }
 }
 
 void Replica::begin_input() {
@@ -380,8 +310,8 @@ void Replica::begin_input() {
     }
     batch_.turns_left = std::min(2 * (peers_up_.size() + clients_.connections() + other_sources), turns_max);
     node_.clock(clock_.now_ms());
-    if (rest_.ticks_at_once > 1) {
-        run_due_ticks();  // what comes now comes after them
+    if (ticker_.is_resting()) {
+        ticker_.run_due();  // what comes now comes after them
     }
 }
 
@@ -422,9 +352,9 @@ void Replica::write_here() {
     to_write_here_.clear();
     stage_times_.persisted(id);
     begin_input();
-    if (next_tick_ <= std::chrono::steady_clock::now()) {
+    if (ticker_.is_due()) {
         // What came meanwhile is not seen yet: this tick finds the block waiting for a quorum, as it did (Unanimity).
-        run_due_ticks();
+        ticker_.run_due();
         node_.end_of_batch();
     }
     node_.persisted(id);

@@ -121,6 +121,22 @@ void Replica::serve_committed(const consensus::ServeCommitted& request) {
     }
 }
 
+void Replica::stable(const consensus::Stable& checkpoint) {
+    storage_.stable(checkpoint.checkpoint.height);
+}
+
+void Replica::fetch_state(const consensus::FetchState& target) {
+    workers_.background.submit(target);
+}
+
+void Replica::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
+    storage_.serve_state(to, std::move(request));
+}
+
+void Replica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
+    workers_.background.submit(TakeChunk{from, std::move(chunk)});
+}
+
 std::uint64_t Replica::wall_us() {
     return clock_.now_us();
 }

@@ -1,7 +1,3 @@
-#include <spdlog/spdlog.h>
-
-#include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "kvstore/state/state_machine.h"
@@ -13,8 +9,7 @@ namespace {
 
 // Committed but not executed for so long: the executor or the disk is stuck.
 constexpr std::chrono::seconds stuck_after{5};
-constexpr std::int64_t clock_alarm_us = 1'000'000;
-constexpr std::chrono::seconds compare_clocks_every{1}, compare_settings_every{1}, take_pace_every{1};
+constexpr std::chrono::seconds compare_settings_every{1}, take_pace_every{1};
 
 std::uint64_t ms_since(std::chrono::steady_clock::time_point time) {
     const auto passed = std::chrono::steady_clock::now() - time;
@@ -34,95 +29,15 @@ void Replica::watch_progress() {
         progress_.committed_at = now;
         progress_.committed = committed;
     }
-    watch_clock();
+    clock_monitor_.poll();
     if (now - progress_.settings_compared_at >= compare_settings_every) {
         progress_.settings_compared_at = now;
-        watch_settings();
+        peer_log_.check_settings();
     }
     if (now - progress_.pace_taken_at >= take_pace_every) {
         progress_.pace_taken_at = now;
         pace_.look(workers_.log_writer.durations(), Pace::this_thread(), now);
     }
-}
-
-// A peer that changes its mind all the time fills no log.
-void Replica::watch_settings() {
-    const std::vector<PeerWord> peers = node_.peers_view().words;
-    for (std::size_t i = 0; i < peers.size(); ++i) {
-        const std::string peer = std::to_string(cluster_.replicas[i].id), &why = peers[i].refused;
-        if (why.empty() && !peers[i].silent) {
-            settings_refused_.well(peer);
-        } else if (!why.empty() && settings_refused_.is_new(peer, why, RefusalNews::Clock::now())) {
-            spdlog::warn("event=peer_refused peer={} why=\"{}: make cluster.toml equal\"", peer, why);
-        }
-    }
-}
-
-void Replica::watch_clock() {
-    const auto now = std::chrono::steady_clock::now();
-    const std::int64_t behind_us = clock_.behind_wall_us();
-    const auto now_us = std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
-    if (const auto step_us = clock_steps_.observe(behind_us, static_cast<std::uint64_t>(now_us))) {
-        spdlog::warn("event=clock_step by_ms={}", *step_us / 1'000);
-    }
-    if (behind_us > clock_alarm_us || behind_us < -clock_alarm_us) {
-        alarms_.set("clock_step", "the wall clock is " + std::to_string(std::abs(behind_us) / 1'000'000) + " s " +
-                                      (behind_us > 0 ? "ahead of" : "behind") +
-                                      " this replica's clock, which moves toward it by 20 ms a second");
-    } else {
-        alarms_.clear("clock_step");
-    }
-    if (now - progress_.clocks_compared_at < compare_clocks_every) {
-        return;
-    }
-    progress_.clocks_compared_at = now;
-    keep_clock();
-    const std::int64_t ahead_us = cluster_ahead_us();
-    alarms_.raise(
-        "time_ahead", ahead_us > clock_alarm_us,
-        "the cluster's time is " + std::to_string(ahead_us / 1'000'000) +
-            " s ahead of this machine's clock, as after clocks that were ahead have been put right: writes go "
-            "on, with timestamps that are ahead until the clocks have caught up");
-    const std::string precision = std::to_string(cluster_.timers.precision_ms) + " ms";
-    alarms_.raise("clock", is_clock_off(),
-                  "this replica's clock differs from the others' by more than half of precision_ms (" + precision +
-                      "): check its time service, then start this replica again");
-    alarms_.raise(
-        "clocks", node_.clock_view().verdict == ClockVerdict::scattered,
-        "the replicas' clocks differ by more than precision_ms (" + precision + "): check their time services");
-}
-
-// At all of PRECISION, this replica's word is refused (rule H2). Where no majority agrees, w others that are with this
-// machine's wall clock are enough: one of them is right.
-bool Replica::is_clock_off() const {
-    const std::int64_t off_us = static_cast<std::int64_t>(cluster_.timers.precision_ms) * 1'000 / 2;
-    const ClockView view = node_.clock_view();
-    if (view.verdict != ClockVerdict::scattered) {
-        return view.outside_by_us > off_us;
-    }
-    const std::int64_t wall_us = clock_.slewed().behind_wall_us();
-    const auto with_wall = std::count_if(view.peers.begin(), view.peers.end(), [&](const auto& peer) {
-        return peer && std::abs(peer->offset_us - wall_us) <= off_us;
-    });
-    return std::abs(wall_us) > 2 * off_us && static_cast<std::size_t>(with_wall) >= membership_.quorum().w;
-}
-
-std::int64_t Replica::cluster_ahead_us() const {
-    return time_ahead_us(node_.standing().executed_hlc.wall_ms(), clock_.slewed().record(), is_clock_off());
-}
-
-// The next process goes on with this clock, unless the others' clocks speak against it: then a restart with a wall
-// clock that was put right is the remedy.
-void Replica::keep_clock() {
-    const SlewedClock& clock = clock_.slewed();
-    if (is_clock_off()) {
-        clock_kept_.reset();
-    } else if (!clock_kept_ || clock.has_left(*clock_kept_)) {
-        clock_kept_ = clock.record();
-    } else {
-        return;
-    }
-    workers_.background.clock_record().keep(clock_kept_);
 }
 
 Report Replica::report() const {
@@ -180,10 +95,6 @@ Report Replica::report() const {
     r.overlay_bytes = workers_.executor ? workers_.executor->overlay_bytes() : 0;
     r.clients_paused = overload_.clients;
     r.peers_paused = overload_.peers;
-    r.log_bytes = disk_use_.log_bytes;
-    r.db_bytes = disk_use_.kv_bytes;
-    r.disk_free_bytes = disk_use_.free_bytes;
-    r.disk_held_bytes = disk_use_.held_bytes;
     r.log_transactions = workers_.log_writer.transactions();
     r.log_persists = workers_.log_writer.persists();
     r.log_durations = &workers_.log_writer.durations();
@@ -191,13 +102,9 @@ Report Replica::report() const {
     r.state_durations = workers_.executor ? &workers_.executor->write_durations() : nullptr;
     r.stage_times = &stage_times_;
     r.pace = pace_.view();
-    r.clock_behind_wall_s = static_cast<double>(clock_.behind_wall_us()) * 1e-6;
-    r.clock_steps = clock_steps_.count();
-    r.time_ahead_s = static_cast<double>(cluster_ahead_us()) * 1e-6;
-    r.clock = node_.clock_view();
+    clock_monitor_.add_to(r);
     r.verifications = signatures_.count();
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;
-    r.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_room();
     r.log_waits = workers_.log_writer.shortage().lasts();
     r.peers = node_.peers_view();
     r.upgrade = {numbers_in(r.core.rules.waits_for, cluster_), options_.upgrade.hold,
@@ -206,12 +113,9 @@ Report Replica::report() const {
     r.oldest_request_ms = node_.core().oldest_request_ms();
     r.alarms = alarms_.by_name();
     r.state = workers_.background.state();
-    r.state_repairs = recovery_.installed;
     r.log_scrubbed = workers_.background.log_scrubbed();
     r.log_scrubs = workers_.background.log_scrubs();
-    r.log_blocks_damaged = disk_use_.log_damaged.size();
-    r.log_blocks_repaired = disk_use_.log_repairs.blocks;
-    r.log_records_mended = disk_use_.log_repairs.records;
+    storage_.add_to(r);
     return r;
 }
 

@@ -1,0 +1,66 @@
+#include "replica/peer_log.h"
+
+#include <spdlog/spdlog.h>
+
+namespace loyal::replica {
+
+const char* PeerLog::guest_field(consensus::ReplicaId peer) const {
+    const consensus::Membership& membership = node_.standing().membership;
+    return peer.value >= membership.first_newcomer()  ? " guest=newcomer"
+           : peer.value >= membership.replicas.size() ? " guest=leaver"
+                                                      : "";
+}
+
+void PeerLog::up(consensus::ReplicaId peer, const std::string& address) {
+    spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), address, guest_field(peer));
+    unreachable_.well(std::to_string(peer.value));
+    callers_refused_.well(address.substr(0, address.rfind(':')));
+}
+
+void PeerLog::down(consensus::ReplicaId peer, const std::string& why) {
+    spdlog::info("event=peer_down peer={} why=\"{}\"{}", transition_.number_of(peer), why, guest_field(peer));
+}
+
+void PeerLog::unreachable(consensus::ReplicaId peer, const std::string& why) {
+    if (unreachable_.is_new(std::to_string(peer.value), why, RefusalNews::Clock::now())) {
+        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", transition_.number_of(peer), why,
+                     guest_field(peer));
+    }
+}
+
+void PeerLog::refused(const FailedHandshake& failure) {
+    using Cause = crypto::HandshakeRefusal::Reason;
+    const auto& [reason, claimed] = failure.refusal;
+    const consensus::Membership& membership = node_.standing().membership;
+    // During a key rotation, members dial the next key before this replica answers with it.
+    const bool is_member = reason == Cause::unknown_key && claimed.role == crypto::LinkRole::replica &&
+                           membership.place_of(claimed.key).value < membership.replicas.size();
+    if (!is_member) {
+        audit_.handshake_failed("peer", failure.host, reason, failure.why);
+    }
+    if (callers_refused_.is_new(failure.host, failure.why, RefusalNews::Clock::now())) {
+        // Replicas do not all complete a membership change at the same moment.
+        const bool is_usual = reason == Cause::wrong_epoch || node_.standing().change() != nullptr;
+        spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why=\"{}\"",
+                    failure.host, failure.why);
+    }
+}
+
+void PeerLog::rejected(consensus::ReplicaId peer, const std::string& why) const {
+    spdlog::debug("event=rejected peer={} why=\"{}\"", peer.value, why);
+}
+
+void PeerLog::check_settings() {
+    const std::vector<PeerWord> peers = node_.peers_view().words;
+    for (consensus::ReplicaId place; place.value < peers.size(); place = place.next()) {
+        const PeerWord& word = peers[place.value];
+        const std::string peer = std::to_string(transition_.number_of(place));
+        if (word.refused.empty() && !word.silent) {
+            settings_refused_.well(peer);
+        } else if (!word.refused.empty() && settings_refused_.is_new(peer, word.refused, RefusalNews::Clock::now())) {
+            spdlog::warn("event=peer_refused peer={} why=\"{}: make cluster.toml equal\"", peer, word.refused);
+        }
+    }
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,208 @@
+#include "replica/storage_manager.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+#include "config/log_quota.h"
+#include "replica/clock.h"
+#include "replica/disk/fatal_of.h"
+
+namespace loyal::replica {
+namespace {
+
+// Below the map, which LMDB cannot grow.
+constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
+
+}  // namespace
+
+StorageManager::StorageManager(const config::Cluster& cluster, OpenedData& data, Node& node, Workers& workers,
+                               ClientLinks& clients, EvidenceBook& evidence, Alarms& alarms, StorageHooks hooks)
+    : cluster_(cluster),
+      data_(data),
+      node_(node),
+      workers_(workers),
+      clients_(clients),
+      evidence_(evidence),
+      alarms_(alarms),
+      hooks_(std::move(hooks)),
+      folder_(state_setup(cluster, data.path, data.disk_faults)),
+      disk_watch_({config::log_quota_of(cluster), state_quota_bytes}) {
+    workers_.executor_options.witness = data_.witness;
+    adopt_state();
+}
+
+void StorageManager::adopt_state() {
+    if (data_.state.machine) {
+        clients_.set_clients(data_.state.machine->clients());
+        workers_.open_state(data_.state);
+    }
+    workers_.background.submit(KeepState{data_.state.generation, std::move(data_.state.checkpoints)});
+}
+
+// ---- Effects of the node
+
+void StorageManager::stable(consensus::Height checkpoint) {
+    log_release_.stable(checkpoint);
+    workers_.background.submit(ReleaseBelow{checkpoint});
+}
+
+void StorageManager::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
+    log_release_.asked(to, request.checkpoint, monotonic_us() / 1'000);
+    workers_.background.submit(ServeState{to, std::move(request)});
+}
+
+// ---- The state
+
+void StorageManager::state_damaged(const std::string& why) {
+    if (!node_.stance().state_lost.empty()) {
+        return;
+    }
+    spdlog::error("event=state_lost why=\"{}\"", why);
+    hooks_.begin_input();
+    node_.state_lost(why);
+    poll();
+}
+
+void StorageManager::state_rebuilt(StateRebuilt rebuilt) {
+    rebuilt_ = std::move(rebuilt);
+    poll();
+}
+
+void StorageManager::poll() {
+    const consensus::Stance now = node_.stance();
+    if (!now.state_lost.empty() && !std::exchange(loss_told_, true)) {
+        spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
+        workers_.background.submit(LoseState{now.state_loss});
+    }
+    if (!now.state_lost.empty() && !loss_recorded_) {
+        record_loss({now.state_lost, now.state_loss});
+    }
+    // S5, D4: nothing goes from the log that the state on disk may still need.
+    if (workers_.executor) {
+        release_log();
+    }
+    if (data_.log->wants_append() && workers_.log_writer.waiting() == 0) {
+        workers_.log_writer.write({});
+    }
+    if (rebuilt_ && !workers_.log_writer.waits_for_room()) {
+        install(*std::exchange(rebuilt_, std::nullopt));
+    }
+}
+
+void StorageManager::release_log() {
+    const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
+    const consensus::Height below =
+        log_release_.below(consensus::Height(workers_.executor->durable_height()), roomy, monotonic_us() / 1'000);
+    if (below > log_released_) {
+        log_released_ = below;
+        data_.log->release_below(below);
+    }
+}
+
+// On a full disk the next poll() tries again.
+void StorageManager::record_loss(const consensus::StateLost& loss) {
+    const Result<void> marked = StateRecovery::record_loss(folder_, data_.state.generation, loss);
+    if (!marked && marked.error().code != Errc::disk_full) {
+        fatal(fatal_code_of(marked.error().code),
+              "it cannot be noted that the state must not be used: " + marked.error().message);
+    }
+    loss_recorded_ = marked.has_value();
+}
+
+// Everything that was handed to the log is on disk, and the node knows.
+void StorageManager::drain_log() {
+    hooks_.hand_over_writes();
+    while (true) {
+        workers_.log_writer.flush();
+        const auto ids = workers_.durable.take();
+        if (ids.empty()) {
+            return;
+        }
+        node_.persisted(ids.back());
+    }
+}
+
+void StorageManager::install(StateRebuilt rebuilt) {
+    hooks_.begin_input();
+    drain_log();
+    workers_.abandon_state();
+    const consensus::Height checkpoint = rebuilt.from.checkpoint.height;
+    const auto recovered = StateRecovery::install(std::move(rebuilt), data_.state, *data_.log, folder_, data_.witness);
+    if (!recovered) {
+        fatal(fatal_code_of(recovered.error().code), recovered.error().message);
+    }
+    if (auto found = data_.log->evidence()) {
+        evidence_.replace(std::move(*found));
+    }
+    adopt_state();
+    loss_told_ = loss_recorded_ = false;
+    ++installs_;
+    alarms_.clear("state");
+    spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}", checkpoint.value,
+                 data_.state.generation, recovered->executed.value, recovered->committed.height.value);
+    node_.restart(*recovered, evidence_.proofs_by_place());
+}
+
+// ---- The disk
+
+void StorageManager::disk_measured(const DiskUse& use) {
+    measured_ = use;
+    check_disk_space();
+    check_log(use);
+}
+
+// A disk that is nearly full takes no new writes, says so, and recovers by itself (contract: a full disk loses
+// nothing).
+void StorageManager::check_disk_space() {
+    disk_use_ = measured_;
+    if (data_.disk_faults && data_.disk_faults->full()) {
+        disk_use_.free_bytes = std::min(measured_.free_bytes, disk_reserve_of(measured_.total_bytes) / 2);
+        disk_use_.held_bytes = 0;
+    }
+    const bool log_waits = workers_.log_writer.shortage().lasts();
+    disk_use_.finds_none = log_waits || (workers_.executor && workers_.executor->shortage().lasts());
+    disk_use_.executes_on = !log_waits && workers_.executor && workers_.executor->holds_more();
+    node_.log_waits(log_waits);
+    disk_watch_.look(disk_use_);
+    for (const DiskWatch::Alarm& alarm : disk_watch_.alarms()) {
+        alarms_.raise(std::string(alarm.name), alarm.raised, std::string(alarm.text));
+    }
+    node_.refuse_writes(disk_watch_.refuses_writes() ? std::optional(wire::RefusalCode::disk_full) : std::nullopt,
+                        !disk_watch_.refuses_deletes());
+    if (workers_.executor) {
+        workers_.executor->spare_room(disk_watch_.spares_room());
+    }
+}
+
+// Once a second: what of the log is damaged, and what was repaired.
+void StorageManager::check_log(const DiskUse& use) {
+    if (!use.log_damaged.empty() || log_damage_told_) {
+        hooks_.begin_input();
+        node_.log_damaged(use.log_damaged);
+        log_damage_told_ = !use.log_damaged.empty();
+    }
+    alarms_.raise("log_damage", !use.log_damaged.empty(),
+                  "blocks of the consensus log are damaged: they are fetched again from the other replicas");
+    const kvstore::LogRepairs before = std::exchange(log_repairs_, use.log_repairs);
+    if (before.blocks != log_repairs_.blocks || before.records != log_repairs_.records) {
+        spdlog::info("event=log_repaired blocks={} records={} blocks_left={}", log_repairs_.blocks - before.blocks,
+                     log_repairs_.records - before.records, use.log_damaged.size());
+    }
+}
+
+void StorageManager::add_to(Report& report) const {
+    report.log_bytes = disk_use_.log_bytes;
+    report.db_bytes = disk_use_.kv_bytes;
+    report.disk_free_bytes = disk_use_.free_bytes;
+    report.disk_held_bytes = disk_use_.held_bytes;
+    report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_room();
+    report.state_repairs = installs_;
+    report.log_blocks_damaged = disk_use_.log_damaged.size();
+    report.log_blocks_repaired = disk_use_.log_repairs.blocks;
+    report.log_records_mended = disk_use_.log_repairs.records;
+}
+
+}  // namespace loyal::replica
