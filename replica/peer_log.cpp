@@ -47,7 +47,7 @@ void PeerLog::refused(const FailedHandshake& failure) {
 }
 
 void PeerLog::rejected(consensus::ReplicaId peer, const std::string& why) const {
-    spdlog::debug("event=rejected peer={} why=\"{}\"", peer.value, why);
+    spdlog::debug("event=rejected peer={} why=\"{}\"", transition_.number_of(peer), why);
 }
 
 void PeerLog::check_settings() {

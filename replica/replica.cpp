@@ -155,6 +155,9 @@ KeeperOptions Replica::keeper_options() const {
     result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
     result.self = self_;
     result.replicas = membership_.first_newcomer();
+    for (consensus::ReplicaId place; place.value < result.replicas; place = place.next()) {
+        result.numbers.push_back(membership_.number_of(place));
+    }
     result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
     result.context = membership_.context;
     result.quorum = membership_.quorum();

@@ -281,7 +281,7 @@ void Core::Conductor::on_echo(ReplicaId from, const Echo& message) {
     const auto is_forgotten = [&](const auto& statement) {
         return statement && setup_.is_self(statement->voter) && Amnesia::forgot(voter_.decided(), *statement);
     };
-    const std::string who = "replica " + std::to_string(from.value);
+    const std::string who = "replica " + std::to_string(setup_.verifier.membership().number_of(from));
     if (is_forgotten(message.vote)) {
         become_amnesiac(who + " holds a vote of this replica that its log does not know");
     } else if (is_forgotten(message.view_change)) {

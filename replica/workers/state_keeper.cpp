@@ -198,7 +198,8 @@ void StateKeeper::request_part(consensus::ReplicaId peer, consensus::StateReques
 }
 
 void StateKeeper::peer_dropped(const kvstore::DroppedPeer& dropped) {
-    spdlog::warn("event=transfer_peer_dropped peer={} why=\"{}\"", dropped.peer.value, dropped.why);
+    spdlog::warn("event=transfer_peer_dropped peer={} why=\"{}\"", options_.numbers.at(dropped.peer.value),
+                 dropped.why);
 }
 
 void StateKeeper::retrying(const Error& error) {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "consensus/input_effect.h"
+#include "consensus/roster.h"
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/log/consensus_log.h"
@@ -70,8 +71,9 @@ struct KeeperOptions {
     std::size_t replicas = 0;
     consensus::ClusterContext context;
     consensus::Quorum quorum;
-    kvstore::FetchPeers::IsLinked is_linked = {};   // called by the background's thread
-    std::vector<std::size_t> earlier_quorums = {};  // q, by epoch
+    kvstore::FetchPeers::IsLinked is_linked = {};       // called by the background's thread
+    std::vector<std::size_t> earlier_quorums = {};      // q, by epoch
+    std::vector<consensus::MemberNumber> numbers = {};  // the IDs of the `replicas`, by index
 };
 
 class StateKeeper final : private RecoveryListener {
