@@ -2,6 +2,7 @@ loyal_waits_more_than_it_computes()
 
 # loyal_node: one replica without I/O. No sockets, LMDB or threads; the simulator links it.
 loyal_library(loyal_node SOURCES node/client_requests.cpp node/clock_sync.cpp node/node.cpp node/peer_sender.cpp node/peer_words.cpp node/signing_guard.cpp node/read_queue.cpp node/receipt_book.cpp node/refused_frames.cpp node/return_routes.cpp node/replies.cpp node/serve_committed.cpp node/slewed_clock.cpp node/watch_hub.cpp node/watch_index.cpp node/epoch_entry.cpp node/succession.cpp node/message_gist.cpp
+        node/open_state.cpp node/state_recovery.cpp
     PUBLIC loyal_consensus loyal_kvstore loyal_state_transfer loyal_wire)
 if(TARGET loyal_faults)
     target_link_libraries(loyal_node PUBLIC loyal_faults)
@@ -11,14 +12,15 @@ endif()
 loyal_library(loyal_replica
     SOURCES
         alarms.cpp clock.cpp evidence_book.cpp faulty_clock.cpp health.cpp message_trace.cpp metrics.cpp pace.cpp process_faults.cpp
-        replica.cpp replica_backups.cpp replica_control.cpp replica_inputs.cpp replica_outputs.cpp replica_recovery.cpp
+        replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
+        clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         replica_report.cpp report.cpp stage_times.cpp workers.cpp
         disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/disk_watch.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
         disk/state_folder.cpp
         links/client_links.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_transport.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
-        workers/verify_pool.cpp host.cpp replica_epochs.cpp links/epoch_watch.cpp
+        workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/local_setup.cpp
         operations/log.cpp operations/operations.cpp check.cpp disk/folder_formats.cpp upgrade.cpp
     PUBLIC loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads

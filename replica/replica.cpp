@@ -9,8 +9,6 @@
 #include <utility>
 
 #include "base/fast_paths.h"
-#include "base/limits.h"
-#include "config/log_quota.h"
 
 namespace loyal::replica {
 namespace {
@@ -61,17 +59,6 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     return result;
 }
 
-std::vector<std::uint16_t> numbers_of(const config::Cluster& cluster) {
-    std::vector<std::uint16_t> numbers;
-    for (const config::ReplicaEntry& member : cluster.replicas) {
-        numbers.push_back(member.id);
-    }
-    return numbers;
-}
-
-// Below the map, which LMDB cannot grow.
-constexpr std::uint64_t state_quota_bytes = limits::lmdb_map_bytes / 8 * 7;
-
 }  // namespace
 
 void hold_signals(bool held) {
@@ -102,59 +89,107 @@ Replica::Replica(ReplicaOptions options, Host& host, Operations& operations, Ope
                         [this](consensus::ReplicaId peer, bool up, const std::string& detail) {
                             on_peer_state(peer, up, detail);
                         },
-                        [this](const std::string& address, const std::string& why) { on_peer_refused(address, why); },
+                        [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
                         [this](consensus::ReplicaId from) { node_.peer_transfers(from); }}),
       clients_(loop_, cluster_, identity_, signatures_,
-               ClientEvents{[this](Link& link, const consensus::ClientId& client) { on_client_up(link, client); },
+               ClientEvents{[this](Link& link, const consensus::ClientId& client) {
+                                spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
+                                node_.client_connected(link.id(), client);
+                            },
                             [this](Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
                                 on_client_frames(link, client, std::move(frames));
                             },
-                            [this](LinkId link) { on_client_down(link); },
-                            [this](const std::string& address, const std::string& why) {
-                                operations_.audit().handshake_failed("client", address, why);
+                            [this](LinkId link) {
+                                transport_.client_closed(link);
+                                node_.client_disconnected(link);
+                            },
+                            [this](const FailedHandshake& failure) {
+                                operations_.audit().handshake_failed("client", failure.host, failure.refusal.reason,
+                                                                     failure.why);
                             }}),
+      sockets_(peers_, clients_, [this](VerifyResult result) { deliver(std::move(result)); }),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },
           HttpDoor{[this] { return operations_.http_access(); },
                    [this](const std::string& address, const std::string& why) {
                        operations_.audit().turned_away("http", address, why);
                    }}),
-      epochs_(loop_, membership_, identity_.public_key(), own_.peer_port,
-              [this](ByteView handovers) { take_handovers(handovers); }),
       first_fault_(first_model()),
       node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
-      disk_watch_({config::log_quota_of(cluster_), state_quota_bytes}),
-      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()) {
+      experiments_(cluster_.experiments
+                       ? std::make_unique<Experiments>(loop_, sockets_, host_, data_, node_, clock_, options_.arguments,
+                                                       ExperimentHooks{[this] { begin_input(); }, [this] { flush(); },
+                                                                       [this] { storage_.check_disk_space(); }})
+                       : nullptr),
+      transport_(experiments_ ? static_cast<Transport&>(*experiments_) : sockets_),
+      transition_(loop_, host_, operations_, data_, signatures_, node_, peers_, alarms_,
+                  EpochEvents{[this](config::Cluster next) {
+                                  ending_.next = std::move(next);
+                                  begin_stop("epoch");
+                              },
+                              [this] {
+                                  ending_.retired = true;
+                                  begin_stop("retired");
+                              }}),
+      peer_log_(node_, transition_, operations_.audit()),
+      ticker_(loop_, node_, [this] { on_tick(); }),
+      workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
+      storage_(cluster_, data_, node_, workers_, clients_, evidence_, alarms_,
+               StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); }}),
+      clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
+      admin_(own_.id, node_, clients_, sockets_, workers_.background, operations_.audit(), evidence_,
+             experiments_.get()) {
     data_.recovered.blocks.clear();  // the core holds what it needs of them
-    const auto tell = [this](ByteView question, const std::string& from) {
-        return epochs_.answer(question, from, [this](Bytes page) { return node_.served_handovers(std::move(page)); });
-    };
+    const auto tell = [this](ByteView question, const std::string& from) { return transition_.answer(question, from); };
     peers_.answer_strangers(tell);
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.stance().committed.height;
-    if (cluster_.experiments) {
-        experiments_ = std::make_unique<Experiments>(
-            loop_, numbers_of(cluster_), self_, data_.disk_faults,
-            [this](const LinkEnd& to, SharedBytes frame) {
-                if (const auto* peer = std::get_if<consensus::ReplicaId>(&to)) {
-                    peers_.send(*peer, std::move(frame));
-                } else {
-                    clients_.send(std::get<ClientLinkId>(to), std::move(frame));
-                }
-            },
-            [this] { flush(); });
+}
+
+KeeperOptions Replica::keeper_options() const {
+    KeeperOptions result;
+    result.setup = state_setup(cluster_, data_.path, data_.disk_faults);
+    result.self = self_;
+    result.replicas = membership_.first_newcomer();
+    for (consensus::ReplicaId place; place.value < result.replicas; place = place.next()) {
+        result.numbers.push_back(membership_.number_of(place));
     }
-    workers_.executor_options.witness = data_.witness;
-    if (data_.state.machine) {
-        clients_.set_clients(data_.state.machine->clients());
-        workers_.open_state(data_.state);
+    result.is_linked = [this](consensus::ReplicaId peer) { return is_linked_[peer.value].load(); };
+    result.context = membership_.context;
+    result.quorum = membership_.quorum();
+    for (consensus::Epoch epoch; epoch < membership_.epoch(); epoch = epoch.next()) {
+        result.earlier_quorums.push_back(membership_.in(epoch).quorum().q);
     }
-    workers_.background.submit(KeepState{data_.state.generation, std::move(data_.state.checkpoints)});
+    return result;
+}
+
+// Runs before the node is built: a behaviour that forgets votes does so before the core sees the log.
+Result<std::unique_ptr<faults::FaultModel>> Replica::first_model() {
+    const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
+    auto model = TRY(make_fault_model(fault, host_, verifier_, self_));
+    if (model) {
+        model->recovered(data_.recovered);
+    }
+    return model;
+}
+
+Result<void> Replica::begin_first_fault() {
+    if (!first_fault_) {
+        return tl::unexpected(first_fault_.error());
+    }
+    const faults::Fault fault = TRY(faults::parse_fault(options_.fault));
+    if (std::holds_alternative<faults::Mend>(fault)) {
+        return {};
+    }
+    if (!experiments_) {
+        return fail(Errc::permission, "this cluster was not initialised with --experiments");
+    }
+    return experiments_->begin(fault, std::move(*first_fault_));
 }
 
 Result<void> Replica::listen() {
-    close_other_ports();
+    transition_.close_other_ports();
     TRY(peers_.listen(own_, &host_.ports));
     TRY(clients_.listen(own_, &host_.ports));
     return http_.listen(operations_.http_host(own_), own_.http_port, &host_.ports);
@@ -195,8 +230,7 @@ Ending Replica::run() {
     node_.start(clock_.now_ms());
     begin_input();
     peers_.dial_all();
-    next_tick_ = std::chrono::steady_clock::now() + tick();
-    arm_tick();
+    ticker_.start();
     run_loop();
     hold_signals(true);
     loop_.restart();
@@ -206,8 +240,11 @@ Ending Replica::run() {
     }
     host_.results = node_.receipts().results();
     ending_.state_is_whole = workers_.executor && node_.stance().state_lost.empty();
+    if (experiments_) {
+        ending_.fault = experiments_->behaviour();
+    }
     workers_.stop();
-    keep_clock();
+    clock_monitor_.save();
     workers_.background.clock_record().write();
     spdlog::info("event={} executed={}", ending_.next ? "epoch_ended" : "stopped", node_.executed_height().value);
     return std::move(ending_);
@@ -224,8 +261,11 @@ void Replica::begin_stop(const std::string& why) {
     http_.stop();
     clients_.stop();
     peers_.stop();
-    tick_timer_.cancel();
-    epochs_.stop();
+    ticker_.stop();
+    transition_.stop();
+    if (experiments_) {
+        experiments_->stop();
+    }
     // Whatever those closed sockets have to say is said first.
     asio::post(loop_, [this] { asio::post(loop_, [this] { loop_.stop(); }); });
 }

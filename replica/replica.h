@@ -8,9 +8,7 @@
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -21,29 +19,30 @@
 #include "config/cluster.h"
 #include "consensus/verifier.h"
 #include "crypto/identity.h"
-#include "faults/control.h"
-#include "kvstore/transfer/log_release.h"
+#include "replica/admin_requests.h"
 #include "replica/alarms.h"
 #include "replica/clock.h"
-#include "replica/clock_steps.h"
+#include "replica/clock_monitor.h"
 #include "replica/counted_verifier.h"
 #include "replica/disk/data_folder.h"
-#include "replica/disk/disk_watch.h"
+#include "replica/epoch_transition.h"
 #include "replica/evidence_book.h"
 #include "replica/experiments.h"
 #include "replica/faulty_clock.h"
 #include "replica/host.h"
 #include "replica/links/client_links.h"
-#include "replica/links/epoch_watch.h"
 #include "replica/links/http_server.h"
 #include "replica/links/peer_transport.h"
-#include "replica/links/refusal_news.h"
 #include "replica/node/node.h"
 #include "replica/node/serve_committed.h"
 #include "replica/operations/operations.h"
 #include "replica/pace.h"
+#include "replica/peer_log.h"
 #include "replica/report.h"
 #include "replica/stage_times.h"
+#include "replica/storage_manager.h"
+#include "replica/ticker.h"
+#include "replica/transport.h"
 #include "replica/upgrade.h"
 #include "replica/workers.h"
 
@@ -92,41 +91,13 @@ class Replica final : private NodePort {
         std::size_t reads_left = 128;  // they have none; votes, whose signatures are checked later (N9), count as these
         std::size_t tasks_left = 16;   // of the executor
     };
-    // How far a state that was lost is back, and what of the log may go.
-    struct Recovery {
-        std::optional<StateRebuilt> rebuilt;  // waits until the log can be written
-        bool loss_told = false;               // to the background thread
-        bool loss_marked = false;             // in the data folder
-        std::uint64_t installed = 0;          // states
-        kvstore::LogRelease log_release;
-        consensus::Height log_released;
-        bool log_damage_told = false;  // to the node
-        kvstore::LogRepairs log_repairs;
-    };
-    // Nobody wants anything: ticks are run a few at a time, or before the next input, and spare memory goes.
-    struct Rest {
-        std::uint64_t frames = 0;  // of clients
-        consensus::Height executed;
-        std::chrono::steady_clock::time_point since;
-        bool gave_back_memory = false;
-        int ticks_at_once = 1;
-    };
-    // When this replica last got on, and when its clock and settings were last compared.
+    // When this replica last got on, and when settings and pace were last checked.
     struct Progress {
         consensus::Height height;  // executed
         std::chrono::steady_clock::time_point at;
         consensus::Height committed;
         std::optional<std::chrono::steady_clock::time_point> committed_at;  // in this run
-        std::chrono::steady_clock::time_point clocks_compared_at, settings_compared_at, pace_taken_at;
-    };
-
-    // The change of members that is approved.
-    struct Change {
-        crypto::Digest id;                                 // zero: there is none
-        std::vector<config::ReplicaEntry> elsewhere = {};  // numbers that get another address
-        bool listens = false;                              // where it is to
-        std::string problem = {};                          // why it does not
-        std::chrono::steady_clock::time_point next_look = {};
+        std::chrono::steady_clock::time_point settings_compared_at, pace_taken_at;
     };
 
     // ---- NodePort: the node's effects (replica_outputs.cpp)
@@ -139,7 +110,7 @@ class Replica final : private NodePort {
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
     void serve_committed(const consensus::ServeCommitted& request) override;
-    void stable(const consensus::Stable& checkpoint) override;  // replica_recovery.cpp
+    void stable(const consensus::Stable& checkpoint) override;
     void fetch_state(const consensus::FetchState& target) override;
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
     void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
@@ -149,48 +120,25 @@ class Replica final : private NodePort {
 
     // ---- Inputs (replica_inputs.cpp)
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
-    void on_peer_refused(const std::string& address, const std::string& why);
     [[nodiscard]] bool check_here(const VerifyTask& task);
     void verify(VerifyTask task);
     void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);
     void on_client_frames(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames);
-    void on_client_up(Link& link, const consensus::ClientId& client);
-    void on_client_down(LinkId link);
     void on_bell();
     void take_verified();
     void give_executor(ExecutorTask task);
     void take_executed();
     void on_verified(VerifyResult result);
+    void deliver(VerifyResult result);
     void on_peer_result(consensus::ReplicaId from, VerifyResult result);
     void on_client_result(const consensus::ClientId& client, VerifyResult result);
-    void take_client_result(const consensus::ClientId& client, VerifyResult result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
     void on_served(ServedRange range);
-    void on_disk(const DiskUse& use);
-
-    // ---- Checkpoints, state transfer, repair (replica_recovery.cpp)
-    [[nodiscard]] KeeperOptions keeper_options() const;
     void on_keeper_event(KeeperEvent event);
-    void lose_state(const std::string& why);
-    // A client's backup (replica_backups.cpp).
-    void serve_client(LinkId link, const consensus::ClientId& client, ServeClient task);
-    void prove_to_client(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
-    void on_client_answer(AnswerClient answer);
-    void install(StateRebuilt whole);
-    void drain_log();
-    // Now and then: what depends on how far the state and the log are on disk.
-    void watch_state();
-    void release_log();
-    void watch_log(const DiskUse& use);
-    void mark_loss(const std::string& why);
-    [[nodiscard]] std::chrono::milliseconds tick() const {
-        return std::chrono::milliseconds(node_.standing().options.core.tick_ms);
-    }
+
+    // ---- Batches (replica_inputs.cpp)
     void on_tick();
-    void arm_tick();
-    void run_due_ticks();
-    void rest_if_quiet();
     // Call before the first input of a batch; the batch ends when nothing more is ready.
     void begin_input();
     void run_loop();
@@ -201,55 +149,13 @@ class Replica final : private NodePort {
     void flush();
     void relieve_pressure();
 
-    // ---- Changes of members (replica_epochs.cpp)
-    void end_epoch_if_over();
-    void take_handovers(ByteView handovers);
-    void watch_members();
-    void prepare_links(const consensus::Proposal* change);
-    [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);
-    void close_other_ports();
-    [[nodiscard]] const config::ReplicaEntry* silent_address() const;
-    [[nodiscard]] std::optional<ChangeReport> change_report() const;
-    [[nodiscard]] std::uint16_t number_of(consensus::ReplicaId place) const;
-
     // ---- Operators (replica_report.cpp)
     [[nodiscard]] Report report() const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
-    [[nodiscard]] AuditLog::Caller caller_of(LinkId link, const consensus::ClientId& client) const;
     void watch_progress();
-    void watch_clock();
-    void keep_clock();
-    // By more than a correct clock can be: the majority's clocks speak against it.
-    [[nodiscard]] bool is_clock_off() const;
-    [[nodiscard]] std::int64_t cluster_ahead_us() const;  // of the wall clock
-    void watch_settings();
 
-    // ---- Orders and experiments (replica_control.cpp)
-    void answer_control(LinkId link, const consensus::ClientId& client, const wire::Control& request);
-    [[nodiscard]] Result<std::string> answer(const faults::ControlCommand& command);
-    // Puts it in force; gives what is in force then, or was done.
-    [[nodiscard]] Result<std::string> apply(const faults::Fault& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Mend& mend);
-    [[nodiscard]] Result<std::string> obey(const faults::Lies& lies);
-    [[nodiscard]] Result<std::string> obey(const faults::Crash& crash);
-    [[nodiscard]] Result<std::string> obey(const faults::Links& links);
-    [[nodiscard]] Result<std::string> obey(const faults::Clock& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Disk& fault);
-    [[nodiscard]] Result<std::string> obey(const faults::Pause& pause);
-    [[nodiscard]] Result<std::string> rot(std::uint64_t bits);
-    // Lies and crashes take each other's place; Mend ends both.
-    [[nodiscard]] Result<std::string> set_behaviour(const faults::Fault& fault);
-    // All of them, as `status` shows them: "byzantine silent; net to=1 drop=0.3"; "none".
-    [[nodiscard]] std::string faults_in_force() const;
+    [[nodiscard]] KeeperOptions keeper_options() const;
     [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> first_model();
-    [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> make_model(const faults::Fault& fault) const;
-    [[nodiscard]] Result<void> add_accomplices(const faults::Fault& fault, faults::FaultContext& context) const;
-    [[nodiscard]] Result<void> check_crash(const faults::Fault& fault) const;
-    void put_in_force(const faults::Fault& fault, std::unique_ptr<faults::FaultModel> model);
-    [[noreturn]] void crash();
-    // Past bad links: who can break them must be able to hear that they are broken.
-    void answer_operator(LinkId link, const wire::ReplicaMessage& message);
-
     void begin_stop(const std::string& why);
 
     ReplicaOptions options_;
@@ -264,48 +170,44 @@ class Replica final : private NodePort {
     CountedVerifier signatures_;
     const consensus::MessageVerifier verifier_;
     FaultyClock clock_;
-    ClockSteps clock_steps_;
-    std::optional<ClockRecord> clock_kept_;  // as the data folder has it, or soon will, if it is of this process
 
     boost::asio::io_context loop_{1};
     boost::asio::signal_set signals_{loop_};
-    boost::asio::steady_timer tick_timer_{loop_};
-    std::chrono::steady_clock::time_point next_tick_;
     std::chrono::steady_clock::time_point next_look_;
     bool stopping_ = false;
     Ending ending_;
 
     PeerTransport peers_;
     ClientLinks clients_;
+    SocketTransport sockets_;
     HttpServer http_;
-    EpochWatch epochs_;
-    Change change_;
-    std::map<LinkId, consensus::ClientId> client_of_;
     std::set<consensus::ReplicaId> peers_up_;
     std::array<std::atomic<bool>, consensus::places_max> is_linked_{};  // the same, for a state transfer
-    RefusalNews peers_unreachable_, callers_refused_, settings_refused_;
     AnswersUnderWay answers_;
-    std::unique_ptr<Experiments> experiments_;  // null in clusters that are not made for them
     Result<std::unique_ptr<faults::FaultModel>> first_fault_;
     Node node_;
+    const std::unique_ptr<Experiments> experiments_;  // null unless the cluster allows them
+    Transport& transport_;                            // `experiments_` if there is one, otherwise `sockets_`
 
     Batch batch_;
     bool executed_here_ = false;  // results are there that no bell was rung for
     bool ending_batch_ = false;
     std::vector<consensus::Persist> to_write_here_;  // decided at the end of this batch; what it sends leaves first
     Overload overload_;
-    Recovery recovery_;
     Progress progress_;
-    Rest rest_;
     StageTimes stage_times_;
     Pace pace_{membership_.replicas.size(), membership_.quorum().fb};
-    DiskWatch disk_watch_;
-    DiskUse disk_use_, disk_use_measured_;  // a disk that is told to be full is less free than it is
     Alarms alarms_;
     Rejections rejected_;  // frames, by author and reason
     EvidenceBook evidence_{membership_};
+    EpochTransition transition_;
+    PeerLog peer_log_;
+    Ticker ticker_;
 
-    Workers workers_;  // last, so that its threads end before anything that they use
+    Workers workers_;  // after everything that its threads use, so that they end first
+    StorageManager storage_;
+    ClockMonitor clock_monitor_;
+    AdminRequests admin_;
 };
 
 }  // namespace loyal::replica

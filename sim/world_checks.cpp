@@ -213,7 +213,7 @@ void World::check_step(const Host& host, const consensus::Stance& status) {
     }
     const bool may_diverge = host.record.signatures.disk_lies() || host.record.ever_deceived ||
                              scenario_.traitors.size() > scenario_.quorum().fb;
-    if (status.state_lost.starts_with("diverged") && !may_diverge) {
+    if (status.state_loss == consensus::StateLoss::diverged && !may_diverge) {
         violation(fmt::format("replica {} distrusts a state that was always right", host.number));
     }
     if (is_current_member(host)) {

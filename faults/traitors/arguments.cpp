@@ -93,10 +93,7 @@ Result<std::set<ReplicaId>> ids_of(const FaultContext& context, const std::strin
     const std::set<ReplicaId> numbers = TRY(parse_ids(argument));
     std::set<ReplicaId> ids;
     for (const ReplicaId id : numbers) {
-        ReplicaId place;
-        while (place < end && members.number_of(place) != id.value) {
-            place = place.next();
-        }
+        const ReplicaId place = members.place_of(consensus::MemberNumber{id.value}).value_or(end);
         ids.insert(place);
         if (place == end) {
             return fail(Errc::invalid_argument, "there is no replica " + std::to_string(id.value) + " among " +
@@ -147,7 +144,7 @@ Result<std::set<ClientId>> clients_named(const FaultContext& context, std::strin
         }
     }
     if (found.empty()) {
-        return fail(Errc::invalid_argument, "no client has the name, or an id that begins with, " + quoted(word));
+        return fail(Errc::not_found, "no client has the name, or an id that begins with, " + quoted(word));
     }
     return found;
 }

@@ -25,14 +25,21 @@ namespace fs = std::filesystem;
 constexpr std::string_view folder_prefix = "state.";
 constexpr const char* lost_mark_name = "state.lost";
 constexpr std::size_t lost_mark_bytes_max = 1024;
-// A generation of the overlay is written when it is so large, as the executor does.
-constexpr std::size_t replay_freeze_bytes = std::size_t{8} << 20;
+// Part of the format of state.lost.
+constexpr const char* diverged_keyword = "diverged";
+constexpr const char* damaged_keyword = "damaged";
 
 std::optional<std::uint64_t> number_in(std::string_view text) {
     std::uint64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
     const bool whole = error == std::errc() && end == text.data() + text.size() && number >= first_generation;
     return whole ? std::optional(number) : std::nullopt;
+}
+
+// Returns the text before and after the first separator.
+std::pair<std::string_view, std::string_view> split_once(std::string_view text, char separator) {
+    const std::size_t at = text.find(separator);
+    return {text.substr(0, at), at == std::string_view::npos ? std::string_view() : text.substr(at + 1)};
 }
 
 std::vector<std::uint64_t> generations_in(const fs::path& data) {
@@ -47,13 +54,6 @@ std::vector<std::uint64_t> generations_in(const fs::path& data) {
         }
     }
     return found;
-}
-
-Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability durability) {
-    if (!machine.freeze()) {
-        return {};
-    }
-    return machine.write_frozen(durability).map([&] { machine.drop_frozen(); });
 }
 
 }  // namespace
@@ -108,33 +108,39 @@ Result<void> put_in_force(const fs::path& data, std::uint64_t generation) {
     return replace_file(data / "state", view_of(std::to_string(generation) + "\n"), 0600);
 }
 
-Result<void> mark_lost(const fs::path& data, std::uint64_t generation, const std::string& why) {
-    return replace_file(data / lost_mark_name,
-                        view_of(std::to_string(generation) + " " + why.substr(0, lost_mark_bytes_max / 2) + "\n"),
+// "<generation> <why>", and the kind on a second line, which releases up to 0.2.0 ignore.
+Result<void> mark_lost(const fs::path& data, std::uint64_t generation, const consensus::StateLost& loss) {
+    const std::string why = loss.why.substr(0, std::min(loss.why.find('\n'), lost_mark_bytes_max / 2));
+    const char* kind = loss.kind == consensus::StateLoss::diverged ? diverged_keyword : damaged_keyword;
+    return replace_file(data / lost_mark_name, view_of(std::to_string(generation) + " " + why + "\n" + kind + "\n"),
                         0600);
 }
 
 // A mark that cannot be made sense of counts: it is there only while a state is lost, or for a moment longer.
-Result<std::optional<std::string>> lost_mark(const fs::path& data, std::uint64_t in_force) {
+Result<std::optional<consensus::StateLost>> lost_mark(const fs::path& data, std::uint64_t in_force) {
     std::array<std::uint8_t, lost_mark_bytes_max> buffer{};
     const auto size = read_file(data / lost_mark_name, buffer, Secrecy::open_to_all);
     if (!size && size.error().code == Errc::not_found) {
-        return std::optional<std::string>();
+        return std::optional<consensus::StateLost>();
     }
     if (!size && size.error().code == Errc::corrupted) {
-        return std::optional(size.error().message);
+        return std::optional(consensus::StateLost{size.error().message});
     }
     if (!size) {
         return tl::unexpected(size.error());
     }
-    const std::string text(text_of(ByteView(buffer).first(*size)));
-    const auto space = text.find(' ');
-    const auto generation = number_in(std::string_view(text).substr(0, space));
+    const std::string_view text = text_of(ByteView(buffer).first(*size));
+    const auto [first_line, kind] = split_once(text, '\n');
+    const std::string_view why = split_once(first_line, ' ').second;
+    const auto generation = number_in(split_once(text, ' ').first);
     if (generation && *generation < in_force) {
-        return std::optional<std::string>();
+        return std::optional<consensus::StateLost>();
     }
-    const std::string why = space == std::string::npos ? std::string() : text.substr(space + 1);
-    return std::optional(why.empty() ? "it was found to be wrong" : why.substr(0, why.find('\n')));
+    // Releases up to 0.2.0 wrote no second line, and began the reason with the keyword.
+    const bool diverged = (kind.empty() ? why : kind).starts_with(diverged_keyword);
+    return std::optional(
+        consensus::StateLost{why.empty() ? "it was found to be wrong" : std::string(why),
+                             diverged ? consensus::StateLoss::diverged : consensus::StateLoss::damaged});
 }
 
 void forget_lost_mark(const fs::path& data) {
@@ -166,82 +172,25 @@ Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup,
     return std::unique_ptr<kvstore::Store>(std::move(store));
 }
 
-Result<void> open_machine(const StateSetup& setup, OpenState& state) {
-    auto machine = TRY(kvstore::StateMachine::open(*state.store, setup.machine));
-    auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, setup.checkpoints));
-    // While the state at height 0 is still kept.
-    const auto genesis = checkpoints->subtree(consensus::Height(0), 0);
-    if (genesis && kvstore::node_digest(*genesis) != setup.genesis_state) {
-        return fail(Errc::corrupted, "it begins with another state than genesis_state in cluster.toml says");
-    }
-    state.machine = std::move(machine);
-    state.checkpoints = std::move(checkpoints);
-    return {};
+Result<std::shared_ptr<kvstore::Store>> StateFolder::open(std::uint64_t generation) {
+    return open_generation(setup_, generation);
 }
 
-Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
-                                    ExecutionWitness* witness, std::uint64_t blocks_max) {
-    if (witness != nullptr) {
-        witness->begins_at(machine);
-    }
-    std::uint64_t blocks = 0;
-    for (; blocks < blocks_max; ++blocks) {
-        const auto block = log.committed_block(machine.executed().next());
-        if (!block || !*block) {
-            break;  // from here on the peers have it: damage of the log is not damage of the state
-        }
-        const auto executed = execute_before(witness, machine, ***block, kvstore::Changes::left_out);
-        if (!executed) {
-            return tl::unexpected(executed.error());
-        }
-        if (machine.freeze_due() || machine.overlay_bytes() >= replay_freeze_bytes) {
-            const auto durability = machine.freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
-            TRY(write_frozen(machine, durability));
-        }
-    }
-    return write_frozen(machine, kvstore::Durability::lazy).map([blocks] { return blocks; });
+Result<void> StateFolder::remove(std::uint64_t generation) {
+    return remove_generation(setup_.data, generation);
 }
 
-Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log) {
-    // As if all that is committed were executed, so that no more of the log is read than a core needs.
-    consensus::BlockRef head;
-    if (const auto block = log.committed_block(log.committed()); block && *block) {
-        head = (**block)->ref();
-    }
-    auto recovered = log.recover(head);
-    if (!recovered) {
-        return recovered;
-    }
-    auto proof = log.checkpoint_proof(log.newest_checkpoint());
-    if (proof && *proof) {
-        recovered->stable = std::move(**proof);
-    }
-    return recovered;
+Result<void> StateFolder::activate(std::uint64_t generation) {
+    return put_in_force(setup_.data, generation);
 }
 
-Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore::ConsensusLog& log) {
-    auto recovered = log.recover(state.machine->executed_block());
-    if (!recovered) {
-        return recovered;
-    }
-    recovered->executed_digests = state.machine->recent_digests();
-    recovered->executed_hlc = state.machine->hlc();
-    recovered->governance = state.machine->governance();
-    recovered->due = state.machine->due(*recovered);
-    recovered->roots = state.checkpoints->roots();
-    auto proof = log.checkpoint_proof(log.newest_checkpoint());
-    if (proof && *proof) {
-        recovered->stable = std::move(**proof);
-    }
-    // The state came as such, and nothing was executed since: the log has no block of this height.
-    const consensus::BlockRef executed = state.machine->executed_block();
-    if (recovered->stable && recovered->stable->block.height == executed.height) {
-        const auto block = log.block(executed.id);
-        if (block && !*block) {
-            recovered->installed = recovered->stable->block;
-        }
-    }
-    return recovered;
+Result<void> StateFolder::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
+    return replica::mark_lost(setup_.data, generation, loss);
+}
+
+void StateFolder::remove_obsolete(std::uint64_t active) {
+    forget_lost_mark(setup_.data);
+    remove_other_generations(setup_.data, active);
 }
 
 }  // namespace loyal::replica

@@ -65,15 +65,20 @@ void ClientLinks::link_down(Link& link, const std::string& /*why*/) {
     events_.down(link.id());
 }
 
-void ClientLinks::handshake_failed(const Link& link, const std::string& why) {
+void ClientLinks::handshake_failed(const Link& /*link*/, const FailedHandshake& failure) {
     if (events_.refused) {
-        events_.refused(link.remote().substr(0, link.remote().rfind(':')), why);
+        events_.refused(failure);
     }
 }
 
 Link* ClientLinks::find(std::uint64_t link) const {
     const auto found = links().find(link);
     return found == links().end() ? nullptr : found->second.get();
+}
+
+const consensus::ClientId* ClientLinks::client_of(std::uint64_t link) const {
+    const auto found = client_of_.find(link);
+    return found == client_of_.end() ? nullptr : &found->second;
 }
 
 void ClientLinks::send(std::uint64_t link, SharedBytes frame) {

@@ -132,6 +132,7 @@ class Node {
 
     // ---- Faults
     void set_fault(std::unique_ptr<faults::FaultModel> fault) { fault_ = std::move(fault); }  // null: honest
+    [[nodiscard]] bool is_faulty() const { return fault_ != nullptr; }
     [[nodiscard]] std::string fault() const { return fault_ ? fault_->name() : std::string("none"); }
     // Returns a page of epoch-change certificates as this replica serves it: unchanged, unless a fault is active.
     [[nodiscard]] Bytes served_handovers(Bytes page) const {
@@ -146,6 +147,7 @@ class Node {
     [[nodiscard]] consensus::Stance stance() const { return core_->stance(); }  // cheaper
     [[nodiscard]] const consensus::Core& core() const { return *core_; }
     // The view, and what the last blocks of this run came to.
+    [[nodiscard]] const consensus::MessageVerifier& verifier() const { return verifier_; }
     [[nodiscard]] const Standing& standing() const { return standing_; }
     [[nodiscard]] consensus::Height executed_height() const { return standing_.executed_height; }
     // What the peers say of themselves, and whether this replica works in a quorum with them.
