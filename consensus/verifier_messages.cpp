@@ -191,9 +191,9 @@ class MessageVerifier::Builder {
             }
             verified.prepare = std::move(prepare);
         }
-        for (BlockPtr& block : blocks) {
-            TRY(check_fetched(*block, committed.contains(block->id)));
-            verified.blocks.push_back(std::move(block));
+        for (const BlockPtr& block : blocks) {
+            BlockPtr fetched = TRY(fetched_block(block, committed.contains(block->id)));
+            verified.blocks.push_back(std::move(fetched));
         }
         return verified;
     }
@@ -312,15 +312,23 @@ class MessageVerifier::Builder {
     }
 
     // A commit certificate vouches for the body of a block, but not for the primary's signature, which no hash covers.
-    // That signature is stored and sent on, so it has to be good even on a committed block.
-    Result<void> check_fetched(const Block& block, bool is_committed) {
+    // That signature is stored and sent on, so it has to be good even on a committed block. Releases before 0.3.0 may
+    // have stored a bad one, and theirs may be the only copy: such a block is accepted without its signature.
+    Result<BlockPtr> fetched_block(const BlockPtr& block, bool is_committed) {
         if (crash_model_) {
-            return {};
+            return block;
         }
-        if (guard("fetched-signature", !verifier_.has_primary_signature(block))) {
-            return rejected("fetched block without its leader's signature");
+        if (guard("fetched-signature", !verifier_.has_primary_signature(*block))) {
+            if (guard("unsigned-block-uncommitted", !is_committed) ||
+                guard("unsigned-block-rules", block->header.execution_rules >= execution_rules_block_budget)) {
+                return rejected("fetched block without its leader's signature");
+            }
+            return std::make_shared<const Block>(Block{block->header, {}, block->body, block->id, block->envelopes});
         }
-        return is_committed ? Result<void>() : check_body(block);
+        if (!is_committed) {
+            TRY(check_body(*block));
+        }
+        return block;
     }
 
     // Returns the view change without its attachments, which its signature does not cover.

@@ -359,6 +359,18 @@ TEST_F(Verifying, a_committed_block_needs_the_signature_of_its_primary) {
     EXPECT_EQ(why_not(answer, 2), "fetched block without its leader's signature");
 }
 
+TEST_F(Verifying, a_committed_block_of_an_earlier_release_loses_a_bad_signature) {
+    cluster.shape.execution_rules = execution_rules_members;
+    auto forged = std::make_shared<Block>(*cluster.block(0, View(0), cluster.genesis(), Hlc(), "old"));
+    forged->signature.bytes[0] ^= 1U;
+    Certificate commit{CertKind::commit, View(0), forged->header, {}, {}};
+    for (std::size_t voter = 0; voter < 3; ++voter) {
+        commit.votes.push_back(cluster.vote(voter, View(0), forged->ref(), forged->ref()));
+    }
+    EXPECT_TRUE(verified(Blocks{{forged->header}, commit, {forged}, {}, {}}, 2).blocks.at(0)->signature.is_zero());
+    EXPECT_EQ(why_not(Blocks{{}, {}, {forged}, {}, {}}, 2), "fetched block without its leader's signature");
+}
+
 // Every replica reports a vote above the genesis lock. No certificate shows where these votes belong, so the base
 // cannot be raised, neither to the reported block nor to another one.
 TEST_F(Verifying, a_new_view_on_the_genesis_lock_begins_from_the_genesis_block) {
