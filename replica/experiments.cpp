@@ -96,7 +96,7 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
 Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
                                                              const consensus::MessageVerifier& verifier,
                                                              consensus::ReplicaId self) {
-    if (self.value >= membership.replicas.size()) {
+    if (self.value >= verifier.membership().replicas.size()) {
         return nullptr;  // a guest has no voice to lie with
     }
     const config::Cluster& cluster = host.cluster();
