@@ -148,7 +148,9 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
     }
     WorkMeter& meter = writer_.meter();
     std::optional<Erased> erased;
-    const auto find_keys = [&] { return keys_of(erase).map([&](auto&& found) { erased = std::move(found); }); };
+    const auto find_keys = [&] {
+        return keys_of(erase).map([&](std::optional<Erased>&& found) { erased = std::move(found); });
+    };
     const bool whole = TRY(meter.try_read(find_keys));
     if (!erased) {
         return whole ? refused(Status::too_large) : out_of_work();
