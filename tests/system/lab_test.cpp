@@ -1,7 +1,10 @@
 // `loyal lab` end to end, with real processes: verdicts, files, exit codes, and nothing left running.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -54,6 +57,33 @@ class Lab : public testing::Test {
 
     fs::path folder_;
 };
+
+// The primary rotates every 1.5 s, so replica 0 mutates in both roles. LOYAL_MUTATE_SECONDS (up to 600) sets how long.
+TEST_F(Lab, history_is_linearizable_while_a_replica_mutates_as_primary_and_as_backup) {
+    const char* asked = std::getenv("LOYAL_MUTATE_SECONDS");
+    const int seconds = asked != nullptr ? std::stoi(asked) : 4;
+    const fs::path path = folder_ / "mutate.toml";
+    write_text(path, fmt::format(R"(title = "t"
+paragraph = "p"
+timers = {{tenure_ms = 1500}}
+times = {{before = 1, during = {}, after = 1.5}}
+step = [{{at = 1, fault = "0 byzantine mutate"}}]
+expect = {{view_changes = {{min = {}}}}}
+)",
+                                 seconds, std::max(1, seconds / 10)));
+    const Ran ran = run(command({"run", path.string(), "--out", out(), "--seed", "7"}), options(),
+                        std::chrono::seconds(90 + 2 * seconds));
+    ASSERT_EQ(ran.exit, 0) << ran.out << ran.error;
+    const Json result = verdict();
+    EXPECT_EQ(result["agreement"], true);
+    EXPECT_EQ(result["linearizable"], true);
+    EXPECT_EQ(result["durable"], true);
+    EXPECT_EQ(result["live"], true);
+    EXPECT_GT(result["ops"].get<int>(), 10 * seconds);
+    if (asked != nullptr) {
+        fmt::print("{}", ran.out);
+    }
+}
 
 TEST_F(Lab, equivocating_primary_is_convicted_and_safety_holds) {
     const Ran ran = lab({"run", "equivocating-primary", "--out", out(), "--seed", "7"});
