@@ -45,7 +45,8 @@ struct CostsSeen {  // of the correct replicas
 
 class Observer {
  public:
-    enum class Happening : std::uint8_t { crash, restart, view, violation, note };
+    // `violation` is a finding of any checker but the one for linearizability.
+    enum class Happening : std::uint8_t { crash, restart, view, violation, not_linearizable, note };
 
     virtual ~Observer() = default;
     // Every RunOptions::sample_us, before the samples of that moment. False: the run ends here.

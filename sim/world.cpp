@@ -204,8 +204,11 @@ void World::make_guests(std::uint8_t rights) {
 // ---- The run
 
 void World::violation(const std::string& what) {
-    observe(Observer::Happening::violation, std::nullopt, what);
-    disagreed_ = disagreed_ || what.starts_with("AGREEMENT") || what.starts_with("DIVERGENCE");
+    fail_run(Observer::Happening::violation, what);
+}
+
+void World::fail_run(Observer::Happening kind, const std::string& what) {
+    observe(kind, std::nullopt, what);
     if (!failure_) {
         failure_ = fmt::format("at {:.3f} ms: {}", static_cast<double>(scheduler_.now()) / 1'000.0, what);
         trace_.text([&] { return "VIOLATION " + what; });
@@ -563,7 +566,8 @@ void World::check_histories(RunNumbers& numbers) {
     for (const auto& [key, ops] : by_key) {
         const LinearizabilityResult checked = check_register(ops);
         if (checked.verdict == Linearizable::no) {
-            violation(fmt::format("LINEARIZABILITY of key {}: {}", key, checked.why));
+            fail_run(Observer::Happening::not_linearizable,
+                     fmt::format("LINEARIZABILITY of key {}: {}", key, checked.why));
         }
         numbers.undecided += checked.verdict == Linearizable::unknown ? 1 : 0;
     }

@@ -176,6 +176,7 @@ class World final : private ClientWorld {
     void count(RunNumbers& numbers) const;
     [[nodiscard]] std::string lagging() const;
     [[nodiscard]] CostsSeen costs() const;
+    void fail_run(Observer::Happening kind, const std::string& what);
     void observe(Observer::Happening what, std::optional<consensus::ReplicaId> replica, const std::string& text);
     void observe(Observer::Happening what, const Host& host, const std::string& text);
     // Observers, checkers and the adversary name a replica by the address of its host.

@@ -101,6 +101,7 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
     }
     const consensus::Height known = chain_.height();
     if (auto finding = chain_.executed(name_of(host), block, result)) {
+        disagreed_ = disagreed_ || chain_.disagreed();
         violation(*finding);
     } else if (chain_.height() > known) {
         on_committed(block, result);
@@ -143,6 +144,7 @@ void World::on_root(Host& host, const consensus::StateRoot& root) {
     }
     const auto [known, first] = roots_.try_emplace(root.height, root.root);
     if (!first && known->second != root.root) {
+        disagreed_ = true;
         violation(fmt::format("DIVERGENCE: replica {} has another root of the state at height {}", host.number,
                               root.height.value));
     }

@@ -110,9 +110,9 @@ class Recorder final : public sim::Observer {
                 return;
             case Happening::view: return note(at_s, Event::Kind::view, who, text);
             case Happening::note: return note(at_s, Event::Kind::note, who, text);
+            case Happening::not_linearizable: return;  // the judge finds it again, and knows when it happened
             case Happening::violation:
-                // The judge finds these again, and knows when it happened.
-                if (!text.starts_with("LINEARIZABILITY") && ++violations_ <= violations_max) {
+                if (++violations_ <= violations_max) {
                     note(at_s, Event::Kind::violation, who, text);
                 }
         }

@@ -79,16 +79,19 @@ Finding ChainChecker::executed(consensus::ReplicaId replica, const consensus::Bl
     if (height < heights_.size()) {
         const AtHeight& known = heights_[height];
         if (known.id != block.id) {
+            disagreed_ = true;
             return fmt::format("AGREEMENT: replica {} executed block {} at height {}, another replica executed {}",
                                replica.value, block.id.short_hex(), height, known.id.short_hex());
         }
         if (known.digest != result.digest) {
+            disagreed_ = true;
             return fmt::format("DIVERGENCE: replica {} has another state after height {}", replica.value, height);
         }
         return {};
     }
     const AtHeight& parent = heights_.back();
     if (block.header.parent != parent.id) {
+        disagreed_ = true;
         return fmt::format("AGREEMENT: block at height {} does not extend the executed chain", height);
     }
     if (block.header.hlc <= parent.hlc) {

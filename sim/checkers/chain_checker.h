@@ -62,6 +62,8 @@ class ChainChecker {
     [[nodiscard]] std::optional<crypto::Digest> id_at(consensus::Height height) const {
         return height <= this->height() ? std::optional(heights_[height.value].id) : std::nullopt;
     }
+    // True once correct replicas have executed different blocks, or reached different states.
+    [[nodiscard]] bool disagreed() const { return disagreed_; }
     [[nodiscard]] std::uint64_t operations() const { return operations_; }
     [[nodiscard]] const ReferenceModel& model() const { return model_.data(); }
 
@@ -102,6 +104,7 @@ class ChainChecker {
     std::map<SessionKey, Session> sessions_;
     std::size_t result_bytes_ = 0;  // of the block that is being executed
     std::uint64_t operations_ = 0;
+    bool disagreed_ = false;
     kvstore::Revision completed_;  // highest that a client has seen
     consensus::Height completed_height_;
 };
