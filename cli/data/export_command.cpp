@@ -17,6 +17,7 @@
 #include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
+#include "client/recipes/page_read.h"
 
 namespace loyal::cli {
 
@@ -85,7 +86,7 @@ class Exporter {
         count(range);
         Exported exported;
         for (bool more = true; more;) {
-            const client::ReadResult page = client_.read_sync(range);
+            const client::ReadResult page = client::read_page_sync(client_, range);
             if (const Answer<void> answer = stop_ != nullptr && *stop_ ? interrupted() : judge(page); !answer) {
                 return incomplete(answer.error(), exported);
             }

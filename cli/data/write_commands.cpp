@@ -14,6 +14,7 @@
 #include "cli/data/proof_commands.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/model_arguments.h"
+#include "client/recipes/page_read.h"
 
 namespace loyal::cli {
 
@@ -101,23 +102,35 @@ Answer<Exit> put(const Globals& globals, const PutOptions& options) {
 // Some less than one operation may delete: others may put more between its first and its last key meanwhile.
 constexpr std::size_t keys_per_part_max = limits::delete_keys_max - limits::range_items_max;
 
-// The end of the part of `range` that holds so many keys; nothing: it holds no more.
-Answer<std::optional<Bytes>> end_of_part(client::Client& client, kvstore::Range range, std::size_t keys) {
+// From the first to the last of some keys, so that a delete need not scan the deleted keys around them.
+struct DeletePart {
+    Bytes begin;
+    Bytes end;  // empty if the range has no keys
+    bool is_last = false;
+};
+
+// Returns the part of `range` that holds its first `keys` keys.
+Answer<DeletePart> first_part(client::Client& client, kvstore::Range range, std::size_t keys) {
     range.keys_only = true;
-    while (keys > 0) {
+    DeletePart part;
+    while (keys > 0 && !part.is_last) {
         range.limit = static_cast<std::uint32_t>(std::min(keys, limits::range_items_max));
-        const client::ReadResult page = client.read_sync(range);
+        const client::ReadResult page = client::read_page_sync(client, range);
         TRY(judge(page));
-        if (!page.range.more || page.range.items.empty()) {
-            return std::optional<Bytes>();
+        const std::vector<kvstore::Item>& items = page.range.items;
+        part.is_last = !page.range.more || items.empty();
+        if (!items.empty()) {
+            if (part.begin.empty()) {
+                part.begin = items.front().key;
+            }
+            part.end = range.begin = kvstore::key_after(items.back().key);
+            keys -= std::min(keys, items.size());
         }
-        keys -= std::min(keys, page.range.items.size());
-        range.begin = kvstore::key_after(page.range.items.back().key);
     }
-    return std::optional(std::move(range.begin));
+    return part;
 }
 
-// Part by part, each of them one operation. Keys that others put meanwhile are found too.
+// Part by part, each of them one operation. Keys that others put into later parts meanwhile are found too.
 Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete erase) {
     std::uint64_t deleted = 0;
     PartSize size(keys_per_part_max);
@@ -130,12 +143,16 @@ Answer<std::uint64_t> delete_in_parts(client::Client& client, kvstore::Delete er
         kvstore::Range range;
         range.begin = erase.key;
         range.end = end;
-        Answer<std::optional<Bytes>> part = end_of_part(client, std::move(range), size.keys());
+        Answer<DeletePart> part = first_part(client, std::move(range), size.keys());
         if (!part) {
             return failed(std::move(part.error()));
         }
-        last = !part->has_value();
-        erase.end = part->value_or(end);
+        if (part->end.empty()) {
+            break;
+        }
+        last = part->is_last;
+        erase.key = std::move(part->begin);
+        erase.end = std::move(part->end);
         const client::WriteResult result = client.write_sync(erase);
         if (result.outcome.status == kvstore::Status::too_large && size.can_shrink()) {
             size.was_too_large();

@@ -3,8 +3,27 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "client/recipes/page_read.h"
 
 namespace loyal::client {
+
+namespace {
+
+ReadResult finish_page_read(Client& client, PageRead read, std::optional<StaleSource>& stale, const CallOptions& call) {
+    while (true) {
+        ReadResult result = stale               ? client.read_stale_sync(read.request(), stale->from, call)
+                            : read.is_ordered() ? client.read_in_order_sync(read.request(), call)
+                                                : client.read_sync(read.request(), call);
+        if (read.take(result)) {
+            return result;
+        }
+        if (stale && !result.replicas.empty()) {
+            stale->from = result.replicas.front();  // another replica may not have this one's revision yet
+        }
+    }
+}
+
+}  // namespace
 
 RangePages::RangePages(Client& client, kvstore::Range range, std::uint64_t limit, std::optional<StaleSource> stale,
                        CallOptions call)
@@ -15,7 +34,7 @@ RangePages::RangePages(Client& client, kvstore::Range range, std::uint64_t limit
       call_(std::move(call)) {}
 
 ReadResult RangePages::ask() {
-    return stale_ ? client_.read_stale_sync(range_, stale_->from, call_) : client_.read_sync(range_, call_);
+    return finish_page_read(client_, PageRead(range_), stale_, call_);
 }
 
 // A fast answer's revision is one replica's word; in the order of writes it is part of what was agreed on.
@@ -23,7 +42,7 @@ Answer<void> RangePages::pin(ReadResult& page) {
     if (stale_) {
         stale_->from = page.replicas.front();
     } else {
-        page = client_.read_in_order_sync(range_, call_);
+        page = finish_page_read(client_, PageRead(range_, true), stale_, call_);
         TRY(answer_to(page));
     }
     if (range_.at && *range_.at <= page.hlc) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/recipes/page_read.h"
 #include "client/recipes/range_pages.h"
 #include "kvstore/operation/selector.h"
 
@@ -34,8 +35,8 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         // Where keys come in the order that is asked for, those behind the limit need only be counted.
         const bool is_past_limit = is_first_source_ && order_ == kvstore::SortBy::key && selector_.has_more();
         page.count_only = sources_.back().without.empty() && (range_.count_only || is_past_limit);
-        client_.read(
-            page, [self = shared_from_this()](const ReadResult& result) { self->take(result); }, call_);
+        read_page(
+            client_, page, [self = shared_from_this()](const ReadResult& result) { self->take(result); }, call_);
     }
 
  private:
@@ -125,7 +126,7 @@ void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<
         };
         gather(client, range, {std::move(source)}, gathered, call);
     };
-    client.read(std::move(range), std::move(take), call);
+    read_page(client, std::move(range), std::move(take), call);
 }
 
 }  // namespace loyal::client

@@ -1,4 +1,5 @@
 // Range, Put, DeleteRange, Txn and Compact.
+#include "client/recipes/page_read.h"
 #include "client/recipes/whole_range.h"
 #include "client/recipes/whole_txn.h"
 #include "gateway/etcd/services.h"
@@ -15,16 +16,18 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
     Deletion(Backend& backend, CallPtr call, kvstore::Delete keys)
         : backend_(backend), call_(std::move(call)), rest_(std::move(keys)) {}
 
-    void erase_up_to(const std::optional<Bytes>& end) {
+    void erase_up_to(const std::optional<Bytes>& end, bool is_last) {
         kvstore::Delete part = rest_;
         part.end = end;
-        auto done = [self = shared_from_this(), end](const TxnAnswer& answer) { self->erased(end, answer); };
+        auto done = [self = shared_from_this(), end, is_last](const TxnAnswer& answer) {
+            self->erased(end, is_last, answer);
+        };
         client::write_whole(backend_.client(), {{}, {std::move(part)}, {}}, backend_.back<TxnAnswer>(done),
                             Backend::options_of(*call_));
     }
 
  private:
-    void erased(const std::optional<Bytes>& end, const TxnAnswer& answer) {
+    void erased(const std::optional<Bytes>& end, bool is_last, const TxnAnswer& answer) {
         if (!answer && answer.error().status == kvstore::Status::too_large && end && part_keys_ > 1) {
             part_keys_ /= 2;
             return find_part();
@@ -33,28 +36,40 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
             return give_up(answer.error());
         }
         fill(response_, std::get<kvstore::DeleteDone>(answer->result.parts->front()));
-        if (end == rest_.end) {
-            response_.MergeFrom(backend_.response_at<etcd::DeleteRangeResponse>(answer->revision));
-            return backend_.finish(*call_, response_);
+        if (is_last) {
+            return finish(answer->revision);
         }
         if (response_.ByteSizeLong() > client::whole_bytes_max) {
             return give_up({client::Verdict::refused, kvstore::Status::too_large, "the previous values are too large"});
         }
         rest_.key = *end;
+        part_keys_ = std::min<std::uint32_t>(2 * part_keys_, limits::range_items_max);
         find_part();
     }
 
+    // A part reaches from the first to the last key of a page, so that the delete need not scan the deleted keys around
+    // them.
     void find_part() {
         auto done = [self = shared_from_this()](const client::ReadResult& page) {
             if (!page.ok) {
                 return self->give_up(client::answer_to(page).error());
             }
-            const bool is_last = !page.range.more || page.range.items.empty();
-            self->erase_up_to(is_last ? self->rest_.end : kvstore::key_after(page.range.items.back().key));
+            if (page.range.items.empty()) {
+                return self->finish(page.revision);
+            }
+            self->rest_.key = page.range.items.front().key;
+            self->erase_up_to(kvstore::key_after(page.range.items.back().key), !page.range.more);
         };
-        backend_.client().read(
-            kvstore::Range{.begin = rest_.key, .end = rest_.end, .limit = part_keys_, .keys_only = true},
-            backend_.back<client::ReadResult>(done), Backend::options_of(*call_));
+        client::CallOptions options = Backend::options_of(*call_);
+        options.exact_revision = true;
+        client::read_page(backend_.client(),
+                          {.begin = rest_.key, .end = rest_.end, .limit = part_keys_, .keys_only = true},
+                          backend_.back<client::ReadResult>(done), options);
+    }
+
+    void finish(kvstore::Revision revision) {
+        response_.MergeFrom(backend_.response_at<etcd::DeleteRangeResponse>(revision));
+        backend_.finish(*call_, response_);
     }
 
     void give_up(client::Failure failure) {
@@ -107,7 +122,7 @@ Reply<void> serve_put(Backend& backend, const CallPtr& call, const etcd::PutRequ
 
 Reply<void> serve_delete_range(Backend& backend, const CallPtr& call, const etcd::DeleteRangeRequest& request) {
     const kvstore::Delete keys = TRY(translate(request));
-    std::make_shared<Deletion>(backend, call, keys)->erase_up_to(keys.end);
+    std::make_shared<Deletion>(backend, call, keys)->erase_up_to(keys.end, true);
     return {};
 }
 

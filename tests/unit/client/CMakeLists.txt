@@ -14,6 +14,10 @@ loyal_test(client_test
     LABELS unit memory
     LONG SessionLiars.up_to_f_of_them_change_nothing)
 
+loyal_test(page_read_test SOURCES page_read_test.cpp
+    LINK client_test_support loyal_client loyal_kvstore
+    LABELS unit memory)
+
 loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_flags.cpp backup_world.cpp backup_test.cpp restore_test.cpp
             any_epoch_test.cpp last_block_test.cpp
     LINK loyal_backup loyal_proof loyal_state_transfer loyal_kvstore

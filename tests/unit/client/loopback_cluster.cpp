@@ -60,6 +60,7 @@ struct LoopbackCluster::State {
     config::Cluster cluster;
     std::vector<Replica> replicas;
     bool silent = false;
+    RangeServer range_server;
     // The shared state of the replicas.
     std::map<Bytes, Bytes> data;
     std::map<std::pair<std::uint64_t, std::uint64_t>, kvstore::Outcome> outcomes;  // by session and sequence number
@@ -184,28 +185,29 @@ struct LoopbackCluster::State {
             if (outcomes.contains(key)) {
                 continue;
             }
-            Bytes result;
+            kvstore::QueryAnswer answer;
+            kvstore::Revision revision(outcomes.size() + 1);
             if (const auto* put = std::get_if<kvstore::Put>(&(*operations)[i].operation)) {
                 data[put->key] = put->value;
             } else if (const auto* range = std::get_if<kvstore::Range>(&(*operations)[i].operation)) {
-                result = read(*range);  // on a busy machine reads end up in order
+                answer = read(*range, revision);  // on a busy machine reads end up in order
             }
-            outcomes[key] = {seq,
-                             Height(height),
-                             View(0),
-                             Hlc(1'700'000'000'001, 0),
-                             kvstore::Revision(outcomes.size() + 1),
-                             kvstore::Status::ok,
-                             std::move(result)};
+            outcomes[key] = {seq,           Height(height),          View(0), Hlc(1'700'000'000'001, 0), revision,
+                             answer.status, std::move(answer.result)};
         }
     }
-    [[nodiscard]] Bytes read(const kvstore::Range& range) const {
+    [[nodiscard]] kvstore::QueryAnswer read(const kvstore::Range& range, kvstore::Revision& revision) const {
+        if (range_server) {
+            auto served = range_server(range);
+            revision = served.second;
+            return std::move(served.first);
+        }
         kvstore::RangeResult result;
         if (const auto found = data.find(range.begin); found != data.end()) {
             result.items.push_back({found->first, found->second, {}, {}, 1, {}});
             result.count = 1;
         }
-        return kvstore::encode_range_result(result);
+        return {kvstore::Status::ok, kvstore::encode_range_result(result)};
     }
     void reply(const consensus::Envelope& envelope) {
         wire::Reply message{{}, envelope.session, View(0), Hlc(1'700'000'000'001, 0), {}};
@@ -226,8 +228,7 @@ struct LoopbackCluster::State {
         wire::ReadReply reply;
         reply.replica = id(index);
         reply.nonce = question.nonce;
-        reply.result =
-            kvstore::encode_query_answer({kvstore::Status::ok, read(std::get<kvstore::Range>(question.query))});
+        reply.result = kvstore::encode_query_answer(read(std::get<kvstore::Range>(question.query), reply.revision));
         reply.digest = crypto::digest_of("read", *reply.result);
         if (!question.want_result) {
             reply.result.reset();
@@ -286,6 +287,9 @@ void LoopbackCluster::cut_links(std::size_t replica) {
 }
 void LoopbackCluster::set_silent(bool silent) {
     state_->run([&] { state_->silent = silent; });
+}
+void LoopbackCluster::serve_ranges(RangeServer answer) {
+    state_->run([&] { state_->range_server = std::move(answer); });
 }
 std::size_t LoopbackCluster::executed() const {
     std::size_t count = 0;

@@ -20,6 +20,10 @@ class LoopbackCluster {
     void start(std::size_t replica);  // on the same port
     void cut_links(std::size_t replica);
     void set_silent(bool silent);  // takes everything, answers no write or read
+    // Makes `answer` serve all range reads, ordered or not. It runs on the cluster's thread, and returns the store's
+    // revision with each answer.
+    using RangeServer = std::function<std::pair<kvstore::QueryAnswer, kvstore::Revision>(const kvstore::Range&)>;
+    void serve_ranges(RangeServer answer);
     [[nodiscard]] std::size_t executed() const;
 
  private:

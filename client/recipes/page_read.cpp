@@ -1,0 +1,90 @@
+#include "client/recipes/page_read.h"
+
+#include "client/recipes/range_pages.h"
+
+namespace loyal::client {
+
+namespace {
+
+// A count finds a key that the page did not reach only if the state changed between the two reads.
+constexpr int futile_counts_max = 3;
+
+void drive_page_read(Client& client, PageRead read, Client::OnRead done, const CallOptions& call) {
+    const kvstore::Range request = read.request();
+    const bool is_ordered = read.is_ordered();
+    auto take = [&client, read = std::move(read), done = std::move(done), call](ReadResult result) mutable {
+        if (read.take(result)) {
+            return done(result);
+        }
+        drive_page_read(client, std::move(read), std::move(done), call);
+    };
+    if (is_ordered) {
+        client.read_in_order(request, std::move(take), call);
+    } else {
+        client.read(request, std::move(take), call);
+    }
+}
+
+}  // namespace
+
+kvstore::Range PageRead::request() const {
+    kvstore::Range request = range_;
+    request.count_only = range_.count_only || counting_;
+    return request;
+}
+
+bool PageRead::take(ReadResult& result) {
+    const bool is_final = counting_ ? take_count(result) : take_page(result);
+    if (is_final && pinned_ && result.ok) {
+        result.revision = pinned_->revision;
+        result.hlc = pinned_->hlc;
+    }
+    return is_final;
+}
+
+bool PageRead::take_page(const ReadResult& page) {
+    const bool is_plain_range = range_.end && !range_.count_only && !range_.selection;
+    counting_ = page.status == kvstore::Status::too_large && is_plain_range && futile_counts_ < futile_counts_max;
+    in_order_ = !range_.revision && !pinned_;  // only an ordered read has an agreed revision and time
+    return !counting_;
+}
+
+bool PageRead::take_count(const ReadResult& count) {
+    if (!count.ok) {
+        return true;
+    }
+    if (in_order_) {
+        pinned_ = Moment{count.revision, count.hlc};
+        if (!range_.at || *range_.at > count.hlc) {
+            range_.at.reset();
+            range_.revision = count.revision;
+        }
+    }
+    counting_ = in_order_ = false;
+    if (count.range.count == 0 && !count.range.more) {
+        return true;  // the rest of the range is empty, and this result equals an empty page
+    }
+    if (count.range.count == 0 && !count.range.items.empty()) {
+        continue_behind(range_, count.range.items.back().key);
+    } else {
+        ++futile_counts_;
+    }
+    return false;
+}
+
+void read_page(Client& client, kvstore::Range range, Client::OnRead done, const CallOptions& call) {
+    drive_page_read(client, PageRead(std::move(range)), std::move(done), call);
+}
+
+ReadResult read_page_sync(Client& client, kvstore::Range range) {
+    PageRead read(std::move(range));
+    while (true) {
+        ReadResult result =
+            read.is_ordered() ? client.read_in_order_sync(read.request()) : client.read_sync(read.request());
+        if (read.take(result)) {
+            return result;
+        }
+    }
+}
+
+}  // namespace loyal::client

@@ -1,0 +1,92 @@
+// Paged reads across more deleted keys than one read may scan. A real state machine with a small work limit serves
+// them.
+#include "client/recipes/page_read.h"
+
+#include <gtest/gtest.h>
+
+#include "client/recipes/range_pages.h"
+#include "client/recipes/whole_range.h"
+#include "tests/unit/client/loopback_cluster.h"
+#include "tests/unit/kvstore/support.h"
+
+namespace loyal::client {
+namespace {
+
+namespace store = kvstore::test;
+using Keys = std::vector<std::string>;
+
+// The keys 300 and 601 are live. Before, between and behind them are 300 deleted keys each.
+class Gaps : public testing::Test {
+ protected:
+    static kvstore::StateMachineOptions options() {
+        kvstore::StateMachineOptions made = store::two_clients();
+        made.work_limits = {64, 100, 5'000};
+        return made;
+    }
+    static std::string key(int number) { return "k" + std::to_string(1'000 + number); }
+
+    void SetUp() override {
+        for (int number = 0; number < 902; ++number) {
+            ASSERT_EQ(machine.one(store::put(key(number), "v")).status, kvstore::Status::ok);
+            if (number != 300 && number != 601) {
+                ASSERT_EQ(machine.one(store::del(key(number))).status, kvstore::Status::ok);
+            }
+        }
+        cluster.serve_ranges([this](const kvstore::Range& range) {
+            if (range.revision && deletes_once_pinned.exchange(false)) {
+                (void)machine.one(store::del(key(300)));
+            }
+            return std::pair(machine.ask(range), machine->revision());
+        });
+    }
+    Keys paged(const kvstore::Range& range, std::optional<StaleSource> stale = {}) {
+        Keys keys;
+        for (const Answer<ReadResult>& page : RangePages(*client, range, 0, stale)) {
+            const Keys found = page ? store::keys_of(page->range) : Keys{page.error().why};
+            keys.insert(keys.end(), found.begin(), found.end());
+        }
+        return keys;
+    }
+
+    store::Machine machine{options()};
+    std::atomic<bool> deletes_once_pinned = false;
+    test::LoopbackCluster cluster;
+    std::unique_ptr<Client> client = store::must(Client::open(cluster.options()));
+    kvstore::Range all = store::between("k", "l");
+};
+
+TEST_F(Gaps, pages_cross_them_in_both_directions) {
+    ASSERT_EQ(client->read_sync(all).status, kvstore::Status::too_large);
+    EXPECT_EQ(paged(all), (Keys{key(300), key(601)}));
+    EXPECT_EQ(paged(all, StaleSource{}), (Keys{key(300), key(601)}));
+    EXPECT_EQ(paged(store::between(key(0), key(300))), Keys{});
+    all.reverse = true;
+    EXPECT_EQ(paged(all), (Keys{key(601), key(300)}));
+}
+
+TEST_F(Gaps, a_whole_range_shows_one_revision_while_keys_change) {
+    const kvstore::Revision before = machine->revision();
+    deletes_once_pinned = true;
+    std::promise<Answer<WholeRange>> promise;
+    read_whole(*client, all, [&](Answer<WholeRange> read) { promise.set_value(std::move(read)); });
+    const Answer<WholeRange> whole = promise.get_future().get();
+    client->close();
+    ASSERT_TRUE(whole) << whole.error().why;
+    EXPECT_FALSE(deletes_once_pinned);
+    EXPECT_EQ(store::keys_of(whole->range), (Keys{key(300), key(601)}));
+    EXPECT_EQ(whole->revision, before);
+}
+
+TEST_F(Gaps, a_page_that_stays_too_large_fails) {
+    cluster.serve_ranges([](const kvstore::Range& range) {
+        kvstore::RangeResult one;
+        one.count = 1;
+        return std::pair(range.count_only ? kvstore::QueryAnswer{kvstore::Status::ok, encode_range_result(one)}
+                                          : kvstore::QueryAnswer{kvstore::Status::too_large, kvstore::encode_count(1)},
+                         kvstore::Revision(1));
+    });
+    EXPECT_EQ(read_page_sync(*client, all).status, kvstore::Status::too_large);
+}
+
+}  // namespace
+}  // namespace loyal::client
