@@ -2,6 +2,7 @@
 #include "base/limits.h"
 #include "consensus/envelope.h"
 #include "kvstore/state/operation_applier.h"
+#include "kvstore/state/queries.h"
 
 namespace loyal::kvstore {
 
@@ -26,10 +27,10 @@ Result<Applied> OperationApplier::add(const ClientAdd& add) {
     return done(Status::ok);
 }
 
-// Removes every client with that name, so that none of the name's keys stays valid (see ClientDirectory).
+// Removes every client with that name, so that none of the name's keys stays valid (see clients_named).
 Result<Applied> OperationApplier::remove(const ClientRemove& remove) {
     const ClientDirectory& clients = writer_.clients();
-    const std::vector<consensus::ClientId> ids = clients.all_named(remove.name);
+    const std::vector<consensus::ClientId> ids = clients_named(clients, remove.name, writer_.rules());
     if (ids.empty()) {
         return done(Status::no_client);
     }

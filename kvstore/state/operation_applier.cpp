@@ -190,7 +190,7 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
     }
     writer_.flush_history();
     WorkMeter& meter = writer_.meter();
-    const QuerySource source{writer_.reader(), writer_.view(), writer_.meta(), writer_.clients()};
+    const QuerySource source{writer_.reader(), writer_.view(), writer_.meta(), writer_.clients(), writer_.rules()};
     QueryAnswer answer;
     const auto read = [&] {
         return answer_query(source, query, limits::range_bytes_max).map([&](QueryAnswer&& found) {

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "consensus/governance.h"
+#include "consensus/messages.h"
 #include "kvstore/state/locks.h"
 #include "kvstore/tables/leases.h"
 
@@ -47,8 +48,12 @@ Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, con
     return QueryAnswer{Status::ok, encode_lease_report(report)};
 }
 
-Result<QueryAnswer> list_leases(StateView& view, const StateMeta& meta, const LeaseQuery& query) {
+Result<QueryAnswer> list_leases(const QuerySource& source, const LeaseQuery& query) {
     LeaseReport report;
+    // Under older rules the ID behind the highest one wraps around, and the list starts at the first lease.
+    if (query.after.value == UINT64_MAX && source.rules >= consensus::execution_rules_block_budget) {
+        return QueryAnswer{Status::ok, encode_lease_report(report)};
+    }
     const Bytes begin = lease_key(query.after.next());
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
         const auto id = parse_lease_key(key);
@@ -60,10 +65,10 @@ Result<QueryAnswer> list_leases(StateView& view, const StateMeta& meta, const Le
             report.more = true;
             return false;
         }
-        report.leases.push_back(state_of(*id, *lease, meta));
+        report.leases.push_back(state_of(*id, *lease, source.meta));
         return true;
     };
-    TRY(view.walk(StateTable::leases, begin, {}, false, visit));
+    TRY(source.view.walk(StateTable::leases, begin, {}, false, visit));
     return QueryAnswer{Status::ok, encode_lease_report(report)};
 }
 
@@ -72,12 +77,12 @@ Result<QueryAnswer> answer_lock(StateView& view, const LockQuery& query) {
     return QueryAnswer{Status::ok, encode_lock_report(lock.value_or(LockReport{}))};
 }
 
-QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& query) {
+QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& query, std::uint8_t rules) {
     ClientReport report;
     const auto& names = clients.names();
     for (auto name = names.upper_bound(query.after); name != names.end(); ++name) {
         // The next page starts behind a name, so all clients with one name go on the same page.
-        const std::vector<consensus::ClientId> ids = clients.all_named(name->first);
+        const std::vector<consensus::ClientId> ids = clients_named(clients, name->first, rules);
         if (!report.clients.empty() && report.clients.size() + ids.size() > page_of(query.limit)) {
             report.more = true;
             break;
@@ -102,6 +107,15 @@ Result<QueryAnswer> answer_range(const QuerySource& source, const Range& range, 
 
 }  // namespace
 
+std::vector<consensus::ClientId> clients_named(const ClientDirectory& clients, const std::string& name,
+                                               std::uint8_t rules) {
+    std::vector<consensus::ClientId> ids = clients.all_named(name);
+    if (ids.size() > 1 && rules < consensus::execution_rules_block_budget) {
+        return {ids.back()};
+    }
+    return ids;
+}
+
 QueryAnswer over_work_limit(const WorkMeter& meter) {
     return {Status::too_large, encode_count(meter.limit())};
 }
@@ -112,10 +126,10 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
     }
     if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
         return lease->lease.value != 0 ? answer_one_lease(source.view, source.meta, *lease)
-                                       : list_leases(source.view, source.meta, *lease);
+                                       : list_leases(source, *lease);
     }
     if (const auto* clients = std::get_if<ClientQuery>(&query)) {
-        return list_clients(source.clients, *clients);
+        return list_clients(source.clients, *clients, source.rules);
     }
     if (std::holds_alternative<MembersQuery>(query)) {
         const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));

@@ -13,7 +13,12 @@ struct QuerySource {
     StateView& view;
     const StateMeta& meta;
     const ClientDirectory& clients;
+    std::uint8_t rules;  // of the block; for an unordered read, of the last executed block
 };
+// Returns the clients that `name` stands for. If several have that name (see ClientDirectory), execution rules before
+// the work budget see only one of them, as release 0.2.0 does.
+[[nodiscard]] std::vector<consensus::ClientId> clients_named(const ClientDirectory& clients, const std::string& name,
+                                                             std::uint8_t rules);
 // The answer to a query that needs more work than `meter` allows.
 [[nodiscard]] QueryAnswer over_work_limit(const WorkMeter& meter);
 // At most `bytes_max` bytes of items, but the first one always.

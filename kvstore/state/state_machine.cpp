@@ -222,7 +222,8 @@ Result<ReadAnswer> StateMachine::read(const Query& query) const {
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
     KeyReader reader(view, meta);
-    const auto answer = TRY(answer_query({reader, view, meta, live_.clients}, query, limits::range_bytes_max));
+    const auto answer =
+        TRY(answer_query({reader, view, meta, live_.clients, last_rules_}, query, limits::range_bytes_max));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, encode_query_answer(answer)};
 }
 

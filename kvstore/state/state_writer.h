@@ -74,6 +74,7 @@ class StateWriter {
     // As ExecutedBlock::changes; once.
     [[nodiscard]] std::shared_ptr<const std::vector<Change>> take_changes();
 
+    [[nodiscard]] std::uint8_t rules() const { return rules_; }
     [[nodiscard]] KeyReader& reader() { return reader_; }
     [[nodiscard]] StateView& view() { return view_; }
     [[nodiscard]] WorkMeter& meter() { return view_.meter(); }

@@ -20,6 +20,13 @@ namespace {
 // Beyond this many result bytes in one block the state machine may cut results short, which the model does not do.
 constexpr std::size_t whole_results_bytes_max = limits::range_bytes_max * 3 / 4;
 
+// Under older execution rules the list of leases wraps around behind the highest ID, which the model does not do.
+bool wraps_lease_list(const consensus::Header& header, const Operation* operation) {
+    const auto* leases = std::get_if<kvstore::LeaseQuery>(operation);
+    return leases != nullptr && leases->after.value == UINT64_MAX &&
+           header.execution_rules < consensus::execution_rules_block_budget;
+}
+
 std::string excerpt(ByteView bytes) {
     constexpr std::size_t shown_max = 64;
     return fmt::format("{} ({} bytes)", to_hex(bytes.first(std::min(bytes.size(), shown_max))), bytes.size());
@@ -161,11 +168,15 @@ Finding ChainChecker::execute_envelope(const consensus::Header& header, const co
 Finding ChainChecker::execute_one(const consensus::Header& header, const consensus::Envelope& envelope,
                                   const Operation* operation, const Outcome& outcome) {
     const bool is_query = operation != nullptr && kvstore::is_query(*operation);
+    const auto check = [&] {
+        return wraps_lease_list(header, operation) ? expect(outcome.status, outcome)
+                                                   : apply(envelope.client, operation, outcome);
+    };
     auto session = sessions_.find({envelope.client, envelope.session});
     if (session != sessions_.end() && session->second.executed.contains(outcome.seq)) {
         const Execution& first = session->second.executed.at(outcome.seq);
         if (first.repeatable) {
-            return is_query ? apply(envelope.client, operation, outcome) : expect(Status::invalid, outcome);
+            return is_query ? check() : expect(Status::invalid, outcome);
         }
         return is_same_answer(first, outcome)
                    ? Finding()
@@ -189,7 +200,7 @@ Finding ChainChecker::execute_one(const consensus::Header& header, const consens
     }
     const Revision before = model().revision();
     const bool repeatable = is_query && model_.allows(envelope.client, *operation);
-    Finding finding = apply(envelope.client, operation, outcome);
+    Finding finding = check();
     const bool is_txn = operation != nullptr && std::holds_alternative<kvstore::Txn>(*operation);
     session = sessions_.try_emplace({envelope.client, envelope.session}, Session{low, {}}).first;
     session->second.executed.emplace(outcome.seq, Execution{outcome, model().revision() != before, is_txn, repeatable});

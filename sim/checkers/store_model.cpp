@@ -28,8 +28,7 @@ bool StoreModel::predicts(const kvstore::Operation& operation) const {
         return !range->authors;
     }
     if (const auto* leases = std::get_if<kvstore::LeaseQuery>(&operation)) {
-        // After the highest ID the state machine's list wraps around, and existing execution rules cannot change.
-        return leases->limit == 0 && leases->after.value != UINT64_MAX && data_.leases() <= limits::range_items_max;
+        return leases->limit == 0 && data_.leases() <= limits::range_items_max;
     }
     return !std::holds_alternative<kvstore::MembersStep>(operation) &&
            !std::holds_alternative<kvstore::MembersQuery>(operation);

@@ -212,5 +212,30 @@ TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
     EXPECT_EQ(status('a', ClientAdd{"b", key_of('e')}), Status::ok);
 }
 
+TEST(KeyRotation, blocks_of_older_rules_list_and_remove_one_client_per_name) {
+    Machine machine(an_operator_and_a_guest());
+    const auto by_old_rules = [&](const Operation& operation) {
+        const std::uint64_t number = machine.chain().size() + 1;
+        const auto block = test::block_on(machine.chain().empty() ? nullptr : machine.chain().back(),
+                                          {test::envelope_of({key_of('a'), number, 1, {operation}})},
+                                          test::start_ms + number, {}, consensus::execution_rules_block_budget - 1);
+        return machine.execute(block).replies.at(0).outcomes.at(0);
+    };
+    ASSERT_EQ(by_old_rules(test::put("k", "v")).status, Status::ok);
+    machine.flush();
+    {
+        const auto txn = must(machine.store().begin_write());
+        must(linked_table(StateTable::clients)
+                 .put(*txn, client_of('c').bytes, encode_client(client_with("b", key_of('c'), right_write))));
+        must(txn->commit(Durability::synced));
+    }
+    machine.reopen();
+    const Outcome listed = by_old_rules(ClientQuery{});
+    EXPECT_EQ(must(decode_client_report(listed.result)).clients.size(), 2U);
+    EXPECT_EQ(machine.ask(ClientQuery{}).result, listed.result);
+    EXPECT_EQ(by_old_rules(ClientRemove{"b"}).status, Status::ok);
+    EXPECT_EQ(machine->clients()->all_named("b"), std::vector{std::min(client_of('b'), client_of('c'))});
+}
+
 }  // namespace
 }  // namespace loyal::kvstore
