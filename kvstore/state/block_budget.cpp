@@ -7,25 +7,19 @@
 
 namespace loyal::kvstore {
 
-namespace {
-
-// Enough for a transaction that replaces one value of the largest size, and too little for two.
-constexpr std::uint64_t full_block_units_max = 4 * limits::value_bytes_max / price::bytes_per_unit;
-
-}  // namespace
-
 std::uint64_t BlockBudget::pool_left_for(const Account& account) const {
     return std::min(limits_.pool() - drawn_, limits_.client - account.drawn);
 }
 
 // A full block still takes small writes of the clients that did not fill it, or one client could starve all writers.
+// OperationApplier::fits_block() limits the bytes that each of them replaces.
 Allowance BlockBudget::allowance(const Account& account, bool writes_into_full_block) const {
     const std::uint64_t available = limits_.own + pool_left_for(account);
     std::uint64_t units = std::min(available - std::min(available, account.debt), limits_.operation);
     if (writes_into_full_block) {
         const bool may_write =
             account.replaced_bytes < limits::value_bytes_max && replaced_when_full_ < limits::replaced_block_bytes;
-        units = may_write ? std::min(units, full_block_units_max) : 0;
+        units = may_write ? units : 0;
     }
     return {units, units == limits_.operation};
 }

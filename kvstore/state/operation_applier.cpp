@@ -10,6 +10,8 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::size_t block_result_bytes_max = 4 * (limits::range_bytes_max + 64);
+// What one operation may replace in a full block: a value of the largest size, and as much again in smaller ones.
+constexpr std::size_t full_block_replaced_bytes_max = 2 * limits::value_bytes_max;
 
 bool equal_bytes(ByteView a, ByteView b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end());
@@ -64,6 +66,11 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
 
 Applied OperationApplier::out_of_work() const {
     return refused(writer_.meter().has_full_allowance() ? Status::too_large : Status::no_session);
+}
+
+// Blocks of rules before the work budget execute no write at all once they are full.
+bool OperationApplier::fits_block(std::size_t replaced_bytes) const {
+    return !writer_.is_full() || replaced_bytes <= full_block_replaced_bytes_max;
 }
 
 // ---- Keys
@@ -157,6 +164,9 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
+    if (!fits_block(erased->bytes)) {
+        return refused(Status::no_session);
+    }
     meter.add(units);
     const auto deleted = TRY(meter.run_prepaid([&] { return delete_keys(erased->keys); }));
     return Applied{Status::ok, encode_count(deleted), false};
@@ -246,22 +256,46 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke
         return refused(status);
     }
     const auto lease = TRY(writer_.lease(revoke.lease));
-    if (!writer_.meter().can_afford(lease->items * price::key_change)) {
+    WorkMeter& meter = writer_.meter();
+    const std::uint64_t units = lease->items * price::key_change;
+    if (!meter.can_afford(units)) {
         return out_of_work();
     }
-    return end_lease(revoke.lease).map([](std::uint64_t keys) {
+    // With a work budget, a lease that fits into one block loses its keys now, whatever others replaced before.
+    bool all_keys = false;
+    if (writer_.rules() >= consensus::execution_rules_block_budget) {
+        std::size_t bytes = 0;
+        const bool measured = TRY(meter.try_read([&] { return measure_values(revoke.lease, bytes); }));
+        if (!measured || !meter.can_afford(units + bytes / price::bytes_per_unit)) {
+            return out_of_work();
+        }
+        if (!fits_block(bytes)) {
+            return refused(Status::no_session);
+        }
+        all_keys = bytes <= limits::replaced_block_bytes;
+    }
+    return end_lease(revoke.lease, all_keys).map([](std::uint64_t keys) {
         return Applied{Status::ok, encode_count(keys), false};
     });
 }
 
-Result<std::uint64_t> OperationApplier::end_lease(LeaseId id) {
+Result<void> OperationApplier::measure_values(LeaseId id, std::size_t& bytes) {
+    const auto keys = TRY(writer_.items_of(id, LeaseItem::key));
+    for (auto key = keys.begin(); key != keys.end() && bytes <= limits::replaced_block_bytes; ++key) {
+        const auto found = TRY(writer_.reader().find(*key));
+        bytes += found ? found->value.size() : 0;
+    }
+    return {};
+}
+
+Result<std::uint64_t> OperationApplier::end_lease(LeaseId id, bool all_keys) {
     const auto keys = writer_.items_of(id, LeaseItem::key);
     const auto locks = writer_.items_of(id, LeaseItem::lock);
     if (!keys || !locks) {
         return tl::unexpected(keys ? locks.error() : keys.error());
     }
     for (const Bytes& key : *keys) {
-        if (writer_.is_full()) {
+        if (!all_keys && writer_.is_full()) {
             return put_off(id).map([&] { return keys->size(); });
         }
         TRY(writer_.delete_key(key));

@@ -63,7 +63,8 @@ class OperationApplier {
         bool succeeded = false;
         TxnPath path;
         Steps steps;
-        std::uint64_t write_units = 0;  // the price of its puts and deletes
+        std::uint64_t write_units = 0;   // the price of its puts and deletes
+        std::size_t replaced_bytes = 0;  // of the values that they replace
     };
     [[nodiscard]] Result<void> make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan);
     [[nodiscard]] Result<Applied> run_plan(Caller& caller, const Txn& txn, TxnPlan plan);
@@ -71,8 +72,9 @@ class OperationApplier {
     [[nodiscard]] Result<std::optional<bool>> holds(const Compare& compare);
     [[nodiscard]] Result<std::optional<bool>> succeeds(const Txn& txn);
     [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
-    // Adds the number of keys that the steps change to `keys`.
-    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys);
+    // Adds the number of keys that the steps change to `keys`, and the bytes of their present values to `replaced`.
+    [[nodiscard]] Result<Status> check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys,
+                                              std::size_t& replaced);
     [[nodiscard]] Bytes oldest_for(const Steps& steps);
     [[nodiscard]] Result<TxnPart> apply_part(const Caller& caller, const TxnOperation& operation,
                                              std::size_t& bytes_left);
@@ -80,6 +82,8 @@ class OperationApplier {
     // ---- Parts of them
     // The outcome of an operation whose allowance was too small: deferred, or too_large if no block allows more.
     [[nodiscard]] Applied out_of_work() const;
+    // Returns false if an operation that replaces this many bytes of values must wait, because the block is full.
+    [[nodiscard]] bool fits_block(std::size_t replaced_bytes) const;
     // Returns how many of the keys existed.
     [[nodiscard]] Result<std::uint64_t> delete_keys(const std::vector<Bytes>& keys);
     // Of a put whose fence and lease were checked.
@@ -91,8 +95,10 @@ class OperationApplier {
     // Its owner, or an operator.
     [[nodiscard]] bool may_use(const Caller& caller, const LeaseRecord& lease) const;
     // How many keys went or will go with it: when they are too much for one block the rest follows in the next ones,
-    // and nobody can use the lease any more.
-    [[nodiscard]] Result<std::uint64_t> end_lease(LeaseId id);
+    // and nobody can use the lease any more. With `all_keys`, every key is deleted now, even in a full block.
+    [[nodiscard]] Result<std::uint64_t> end_lease(LeaseId id, bool all_keys = false);
+    // Adds the sizes of the lease's values to `bytes`, and stops once they exceed limits::replaced_block_bytes.
+    [[nodiscard]] Result<void> measure_values(LeaseId id, std::size_t& bytes);
     [[nodiscard]] Result<void> put_off(LeaseId id);
     struct Erased {
         std::vector<Bytes> keys;

@@ -73,10 +73,10 @@ Result<std::optional<bool>> OperationApplier::succeeds(const Txn& txn) {
 }
 
 // Everything that could refuse one of the operations, so that none is applied then.
-Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys) {
+Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps& steps, std::uint64_t& keys,
+                                              std::size_t& replaced) {
     std::map<LeaseId, std::size_t> attached;
     std::size_t grants = 0;
-    std::size_t replaced = 0;  // bytes of values
     for (const TxnOperation* step : steps) {
         const TxnOperation& operation = *step;
         Result<Status> status = Status::ok;
@@ -177,7 +177,7 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
     plan.steps = *steps_of(txn, *succeeded, plan.path.inner);
     const std::uint64_t before = writer_.meter().used();
     std::uint64_t keys = 0;
-    plan.status = TRY(check_branch(caller, plan.steps, keys));
+    plan.status = TRY(check_branch(caller, plan.steps, keys, plan.replaced_bytes));
     // The writes read again what the check has read, and once more for previous values.
     plan.write_units = 2 * (writer_.meter().used() - before) + keys * price::key_change;
     return {};
@@ -226,6 +226,9 @@ Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
     // The second term leaves enough for reads of single keys behind the writes.
     if (!meter.can_afford(plan.write_units + plan.steps.size() * 2 * price::seek)) {
         return out_of_work();
+    }
+    if (!fits_block(plan.replaced_bytes)) {
+        return Applied{Status::no_session, {}, false};
     }
     meter.add(plan.write_units);
     return run_plan(caller, txn, std::move(plan));

@@ -125,6 +125,76 @@ TEST_F(WorkBudget, a_client_that_fills_the_block_with_replaced_values_does_not_s
     EXPECT_EQ(statuses(block.replies.at(1)), std::vector(2, Status::ok));
 }
 
+// With the real limits. Client 'a' replaces `mebibytes` of values before each block's other operations.
+class FullBlock : public WorkBudget {
+ protected:
+    void SetUp() override { ASSERT_EQ(real.one(test::put("large", large)).status, Status::ok); }
+    Replies behind(std::size_t mebibytes, std::vector<Operation> operations) {
+        const std::vector<Operation> rewrites(mebibytes,
+                                              Put{.key = bytes_of("large"), .value = {}, .keep_value = true});
+        return real.execute({from('a', rewrites), from('b', std::move(operations))}).replies.at(1);
+    }
+    // Grants lease 1 to client 'b', with `count` keys.
+    void lease_keys(std::size_t count, const std::string& value) {
+        ASSERT_EQ(statuses(behind(1, {LeaseGrant{60'000}})), std::vector{Status::ok});
+        for (std::size_t i = 0; i < count; ++i) {
+            const Put put{bytes_of(key(i)), bytes_of(value), LeaseId(1)};
+            ASSERT_EQ(statuses(behind(1, {put})), std::vector{Status::ok});
+        }
+    }
+    static std::uint64_t count_in(const Outcome& outcome) {
+        return test::must(decode_range_result(outcome.result)).count;
+    }
+
+    test::Machine real;
+    const std::string large = std::string(limits::value_bytes_max, 'v');
+};
+
+TEST_F(FullBlock, takes_operations_that_need_much_work_but_replace_little) {
+    std::vector<Operation> operations(10, Txn{});
+    for (std::size_t i = 0; i < 1'000; ++i) {
+        std::get<Txn>(operations[i / 100]).then.emplace_back(test::put(key(i), "v"));
+    }
+    operations.insert(operations.end(), {counts(2), Delete{bytes_of("k"), bytes_of("l")}});
+    const Replies replies = behind(16, operations);
+    ASSERT_EQ(statuses(replies), std::vector(12, Status::ok));
+    EXPECT_EQ(std::get<RangeResult>(parts(replies.outcomes.at(10)).back()).count, 1'000U);
+    EXPECT_EQ(replies.outcomes.at(11).result, encode_count(1'000));
+}
+
+TEST_F(FullBlock, defers_operations_that_replace_much) {
+    lease_keys(3, large);
+    const Delete all{bytes_of("k"), bytes_of("l")};
+    for (const Operation& operation : std::vector<Operation>{all, Txn{{}, {all}, {}}, LeaseRevoke{LeaseId(1)}}) {
+        EXPECT_EQ(statuses(behind(16, {operation})), std::vector{Status::no_session}) << operation.index();
+        EXPECT_EQ(real.read(count_all()).count, 3U);
+    }
+}
+
+TEST_F(FullBlock, a_revoke_deletes_its_keys_before_the_next_operation) {
+    lease_keys(2, "v");
+    const Replies replies = behind(16, {LeaseRevoke{LeaseId(1)}, count_all()});
+    ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
+    EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
+}
+
+TEST_F(FullBlock, a_revoke_that_fills_the_block_deletes_all_its_keys) {
+    lease_keys(3, large);
+    const Replies replies = behind(15, {LeaseRevoke{LeaseId(1)}, count_all()});
+    ASSERT_EQ(statuses(replies), std::vector(2, Status::ok));
+    EXPECT_EQ(count_in(replies.outcomes.at(1)), 0U);
+}
+
+TEST_F(WorkBudget, the_list_of_leases_behind_the_highest_id_is_empty_from_rules_6_on) {
+    const LeaseQuery behind_all{{}, LeaseId(UINT64_MAX)};
+    rules = consensus::execution_rules_block_budget - 1;
+    ASSERT_EQ(alone(LeaseGrant{60'000}).status, Status::ok);
+    EXPECT_EQ(test::must(decode_lease_report(alone(behind_all).result)).leases.size(), 1U);
+    rules = consensus::execution_rules_block_budget;
+    EXPECT_EQ(alone(behind_all).result, encode_lease_report({}));
+    EXPECT_EQ(machine.ask(behind_all).result, encode_lease_report({}));
+}
+
 TEST_F(WorkBudget, a_client_with_large_responses_leaves_room_for_those_of_others) {
     test::Machine real;
     ASSERT_EQ(real.one(test::put("large", std::string(limits::value_bytes_max, 'v'))).status, Status::ok);
