@@ -2,8 +2,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <future>
 #include <memory>
 
 #include <fmt/format.h>
@@ -14,6 +16,7 @@
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"
 #include "cli/records/line_reader.h"
+#include "client/recipes/whole_txn.h"
 
 namespace loyal::cli {
 
@@ -125,6 +128,33 @@ void print_result(const kvstore::TxnResult& result, const kvstore::Txn& txn, Tex
     }
 }
 
+// Returns true for a partial count, and for a read that the replicas had no work budget or no reply space left for.
+bool is_unanswered(const kvstore::TxnPart& part) {
+    const auto* range = std::get_if<kvstore::RangeResult>(&part);
+    return range != nullptr && range->more && (range->items.empty() || range->count != range->items.size());
+}
+
+bool changed_keys(const kvstore::TxnPart& part) {
+    const auto* deleted = std::get_if<kvstore::DeleteDone>(&part);
+    return deleted != nullptr ? deleted->keys > 0 : std::holds_alternative<kvstore::PutDone>(part);
+}
+
+// Repeats unanswered reads at the transaction's revision. The path is derived here, because clusters of older execution
+// rules refuse a transaction that asks for it; a script has no nested transactions.
+Answer<kvstore::TxnResult> complete_reads(client::Client& client, const kvstore::Txn& txn, kvstore::TxnResult result,
+                                          kvstore::Revision revision) {
+    if (!result.parts || std::none_of(result.parts->begin(), result.parts->end(), is_unanswered)) {
+        return result;
+    }
+    result.path = kvstore::TxnPath{std::any_of(result.parts->begin(), result.parts->end(), changed_keys), {}};
+    const auto promise = std::make_shared<std::promise<client::Answer<client::WholeTxn>>>();
+    auto future = promise->get_future();
+    client::make_whole(client, txn, {std::move(result), revision},
+                       [promise](client::Answer<client::WholeTxn> whole) { promise->set_value(std::move(whole)); });
+    client::WholeTxn whole = TRY(future.get().map_error(failure_of_write));
+    return std::move(whole.result);
+}
+
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     const kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
@@ -135,10 +165,11 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
         return refuse_input("duplicate key: within a branch no key is put twice, or put and deleted; nothing was done");
     }
     TRY(judge(written));
-    const Result<kvstore::TxnResult> result = kvstore::decode_txn_result(written.outcome.result);
+    Result<kvstore::TxnResult> result = kvstore::decode_txn_result(written.outcome.result);
     if (!result) {
         return refuse_malformed_answer();
     }
+    result = TRY(complete_reads(*connection.client, txn, std::move(*result), written.outcome.revision));
     if (globals.format == OutputFormat::json) {
         Json document = {{"succeeded", result->succeeded}};
         document.update(write_json(written));

@@ -90,6 +90,19 @@ TEST(Model, a_range_of_many_pages_shows_one_revision_while_others_write) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "p/", "--count"}).out, "0\n");
 }
 
+TEST(Model, txn_repeats_the_reads_that_the_replicas_left_unanswered) {
+    ClusterOfProcesses cluster;
+    cluster.up();
+    const std::string large(1U << 20U, 'v');
+    write_text(cluster.path("large"), large);
+    ASSERT_EQ(cluster.loyal({"put", "a", "--value-file", cluster.path("large")}).exit, 0);
+    const Ran ran = cluster.loyal({"txn", "-w", "json"}, "\nget a\nget a\nget a\nput a small\n");
+    ASSERT_EQ(ran.exit, 0) << ran.error;
+    const json third = json::parse(ran.out)["responses"][2];
+    ASSERT_EQ(third["items"].size(), 1U) << "the reply has no space for it";
+    EXPECT_TRUE(third["items"][0]["value"] == large) << "as it was before the put";
+}
+
 TEST(Model, a_transaction_does_all_of_one_branch) {
     ClusterOfProcesses cluster;
     cluster.up();
