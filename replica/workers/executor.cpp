@@ -36,6 +36,23 @@ Error recovering() {
     return {Errc::unavailable, "the state of this replica is being recovered"};
 }
 
+ChangesDone unavailable_changes(const ChangesTask& task, const char* why) {
+    return {task.ticket, fail(Errc::unavailable, why), {}};
+}
+
+// Serves one time slice, so that a backlog of scans delays a block or an admission by about one scan.
+template <class Task, class Serve>
+void serve_slice(FairQueue<Task>& scans, const Serve& serve) {
+    if (scans.empty()) {
+        return;
+    }
+    const auto until = std::chrono::steady_clock::now() + long_reads_slice;
+    do {
+        Task task = scans.pop();
+        serve(task);
+    } while (!scans.empty() && std::chrono::steady_clock::now() < until);
+}
+
 }  // namespace
 
 ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
@@ -97,17 +114,28 @@ void Executor::state_failed(const char* what, const Error& error) {
     }
 }
 
+// A watch's history read scans megabytes, so blocks and admissions overtake it too. WatchHub needs only that results
+// arrive in the order in which they were produced.
 void Executor::run() {
     name_this_thread("executor");
+    FairQueue<ChangesTask> history_reads(limits::pending_reads_max);
     while (!queue_.stopped()) {
-        std::deque<ExecutorTask> tasks =
-            queue_.take_until(long_reads_.empty() ? next_freeze() : std::chrono::steady_clock::now());
+        const bool is_idle = long_reads_.empty() && history_reads.empty();
+        std::deque<ExecutorTask> tasks = queue_.take_until(is_idle ? next_freeze() : std::chrono::steady_clock::now());
         const std::lock_guard machine(machine_mutex_);
         for (ExecutorTask& task : tasks) {
-            take_task(task);
+            auto* changes = std::get_if<ChangesTask>(&task);
+            if (changes == nullptr) {
+                take_task(task);
+            } else if (const consensus::ClientId client = changes->client; history_reads.has_room_for(client)) {
+                history_reads.push(client, std::move(*changes));
+            } else {
+                finish(unavailable_changes(*changes, "too many reads wait here"));
+            }
             unfinished_.fetch_sub(1, std::memory_order_release);
         }
         serve_long_reads();
+        serve_slice(history_reads, [this](ChangesTask& read) { handle(read); });
         drop_written(false);
         freeze_if_due();
     }
@@ -115,6 +143,9 @@ void Executor::run() {
     while (!long_reads_.empty()) {
         ReadTask read = long_reads_.pop();
         refuse(read, "this replica is stopping; ask again");
+    }
+    while (!history_reads.empty()) {
+        finish(unavailable_changes(history_reads.pop(), "this replica is stopping"));
     }
     final_write();
 }
@@ -131,16 +162,8 @@ void Executor::take_task(ExecutorTask& task) {
     }
 }
 
-// Serves one time slice, so that a backlog of scans delays a block or an admission by about one scan.
 void Executor::serve_long_reads() {
-    if (long_reads_.empty()) {
-        return;
-    }
-    const auto until = std::chrono::steady_clock::now() + long_reads_slice;
-    do {
-        ReadTask read = long_reads_.pop();
-        handle(read);
-    } while (!long_reads_.empty() && std::chrono::steady_clock::now() < until);
+    serve_slice(long_reads_, [this](ReadTask& read) { handle(read); });
 }
 
 void Executor::refuse(ReadTask& task, const char* why) {

@@ -150,6 +150,36 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
+TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_clients) {
+    ExecutorRig rig;
+    const auto chain = blocks(2);
+    rig.execute({chain[0]});
+    ASSERT_EQ(rig.waiter.collect(rig.results, 1).size(), 1U);
+    rig.disk.read_takes = 2ms;
+    constexpr std::uint64_t flood = 30;
+    {
+        const std::lock_guard closed(rig.disk.reads_gate);
+        for (std::uint64_t ticket = 0; ticket <= flood; ++ticket) {
+            rig.executor.submit(
+                ChangesTask{kvstore::test::client_of(ticket < flood ? 'r' : 'a'), ticket, {{}, {}, Bytes{}}});
+        }
+        rig.execute({chain[1]});
+    }
+    const auto results = rig.waiter.collect(rig.results, flood + 2);
+    ASSERT_EQ(results.size(), flood + 2);
+    kvstore::Revision newest(1);
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        if (const auto* read = std::get_if<ChangesDone>(&results[i])) {
+            EXPECT_TRUE(read->ticket != flood || i < 4) << i;
+            ASSERT_TRUE(read->page);
+            EXPECT_EQ(read->revision, newest) << "a read shows the last block that was reported before it";
+        } else {
+            EXPECT_LT(i, 2U);
+            newest = std::get<kvstore::ExecutedBlock>(results[i]).revision;
+        }
+    }
+}
+
 // Each task on whichever thread takes it: the order is that of the asking all the same.
 TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
     ExecutorRig rig;
