@@ -30,7 +30,7 @@ TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
     options.jobs = 1;  // the first failing seed is then always the same
     options.failures_max = 1;
     options.mix.kind = GetParam().mix;
-    options.mix.basic = true;
+    options.mix.basic = GetParam().mix != MixKind::hostile_client;
     options.mix.disk_faults = GetParam().disk_faults;
     options.edit = [](Scenario& scenario) {
         scenario.core.rules_off = GetParam().rules_off;
@@ -44,26 +44,26 @@ TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
 
 INSTANTIATE_TEST_SUITE_P(
     Swarm, MutantsTest,
-    ::testing::Values(Mutant{"deduplication", {"C4"}, "DUPLICATE"},        // a retry executes again
-                      Mutant{"read_target", {"R2"}, "STALE"},              // a read does not wait for its lock
-                      Mutant{"new_views_take_up_votes", {"V4-fast"}, ""},  // what everybody voted for is lost
-                      Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
-                      Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
-                      Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
-                      Mutant{"base_is_a_lock", {"8a"}, ""},                          // crash mode, pitfall 17
-                      Mutant{"accepting_is_locking", {"8a-accept"}, "lock"},
-                      Mutant{
-                          "base_is_voted_for_again", {"V5-revote"}, ""},   // pitfall 11; in crash mode a base is a lock
-                      Mutant{"path_of_a_certificate", {"cert-path"}, ""},  // pitfall 8
-                      Mutant{"time_counts_on", {"H1-parent"}, "LIVENESS", 261},
-                      Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
-                      Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
-                      Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
-                      Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
-                      Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 698, false, MixKind::steady},
-                      Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 244},
-                      Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
-                      Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
+    ::testing::Values(
+        Mutant{"deduplication", {"C4"}, "DUPLICATE"},  // a retry executes again
+        Mutant{"read_target", {"R2"}, "STALE"},        // a read does not wait for its lock
+        Mutant{"new_views_take_up_votes", {"V4-fast"}, "AGREEMENT", 4121},
+        Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
+        Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
+        Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
+        Mutant{"base_is_a_lock", {"8a"}, ""},                          // crash mode, pitfall 17
+        Mutant{"accepting_is_locking", {"8a-accept"}, "lock"},
+        Mutant{"base_is_voted_for_again", {"V5-revote"}, ""},  // pitfall 11; in crash mode a base is a lock
+        Mutant{"path_of_a_certificate", {"cert-path"}, ""},    // pitfall 8
+        Mutant{"time_counts_on", {"H1-parent"}, "LIVENESS", 261},
+        Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
+        Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
+        Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
+        Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
+        Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 698, false, MixKind::steady},
+        Mutant{"backups_repeat_admission", {"C2-readmit"}, "VIEW CHANGE", 1, false, MixKind::hostile_client},
+        Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 244}, Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
+        Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
 
 struct FoundSeed {
