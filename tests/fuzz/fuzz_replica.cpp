@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <string>
+#include <vector>
 
 #include "crypto/identity.h"
 #include "sim/world.h"
@@ -28,6 +30,16 @@ sim::Scenario small_scenario(std::uint64_t seed) {
 }
 
 }  // namespace
+
+// A run reaches over 100,000 features, and libFuzzer's entropic schedule would spend four fifths of the time on them.
+extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
+    static std::string option = "-entropic=0";
+    static std::vector<char*> arguments(*argv, *argv + *argc + 1);  // with the null pointer at the end
+    arguments.insert(arguments.begin() + 1, option.data());
+    *argv = arguments.data();
+    ++*argc;
+    return 0;
+}
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     if (size < 2) {
