@@ -1,5 +1,5 @@
 // Guards: the named conditions under which the verifier rejects a message or the voter refuses a step. The program
-// tests/guards/check skips them one at a time and expects a test to fail, which shows that each check is tested.
+// tests/guards/skip-each skips them one at a time and expects a test to fail, which shows that each one is tested.
 #pragma once
 
 namespace loyal::consensus {

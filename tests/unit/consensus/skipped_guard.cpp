@@ -1,4 +1,4 @@
-// The tests' definition of is_guard_skipped (consensus/guard.h), driven by tests/guards/check through the environment:
+// The tests' definition of is_guard_skipped (consensus/guard.h). tests/guards/skip-each sets its environment:
 //
 //   LOYAL_SKIP_GUARD=NAME   that guard never applies
 //   LOYAL_GUARD_LOG=FILE    after each test, a line is appended: its name, its milliseconds, the guards that applied
