@@ -34,24 +34,23 @@ TEST_P(ContainedTest, one_of_four_does_no_harm) {
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(Behaviours, ContainedTest,
-                         ::testing::Values("silent", "mute-to=1,2", "mute-to=3", "equivocate", "double-vote",
-                                           "lie-to-clients", "lie-to-clients=c0", "stale-reads", "forge", "replay",
-                                           "slow-primary", "censor=client:c0", "censor=key:k1", "censor=k", "reorder",
-                                           "bad-view-change", "view-change-spam", "bad-checkpoint",
-                                           "bad-state-transfer", "bad-state-transfer=corrupt",
-                                           "bad-state-transfer=withhold", "bad-state-transfer=endless",
-                                           "clock-lie=+10s", "clock-lie=-1h", "clock-lie=+200ms", "flood",
-                                           "corrupt-bits=0.0001", "corrupt-bits=0.01", "amnesia", "wrong-execution",
-                                           "feed-slowly", "plant-blocks", "hoard-lock", "last-minute", "fair-weather",
-                                           "play-dead", "equivocate double-vote lie-to-clients", "forge flood replay", "mutate"),
-                         [](const auto& given) {
-                             std::string name = given.param;
-                             for (char& c : name) {
-                                 c = std::isalnum(static_cast<unsigned char>(c)) != 0 ? c : '_';
-                             }
-                             return std::to_string(given.index) + "_" + name;
-                         });
+INSTANTIATE_TEST_SUITE_P(
+    Behaviours, ContainedTest,
+    ::testing::Values("silent", "mute-to=1,2", "mute-to=3", "equivocate", "double-vote", "lie-to-clients",
+                      "lie-to-clients=c0", "stale-reads", "forge", "replay", "slow-primary", "censor=client:c0",
+                      "censor=key:k1", "censor=k", "reorder", "bad-view-change", "view-change-spam", "bad-checkpoint",
+                      "bad-state-transfer", "bad-state-transfer=corrupt", "bad-state-transfer=withhold",
+                      "bad-state-transfer=endless", "clock-lie=+10s", "clock-lie=-1h", "clock-lie=+200ms", "flood",
+                      "corrupt-bits=0.0001", "corrupt-bits=0.01", "amnesia", "wrong-execution", "feed-slowly",
+                      "plant-blocks", "hoard-lock", "last-minute", "fair-weather", "play-dead",
+                      "equivocate double-vote lie-to-clients", "forge flood replay", "mutate"),
+    [](const auto& given) {
+        std::string name = given.param;
+        for (char& c : name) {
+            c = std::isalnum(static_cast<unsigned char>(c)) != 0 ? c : '_';
+        }
+        return std::to_string(given.index) + "_" + name;
+    });
 
 TEST_F(ContainedTest, two_of_seven_do_no_harm) {
     const std::vector<std::vector<Traitor>> pairs{
