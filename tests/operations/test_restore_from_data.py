@@ -140,6 +140,7 @@ def test_what_all_survivors_voted_for_comes_along_without_a_lock(cluster, at_end
 def test_a_survivor_that_lagged_costs_nothing(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, SMALL)
     cluster.loyal("put first 1")
+    soon(lambda: cluster.status()[3]["executed"] > 0, "the first block in the log of replica 3")
     kill(cluster, 3)
     write_blocks(cluster, 5)
     items = everything(cluster)
