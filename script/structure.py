@@ -218,7 +218,7 @@ class Structure:
 
     def check_switches(self) -> Iterator[str]:
         tested = re.compile(r'(?:(?:rules_?|rules_off\))\.has|rule_off|has_rule|is_off)\((?:[\w.]+, )?"([^"]+)"\)')
-        used = set()
+        used: set[str] = set()
         for name in self.sources:
             with open(name, encoding="utf-8") as file:
                 used.update(() if is_below(name, "tests") else tested.findall(file.read()))
