@@ -13,7 +13,6 @@ namespace loyal::replica {
 namespace {
 
 constexpr auto shares = static_cast<std::uint64_t>(DiskReserve::Share::whole);
-constexpr std::uint64_t stat_block_bytes = 512;  // stat(2)
 
 }  // namespace
 
@@ -43,7 +42,7 @@ bool DiskReserve::keeps_only_blocks() {
     struct stat status {};
     const bool known = ::fstat(file_.get(), &status) == 0;
     bytes_ = known ? static_cast<std::uint64_t>(status.st_size) : 0;
-    if (static_cast<std::uint64_t>(status.st_blocks) * stat_block_bytes >= bytes_) {
+    if (static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE >= bytes_) {
         return known;
     }
     (void)!::ftruncate(file_.get(), 0);

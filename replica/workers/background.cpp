@@ -30,13 +30,12 @@ constexpr std::size_t scrubbed_per_step = 16;
 }  // namespace
 
 std::uint64_t allocated_bytes(const std::filesystem::path& path) {
-    constexpr std::uint64_t stat_block_bytes = 512;  // stat(2)
     std::uint64_t total = 0;
     std::error_code error;
     for (std::filesystem::recursive_directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
         struct stat info {};
         if (::lstat(at->path().c_str(), &info) == 0) {
-            total += static_cast<std::uint64_t>(info.st_blocks) * stat_block_bytes;
+            total += static_cast<std::uint64_t>(info.st_blocks) * S_BLKSIZE;
         }
     }
     return total;
