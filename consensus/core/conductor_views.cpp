@@ -68,8 +68,11 @@ void Core::Conductor::learn_rules() {
     };
     learn(voter_.lock_certificate());
     for (const Vote& vote : voter_.votes().all()) {
-        if (const auto header = chain_.tree().header(vote.prep)) {
-            showed(vote, *header);
+        // After an equivocation the prepare head may be a block that is unknown here, while the commit head is known.
+        for (const BlockRef& head : {vote.prep, vote.com}) {
+            if (const auto header = chain_.tree().header(head)) {
+                showed(vote, *header);
+            }
         }
     }
     for (const MemberIndex peer : setup_.members) {

@@ -69,6 +69,7 @@ INSTANTIATE_TEST_SUITE_P(
 struct FoundSeed {
     std::uint64_t seed = 0;
     MixKind mix = MixKind::ordinary;
+    bool basic = true;
 };
 void PrintTo(const FoundSeed& found, std::ostream* out) {
     *out << found.seed;
@@ -82,7 +83,7 @@ TEST_P(FoundSeeds, pass) {
     options.first = GetParam().seed;
     options.mix.kind = GetParam().mix;
     options.seeds = 1;
-    options.mix.basic = true;
+    options.mix.basic = GetParam().basic;
     const SwarmReport report = run_swarm(options);
     EXPECT_EQ(report.ran, 1U);
     EXPECT_TRUE(report.failures.empty()) << report.failures.front().reason;
@@ -94,6 +95,9 @@ INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds,
                                            FoundSeed{2'030'833, MixKind::steady}));
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
+
+// V2: before any heartbeat, the victim of an equivocation sent the next primary a view change without headers.
+INSTANTIATE_TEST_SUITE_P(EarlyEquivocation, FoundSeeds, ::testing::Values(FoundSeed{9'634, MixKind::ordinary, false}));
 
 // The simulator's own: a crash that began just before the end of the faults.
 INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'677}));
