@@ -33,13 +33,20 @@ inline constexpr std::size_t handover_bytes_max = 48U << 10;
 // ---- Data
 // Maximum length of a user's key. It leaves space for a prefix within LMDB's key limit of 511 bytes.
 inline constexpr std::size_t key_bytes_max = 480;
-inline constexpr std::size_t value_bytes_max = 1U << 20;
+// Maximum length of a value: 1.5 MiB, so that every request that etcd accepts by default fits.
+inline constexpr std::size_t value_bytes_max = 3U << 19;
+// Maximum length of a value before cluster feature version 6.
+inline constexpr std::size_t early_value_bytes_max = 1U << 20;
 // Maximum number of operations in an envelope, which is a batch of operations that a client signs.
 inline constexpr std::size_t envelope_ops_max = 256;
 // Results up to this size are stored in the client's session, so that a retry can return them (protocol rule C4).
 inline constexpr std::size_t result_inline_bytes_max = 64;
 // Maximum length of each list in a transaction: its comparisons, its success operations and its failure operations.
 inline constexpr std::size_t txn_parts_max = 128;
+// Maximum number of levels of transactions inside a transaction. Before cluster feature version 6, the limit is 1.
+inline constexpr std::size_t txn_depth_max = 16;
+// Maximum number of operations and nested transactions in all branches of a transaction together.
+inline constexpr std::size_t txn_nodes_max = 1024;
 inline constexpr std::size_t delete_keys_max = 10'000;  // Maximum number of keys that one operation may delete.
 // Maximum key length in any storage table, within LMDB's limit of 511 bytes. It is larger than the limit on user keys
 // (key_bytes_max), because the lease index prefixes each user key with the lease ID.
@@ -86,10 +93,10 @@ inline constexpr std::size_t history_group_bytes = 16U << 10;
 // ---- Envelopes and blocks
 inline constexpr std::size_t envelope_overhead_bytes_max = 256;
 inline constexpr std::size_t operation_overhead_bytes_max = 64;
-// Maximum size of a client request batch (envelope). It fits the largest operation, a compare-and-set, which carries
-// both an expected and a new value.
+// Maximum size of a client request batch (envelope). It fits a put of the largest value, or a compare-and-set whose
+// expected and new values have 2 MiB together.
 inline constexpr std::size_t envelope_bytes_max =
-    envelope_overhead_bytes_max + operation_overhead_bytes_max + key_bytes_max + 2 * value_bytes_max;
+    envelope_overhead_bytes_max + operation_overhead_bytes_max + key_bytes_max + 2 * early_value_bytes_max;
 // Maximum size of a block's body. The largest client request fits in it.
 inline constexpr std::size_t body_bytes_max = 3U << 20;
 // The primary stops filling a block at this size (protocol rule B2).
@@ -169,7 +176,7 @@ inline constexpr std::size_t watches_per_link_max = 16'384;
 inline constexpr std::size_t watches_max = 100'000;  // Maximum number of watches on one replica, over all clients.
 inline constexpr std::size_t watch_run_changes_max = 1'000;  // Maximum number of change events in one watch message.
 // A watch message is full once its change events reach this size. The last event may take it over the limit.
-inline constexpr std::size_t watch_run_bytes_max = 1U << 20;
+inline constexpr std::size_t watch_run_bytes_max = 512U << 10;
 // A replica pauses sending watch events on a connection that has this much unsent data.
 inline constexpr std::size_t watch_backlog_bytes_max = 4U << 20;
 // Maximum size of the recent changes that a replica caches in memory for watches.

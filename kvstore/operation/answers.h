@@ -140,7 +140,8 @@ using TxnPart = std::variant<PutDone, DeleteDone, RangeResult>;
 // transaction's operations from the key history.
 struct TxnPath {
     bool changed = false;  // True if the transaction changed at least one key, and therefore created a new revision.
-    // The result of the comparisons of each nested transaction in the executed branch: true if they all held.
+    // The result of the comparisons of each nested transaction that was executed: true if they all held. A transaction
+    // precedes the transactions that are nested in it.
     std::vector<bool> inner;
     friend bool operator==(const TxnPath&, const TxnPath&) = default;
 };

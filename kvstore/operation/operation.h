@@ -13,9 +13,9 @@
 //                  64: history, 128: selection (with flag 64: authors)
 //                  | key | [end] | limit u32 | [revision u64] | [hlc u64] | [selection]
 //                  selection: order u8 | created from u64, to u64 | modified from u64, to u64
-//    5 txn         flags 1: path | compares u16, then u16, else u16, and these: put, delete, range, one level of txn
+//    5 txn         flags 1: path | compares u16, then u16, else u16, and these: put, delete, range, txn
 //                  compare: target u8, 128: has end | relation u8 | key | [end] | number u64 or value u32+bytes
-//    6 grant       ttl ms u64                 a lease
+//    6 grant       flags 1: has an ID | ttl ms u64 | [lease u64]
 //    7 revoke      lease u64
 //    8 keep alive  lease u64
 //    9 acquire     name (as a key) | lease u64 | value u32+bytes
@@ -143,8 +143,8 @@ struct Txn;
 using TxnOperation = std::variant<Put, Delete, Range, Txn>;
 // An atomic transaction. If every comparison holds, the operations in `then` are executed; otherwise those in
 // `otherwise` are. They run in order and share one revision. A branch must not put the same key twice, or both put and
-// delete a key (Status::invalid). A branch may contain nested transactions, one level deep. Their comparisons see the
-// state from before the outer transaction.
+// delete a key (Status::invalid). A branch may contain nested transactions, up to limits::txn_depth_max levels deep.
+// Their comparisons see the state from before the outermost transaction.
 struct Txn {
     std::vector<Compare> compares;
     std::vector<TxnOperation> then;
@@ -156,6 +156,9 @@ struct Txn {
 // (kvstore/tables/leases.h).
 struct LeaseGrant {
     std::uint64_t ttl_ms = 0;
+    // The ID that the lease must get, or 0 to let the cluster assign one. Fails with Status::exists if a lease has this
+    // ID.
+    LeaseId id{};
 };
 // Revokes a lease, which deletes the keys attached to it and releases its locks.
 struct LeaseRevoke {
