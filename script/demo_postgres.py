@@ -9,42 +9,15 @@ import os
 import secrets
 import shutil
 import signal
-import socket
 import subprocess
 import sys
-import tempfile
 import threading
-import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
-PATIENCE_S = 180
+from demo_common import Cluster, hold_port, run_demo, tell, wait_for
+
 USER = "postgres" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
 PASSWORD = secrets.token_hex()
-BEGAN = time.monotonic()
-
-
-def tell(text: str) -> None:
-    print(f"[{time.monotonic() - BEGAN:5.1f} s] {text}", flush=True)
-
-
-def wait_for(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + PATIENCE_S
-    while not holds():
-        if time.monotonic() > end:
-            sys.exit(f"timed out after {PATIENCE_S} s waiting for {what}")
-        time.sleep(0.2)
-
-
-def loyal(*words: str) -> Any:
-    done = subprocess.run(["loyal", "-w", "json", *words], stdout=subprocess.PIPE, check=words[0] != "status")
-    return json.loads(done.stdout)
-
-
-def primary() -> int | None:
-    claims = [(each["view"], int(each["id"])) for each in loyal("status")["replicas"] if each.get("role") == "primary"]
-    return max(claims)[1] if claims else None
 
 
 class Node:
@@ -53,7 +26,7 @@ class Node:
     def __init__(self, name: str, stage: Path, gateway: str, at_end: contextlib.ExitStack) -> None:
         self.name, self.folder = name, stage / name
         self.programs = max(Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
-        self.port, rest_port = (self.hold_port(at_end) for _ in range(2))
+        self.port, rest_port = (hold_port(at_end) for _ in range(2))
         rest, address = f"127.0.0.1:{rest_port}", f"127.0.0.1:{self.port}"
         settings = {
             "scope": "demo",
@@ -78,14 +51,6 @@ class Node:
                 shutil.chown(path, USER)
         self.start()
         at_end.callback(self.kill)
-
-    @staticmethod
-    def hold_port(at_end: contextlib.ExitStack) -> int:
-        """Returns a free port, and keeps it bound without listening so that no outgoing connection takes it."""
-        holder = at_end.enter_context(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        return int(holder.getsockname()[1])
 
     def start(self) -> None:
         with open(self.folder / "log", "ab") as log:
@@ -130,29 +95,11 @@ class Writer(threading.Thread):
         return sum(name == node.name for _, name in self.rows)
 
 
-def betray(stage: Path) -> int:
-    """Makes the primary Byzantine and returns its ID. Retries if the primary rotates before it is convicted."""
-    while True:
-        traitor = primary() or 0
-        loyal("fault", "set", str(traitor), "byzantine", "equivocate", "lie-to-clients")
-        wait_for("a new primary", lambda: loyal("put", "noise", "1", "--timeout", "60s") and primary() != traitor)
-        if any(f"event=accuse culprit={traitor} " in log.read_text() for log in stage.glob("cluster/run/*.log")):
-            return traitor
-        loyal("fault", "set", str(traitor), "none")
-
-
 def show(stage: Path, at_end: contextlib.ExitStack) -> None:
-    loyal("cluster", "init", "--replicas", "7", "--experiments", "--base-port", "0")
-    at_end.callback(loyal, "cluster", "down")
-    loyal("cluster", "up")
-    loyal("auth", "add-client", "patroni", "--rights", "read,write", "--prefix", "/service/")
-    cluster = loyal("cluster", "up", "--gateway", "--as", "patroni", "--gateway-listen", "127.0.0.1:0")
-    gateway = cluster["gateway"]["url"]
-    tell(f"Started seven replicas, which tolerate two faulty ones, and an etcd gateway at {gateway}.")
-
-    first = Node("pg1", stage, gateway, at_end)
+    cluster = Cluster(stage, at_end, "patroni", "/service/")
+    first = Node("pg1", stage, cluster.gateway, at_end)
     wait_for("pg1 to become the leader", lambda: first.sql("select 1 from pg_roles where rolname = 'replication'"))
-    second = Node("pg2", stage, gateway, at_end)
+    second = Node("pg2", stage, cluster.gateway, at_end)
     wait_for("pg2 to become the standby", first.has_standby)
     first.sql("create table ticks (n int)")
     writer = Writer([first, second])
@@ -160,11 +107,9 @@ def show(stage: Path, at_end: contextlib.ExitStack) -> None:
     at_end.callback(writer.over.set)
     tell("Patroni has made pg1 the leader and pg2 its synchronous standby. A client keeps trying to write to both.")
 
-    traitor = betray(stage)
-    tell(f"Replica {traitor} equivocated as the primary and is convicted. It keeps sending false responses.")
+    cluster.betray()
     wait_for("rows on pg1", lambda: writer.count(first) >= 20)
-    victim = primary() or 0
-    os.kill(cluster["replicas"][victim]["pid"], signal.SIGKILL)
+    victim = cluster.kill_primary()
     first.kill()
     tell(f"Killed pg1, its Patroni, and the LoyalKV primary, replica {victim}. pg1's leader lease expires within 20 s.")
     wait_for("pg2 to take over", lambda: writer.count(second))
@@ -183,20 +128,5 @@ def show(stage: Path, at_end: contextlib.ExitStack) -> None:
     tell("No split brain.")
 
 
-def main() -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    with contextlib.ExitStack() as at_end:
-        stage = Path(at_end.enter_context(tempfile.TemporaryDirectory(prefix="loyal-demo.")))
-        stage.chmod(0o711)
-        os.environ["LOYAL_CLUSTER"] = str(stage / "cluster")
-        os.environ.pop("LOYAL_KEY", None)
-        try:
-            show(stage, at_end)
-        except SystemExit:
-            for log in [*stage.glob("pg?/log"), *stage.glob("cluster/run/gateway.log")]:
-                print(log, *log.read_text().splitlines()[-25:], sep="\n  ", file=sys.stderr)
-            raise
-
-
 if __name__ == "__main__":
-    main()
+    run_demo(show, "pg?/log")

@@ -1,0 +1,104 @@
+"""What the demos of etcd applications share: a LoyalKV cluster in a temporary directory, and its faults."""
+import contextlib
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+PATIENCE_S = 180
+BEGAN = time.monotonic()
+
+
+def tell(text: str) -> None:
+    print(f"[{time.monotonic() - BEGAN:5.1f} s] {text}", flush=True)
+
+
+def wait_for(what: str, holds: Callable[[], object]) -> None:
+    end = time.monotonic() + PATIENCE_S
+    while not holds():
+        if time.monotonic() > end:
+            sys.exit(f"timed out after {PATIENCE_S} s waiting for {what}")
+        time.sleep(0.2)
+
+
+def hold_port(at_end: contextlib.ExitStack) -> int:
+    """Returns a free port, and keeps it bound without listening so that no outgoing connection takes it."""
+    holder = at_end.enter_context(socket.socket())
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return int(holder.getsockname()[1])
+
+
+def loyal(*words: str) -> Any:
+    done = subprocess.run(["loyal", "-w", "json", *words], stdout=subprocess.PIPE, check=words[0] != "status")
+    return json.loads(done.stdout)
+
+
+def primary() -> int | None:
+    claims = [(each["view"], int(each["id"])) for each in loyal("status")["replicas"] if each.get("role") == "primary"]
+    return max(claims)[1] if claims else None
+
+
+class Cluster:
+    """Seven replicas and a gateway. A Byzantine replica and a killed one are two faults, which four cannot tolerate."""
+
+    def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefix: str) -> None:
+        self.stage = stage
+        self.traitor: int | None = None
+        loyal("cluster", "init", "--replicas", "7", "--experiments", "--base-port", "0")
+        at_end.callback(loyal, "cluster", "down")
+        loyal("cluster", "up")
+        loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefix)
+        started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", "127.0.0.1:0")
+        self.pids: list[int] = [replica["pid"] for replica in started["replicas"]]
+        self.gateway: str = started["gateway"]["url"]
+        tell(f"Started seven replicas, which tolerate two faulty ones, and an etcd gateway at {self.gateway}.")
+
+    def betray(self) -> None:
+        """Makes the primary Byzantine. Retries if the primary rotates before it is convicted."""
+        while self.traitor is None:
+            chosen = primary() or 0
+            loyal("fault", "set", str(chosen), "byzantine", "equivocate", "lie-to-clients")
+            wait_for("a new primary", lambda: loyal("put", "noise", "1", "--timeout", "60s") and primary() != chosen)
+            logs = self.stage.glob("cluster/run/*.log")
+            if any(f"event=accuse culprit={chosen} " in log.read_text() for log in logs):
+                self.traitor = chosen
+            else:
+                loyal("fault", "set", str(chosen), "none")
+        tell(f"Replica {self.traitor} equivocated as the primary and is convicted. It keeps sending false responses.")
+
+    def kill_primary(self) -> int:
+        """Kills the primary and returns its ID. Waits for a correct primary, so that this is a second fault."""
+        def kill() -> bool:
+            victim = primary()
+            if victim is not None and victim != self.traitor:
+                os.kill(self.pids[victim], signal.SIGKILL)
+                killed.append(victim)
+            return bool(killed)
+
+        killed: list[int] = []
+        wait_for("a correct primary", kill)
+        return killed[0]
+
+
+def run_demo(show: Callable[[Path, contextlib.ExitStack], None], logs: str) -> None:
+    """Runs `show` in a temporary directory. If it fails, prints the end of the gateway's log and of those in `logs`."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    with contextlib.ExitStack() as at_end:
+        stage = Path(at_end.enter_context(tempfile.TemporaryDirectory(prefix="loyal-demo.")))
+        stage.chmod(0o711)
+        os.environ["LOYAL_CLUSTER"] = str(stage / "cluster")
+        os.environ.pop("LOYAL_KEY", None)
+        try:
+            show(stage, at_end)
+        except (SystemExit, Exception):
+            for log in [*stage.glob(logs), *stage.glob("cluster/run/gateway.log")]:
+                print(log, *log.read_text().splitlines()[-25:], sep="\n  ", file=sys.stderr)
+            raise
