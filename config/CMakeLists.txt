@@ -15,6 +15,6 @@ if(LOYAL_PROGRAMS)
     # loyal_local: reads a replica's per-host settings file, NAME.local.toml.
     loyal_library(loyal_local SOURCES local.cpp PUBLIC loyal_config PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
 
-    # loyal_tls: loads a server's TLS certificate and key from files.
-    loyal_library(loyal_tls SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL)
+    # loyal_tls: loads a server's TLS certificate and key from files, and reloads them when they change.
+    loyal_library(loyal_tls SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL spdlog::spdlog)
 endif()

@@ -463,7 +463,7 @@ void add_operations(Page& page, const OperationsReport& report) {
                    "Unix time at which this replica's key reaches [key] max_age; absent if max_age is not set.",
                    *report.key_expiry_s);
     }
-    page.gauge("loyal_reload_failed", "1 if the last reload of the per-host settings (SIGHUP) failed, else 0.",
+    page.gauge("loyal_reload_failed", "1 if the last reload of the per-host settings or TLS files failed, else 0.",
                report.reload_failed ? 1 : 0);
     page.counter("loyal_audit_entries_total", "Entries written to the audit log.", report.audit.entries);
     page.counter("loyal_audit_suppressed_total",

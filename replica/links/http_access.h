@@ -9,7 +9,7 @@
 namespace loyal::replica {
 
 struct HttpAccess {
-    std::optional<config::TlsContext> tls;
+    std::shared_ptr<const config::TlsContext> tls;  // Null for plain HTTP.
     // True if a valid TLS client certificate authenticates an HTTP caller. The bearer token is the alternative. If
     // neither is configured, the HTTP port requires no authentication.
     bool takes_certificates = false;

@@ -122,7 +122,7 @@ std::shared_ptr<const LocalSetup> HostServices::setup() const {
 OperationsReport HostServices::report() const {
     const std::shared_ptr<const LocalSetup> now = setup();
     return {now->http->tls ? std::optional(now->http->tls->expiry()) : std::nullopt,
-            key_expiry(now->settings, whose_.key), reload_failed_, audit_.counts()};
+            key_expiry(now->settings, whose_.key), reload_failed_ || tls_reloader_.has_failed(), audit_.counts()};
 }
 
 std::vector<StartError> HostServices::put_in_force(std::shared_ptr<const LocalSetup> setup) {
@@ -155,16 +155,41 @@ void HostServices::note_settings(const std::string& event) {
     audit_.note(event, audit_text({{"cluster", whose_.cluster.cluster_id.hex()},
                                    {"prefixes", now->settings.audit_prefixes},
                                    {"log_level", now->settings.log_level},
-                                   {"http_tls", now->http->tls.has_value()},
+                                   {"http_tls", now->http->tls != nullptr},
                                    {"http_logins", logins}}));
 }
 
 void HostServices::wait_for_hangups() {
     name_this_thread("hangups");
     const sigset_t signals = hangup_signal();
-    for (int signal = 0; ::sigwait(&signals, &signal) == 0 && !stopped_;) {
-        reload();
+    while (true) {
+        const timespec tls_poll_interval{1, 0};
+        const int signal = ::sigtimedwait(&signals, nullptr, http_access()->tls ? &tls_poll_interval : nullptr);
+        if (stopped_) {
+            return;
+        }
+        if (signal == SIGHUP) {
+            reload();
+        }
+        reload_changed_tls();
     }
+}
+
+void HostServices::reload_changed_tls() {
+    const std::shared_ptr<const LocalSetup> old = setup();
+    auto tls = tls_reloader_.poll(old->http->tls.get());
+    if (!tls) {
+        return;
+    }
+    auto access = std::make_shared<HttpAccess>(*old->http);
+    access->tls = std::move(tls);
+    auto next = std::make_shared<LocalSetup>(*old);
+    next->http = std::move(access);
+    {
+        const std::lock_guard lock(mutex_);
+        setup_ = std::move(next);
+    }
+    note_settings("reloaded");
 }
 
 void HostServices::reload() {

@@ -1,6 +1,6 @@
 // HostServices provides the parts of loyald that the per-host settings file configures and that persist across epochs:
 // the log, the audit log and HTTP access control. On SIGHUP, a dedicated thread reopens the logs and reloads the file,
-// so a reload neither waits for the event loop nor blocks it.
+// so a reload neither waits for the event loop nor blocks it. The same thread reloads the TLS files when they change.
 #pragma once
 
 #include <atomic>
@@ -51,6 +51,7 @@ class HostServices {
     void note_settings(const std::string& event);
     void wait_for_hangups();
     void reload();
+    void reload_changed_tls();
     void name_what_needs_restart(const LocalSetup& next) const;
 
     const LocalOptions options_;
@@ -61,6 +62,7 @@ class HostServices {
     mutable std::mutex mutex_;
     std::shared_ptr<const LocalSetup> setup_;
     std::atomic<bool> reload_failed_{false}, stopped_{false};
+    config::TlsReloader tls_reloader_;
     std::thread hangups_;
 };
 

@@ -93,11 +93,13 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
     NamedFiles files(setup);
     auto access = std::make_shared<HttpAccess>();
     if (settings.certificate_file.is_given()) {
-        config::TlsContext& tls = access->tls.emplace();
+        const auto context = std::make_shared<config::TlsContext>();
+        access->tls = context;
+        config::TlsContext& tls = *context;
         if (files.use("[http] certificate_file", settings.certificate_file, FatalCode::key,
                       [&](const fs::path& file) { return tls.use_certificate(file); })) {
             warn_of_end(setup, "the certificate in " + settings.certificate_file.path.string(), tls.expiry(),
-                        "replace the file and send SIGHUP");
+                        "replace the file");
         }
         files.use_secret("[http] key_file", settings.key_file, [&](const fs::path& file) { return tls.use_key(file); });
         access->takes_certificates =

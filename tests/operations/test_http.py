@@ -87,6 +87,26 @@ def test_a_token_or_a_certificate_lets_in_and_sighup_changes_both(down, at_end):
     assert "loyal_http_certificate_expiry_timestamp_seconds" not in down.metrics(0)
 
 
+def test_changed_tls_files_need_no_signal_and_an_intermediate_authority_is_enough(down, at_end):
+    certificate(down.folder, "intermediate", "ca")
+    certificate(down.folder, "monitor", "intermediate")
+    Local(down).file.write_text(TLS + 'client_ca_file = "intermediate.pem"\n')
+    local = start(down, at_end)
+
+    def page():
+        return get(connect(down, "monitor"))[1]
+
+    assert days_left(page(), "http_certificate") == 30
+    with pytest.raises(OSError):
+        get(connect(down, "client"))
+    (down.folder / "server.key").write_text("half written")
+    soon(lambda: "\nloyal_reload_failed 1" in page())
+    soon(lambda: "event=tls_reload_failed" in local.log.read_text())
+    certificate(down.folder, "server", "ca", days=7)
+    soon(lambda: days_left(page(), "http_certificate") == 7)
+    assert "\nloyal_reload_failed 0" in page()
+
+
 def test_handshakes_that_never_end_are_ended(down, at_end):
     Local(down).file.write_text(TLS)
     start(down, at_end)
