@@ -43,7 +43,6 @@ class TlsContext {
     // that does not chain to this context's authorities.
     [[nodiscard]] bool trusts_client(const ssl_st* session) const;
     [[nodiscard]] ssl_ctx_st* get() const { return context_.get(); }
-    [[nodiscard]] ssl_ctx_st* release() { return context_.release(); }
 
  private:
     friend class TlsReloader;

@@ -35,19 +35,21 @@ void define(CLI::App& app, Arguments& arguments) {
         "--as", arguments.as,
         "Name of the LoyalKV client that signs all requests; its key is read from keys/ in the cluster directory");
     app.add_option("--key", arguments.key, "Client key file to sign all requests with, instead of --as")->excludes(as);
-    app.add_option(
-        "--listen", arguments.server.listen,
-        "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires TLS. Port 0 picks a free port");
+    app.add_option("--listen", arguments.server.listen,
+                   "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires --trusted-ca-file. "
+                   "Port 0 picks a free port");
     app.add_option("--advertise-url", arguments.server.advertise,
                    "URL to report in etcd's member list (default: the address that the client connected to)");
-    CLI::Option* certificate = app.add_option("--cert-file", arguments.server.certificate,
-                                              "The gateway's TLS certificate and its chain, in PEM format");
+    CLI::Option* certificate = app.add_option(
+        "--cert-file", arguments.server.certificate,
+        "The gateway's TLS certificate and its chain, in PEM format. TLS files are reloaded when they change");
     certificate->needs(app.add_option("--key-file", arguments.server.key, "Private key for --cert-file, in PEM format")
                            ->needs(certificate));
-    certificate->needs(
-        app.add_option("--trusted-ca-file", arguments.server.client_authority,
-                       "CA certificate in PEM format. Every client must present a certificate signed by this CA")
-            ->needs(certificate));
+    app.add_option("--trusted-ca-file", arguments.server.client_authority,
+                   "CA certificates in PEM format. Every client must present a certificate issued by one of them")
+        ->needs(certificate)
+        // An unset shell variable must not turn off client authentication.
+        ->check([](const std::string& path) { return std::string(path.empty() ? "the path is empty" : ""); });
     app.add_option("--url-file", arguments.url_file, "Write the gateway's URL to this file once it is listening");
     app.add_option(
         "--timeout", arguments.timeout,

@@ -135,6 +135,8 @@ groups:
       - alert: LoyalCertificateEnds
         expr: >-
           min by (job, instance) (loyal_http_certificate_expiry_timestamp_seconds{job="loyalkv"}) - time() < 14 * 86400
+          or min by (job, instance) (loyal_gateway_certificate_expiry_timestamp_seconds{job="loyalkv-gateway"})
+          - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "the HTTP certificate of {{ $labels.instance }} expires in {{ humanizeDuration $value }}"

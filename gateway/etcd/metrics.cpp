@@ -17,6 +17,12 @@ prometheus::MetricFamily gauge(const char* name, const char* help, std::uint64_t
     return {name, help, prometheus::MetricType::Gauge, {metric}};
 }
 
+prometheus::MetricFamily counter(const char* name, const char* help, std::uint64_t value) {
+    prometheus::ClientMetric metric;
+    metric.counter.value = static_cast<double>(value);
+    return {name, help, prometheus::MetricType::Counter, {metric}};
+}
+
 prometheus::MetricFamily counters(const char* name, const char* help, const char* label,
                                   const std::map<std::string, std::uint64_t>& counts) {
     prometheus::MetricFamily family{name, help, prometheus::MetricType::Counter, {}};
@@ -36,22 +42,34 @@ std::uint64_t resident_bytes() {
 
 }  // namespace
 
-std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls) {
+std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls,
+                         const TransportReport& transport) {
     std::map<std::string, std::uint64_t> failures;
     for (const auto& [code, count] : backend.failures()) {
         failures[std::to_string(static_cast<int>(code))] = count;
     }
     const client::SessionStatus session = backend.client().session_status();
-    const std::vector families{
+    std::vector families{
         counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls),
         counters("loyal_gateway_failures_total", "Calls that failed, by gRPC status code.", "code", failures),
         gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.watches),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
               session.in_flight + session.waiting),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),
+        gauge("loyal_gateway_buffered_bytes", "Memory of unsent responses and incomplete requests.",
+              transport.buffered_bytes),
+        counter("loyal_gateway_evicted_calls_total", "Calls that were ended to bound the buffered bytes.",
+                transport.evictions),
+        gauge("loyal_gateway_tls_reload_failed", "1 while changed TLS files cannot be loaded, otherwise 0.",
+              transport.tls_reload_failed ? 1 : 0),
         gauge("etcd_server_has_leader", "1 while a quorum of replicas responds, otherwise 0.",
               backend.has_quorum() ? 1 : 0),
         gauge("process_resident_memory_bytes", "Resident memory of the gateway, in bytes.", resident_bytes())};
+    if (transport.certificate_expiry_s) {
+        families.push_back(gauge("loyal_gateway_certificate_expiry_timestamp_seconds",
+                                 "Unix time of the earliest expiry in the certificate chain; absent without TLS.",
+                                 static_cast<std::uint64_t>(*transport.certificate_expiry_s)));
+    }
     std::ostringstream page;
     prometheus::TextSerializer().Serialize(page, families);
     return page.str();

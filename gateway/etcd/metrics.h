@@ -5,6 +5,7 @@
 
 namespace loyal::gateway {
 
-[[nodiscard]] std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls);
+[[nodiscard]] std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls,
+                                       const TransportReport& transport);
 
 }  // namespace loyal::gateway

@@ -115,7 +115,7 @@ void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> don
             done({is_well ? 200U : 503U, fmt::format(R"({{"health":"{}"}})", is_well)});
         });
     } else if (path == "/metrics") {
-        done({200, metrics_page(backend_, calls_), "text/plain; version=0.0.4"});
+        done({200, metrics_page(backend_, calls_, transport_report()), "text/plain; version=0.0.4"});
     } else {
         done({method(path) ? 405U : 404U,
               "Use GET for /version, /health and /metrics, and POST for the etcd API under /v3/\n", "text/plain"});

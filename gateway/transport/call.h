@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -24,13 +25,16 @@ inline constexpr std::size_t request_bytes_max = 2U << 20U;  // Maximum size of 
 // The gRPC status codes that the gateway uses.
 enum class Code : std::uint8_t {
     ok = 0,
+    unknown = 2,
     invalid_argument = 3,
+    deadline_exceeded = 4,
     not_found = 5,
     permission_denied = 7,
     resource_exhausted = 8,
     failed_precondition = 9,
     out_of_range = 11,
     unimplemented = 12,
+    internal = 13,
     unavailable = 14,
 };
 // The gRPC status code and error message with which a remote call ends.
@@ -51,15 +55,18 @@ class Call {
     virtual ~Call() = default;
     virtual void send(const Message& answer) = 0;
     virtual void end(const Ending& ending) = 0;
-    // Returns the number of response bytes that are buffered and not yet sent to the client.
+    // Returns the number of response bytes that are buffered and not yet sent to the client. While the buffers of all
+    // calls together are congested, even a small backlog is reported as more than limits::watch_backlog_bytes_max, so
+    // that its handler pauses until drained(). A call whose backlog keeps growing is reset (buffers.h).
     [[nodiscard]] virtual std::size_t backlog() const = 0;
 
-    std::uint64_t timeout_ms = 0;  // The client's timeout, or 0 if it set none.
+    // The client's timeout, or 0 if it set none. When it expires, the transport ends the call.
+    std::uint64_t timeout_ms = 0;
     // True if the client set etcd's "require leader" option, so the call fails instead of waiting while there is no
     // quorum.
     bool needs_leader = false;
-    std::string url;  // The URL at which the client reached the gateway.
-    std::stop_source gone;
+    std::string url;        // The URL at which the client reached the gateway.
+    std::stop_source gone;  // Signalled when the call is over for any reason, before its handler is destroyed.
 };
 
 // Handles the requests of one call. It is destroyed when the call is over, but never from within a method of Call.
@@ -85,12 +92,22 @@ struct Page {
     std::string type = "application/json";
 };
 
+// The transport's part of the gateway's metrics.
+struct TransportReport {
+    std::size_t buffered_bytes = 0;
+    std::uint64_t evictions = 0;
+    std::optional<std::int64_t> certificate_expiry_s;  // Absent without TLS.
+    bool tls_reload_failed = false;
+};
+
 class Routes {
  public:
     virtual ~Routes() = default;
     // Looks up a method by its gRPC path or by the path of a JSON POST request.
     [[nodiscard]] virtual Reply<const Method*> method(std::string_view path) const = 0;
     virtual void get(std::string_view path, std::function<void(const Page&)> done) = 0;
+
+    std::function<TransportReport()> transport_report = [] { return TransportReport(); };  // Set by the server.
 };
 
 }  // namespace loyal::gateway

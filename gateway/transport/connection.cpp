@@ -1,5 +1,7 @@
 #include "gateway/transport/connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <spdlog/spdlog.h>
 
 #include <boost/asio/post.hpp>
@@ -12,32 +14,75 @@ namespace {
 using boost::system::error_code;
 
 constexpr std::chrono::seconds handshake_time(10), linger_time(2);
+constexpr std::chrono::milliseconds shutdown_linger_time(200);
+// TCP keepalive probes detect a client whose machine has vanished while a call is blocked. etcd uses the same interval.
+constexpr int keepalive_seconds = 30;
 
 }  // namespace
 
-Connection::Connection(boost::asio::ip::tcp::socket socket, Routes& routes, std::string url)
-    : socket_(std::move(socket)), timer_(socket_.get_executor()), line_{routes, std::move(url), [this] { wake(); }} {}
+Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url)
+    : server_(server),
+      socket_(std::move(socket)),
+      timer_(socket_.get_executor()),
+      protocol_timer_(socket_.get_executor()),
+      line_{server.routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }} {
+    server_.connections.insert(this);
+}
 
-void Connection::start(boost::asio::ssl::context* tls) {
+Connection::~Connection() {
+    close();
+    server_.connections.erase(this);
+}
+
+void Connection::start() {
     error_code ignored;
     socket_.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
     socket_.set_option(boost::asio::socket_base::keep_alive(true), ignored);
-    if (tls == nullptr) {
+    for (const int option : {TCP_KEEPIDLE, TCP_KEEPINTVL}) {
+        ::setsockopt(socket_.native_handle(), IPPROTO_TCP, option, &keepalive_seconds, sizeof(keepalive_seconds));
+    }
+    if (!server_.tls) {
         return read();
     }
+    SSL* const session = SSL_new(server_.tls->get());
+    if (session == nullptr) {
+        return;
+    }
     close_within(handshake_time);
-    tls_.emplace(socket_, *tls)
+    tls_.emplace(socket_, session)
         .async_handshake(boost::asio::ssl::stream_base::server, [self = shared_from_this()](error_code error) {
             self->timer_.cancel();
             if (error) {
                 return spdlog::info(R"(event=handshake_failed why="{}")", error.message());
             }
+            self->is_established_ = true;
+            self->check_client();  // The authorities may have changed during the handshake.
             self->read();
         });
 }
 
+void Connection::check_client() {
+    if (is_established_ && !server_.tls->trusts_client(tls_->native_handle())) {
+        close();
+    }
+}
+
+void Connection::drain() {
+    is_draining_ = true;
+    if (!protocol_ || over_) {
+        return close();
+    }
+    protocol_->drain();
+    wake();
+}
+
 void Connection::read() {
+    if (reads_ || !socket_.is_open() || (protocol_ && !over_ && !protocol_->wants_input())) {
+        return;
+    }
+    reads_ = true;
     auto done = [self = shared_from_this()](error_code error, std::size_t size) {
+        self->reads_ = false;
         if (error) {
             return self->close();
         }
@@ -65,6 +110,10 @@ void Connection::received(std::string_view bytes) {
 
 // Schedules the write after the other ready handlers, so that several responses share one write.
 void Connection::wake() {
+    if (over_) {
+        return;
+    }
+    set_protocol_timer();
     if (!std::exchange(writes_, true)) {
         boost::asio::post(socket_.get_executor(), [self = shared_from_this()] { self->write(); });
     }
@@ -88,11 +137,32 @@ void Connection::write() {
         over_ = true;
         error_code ignored;
         socket_.shutdown(boost::asio::socket_base::shutdown_send, ignored);
-        close_within(linger_time);
+        close_within(is_draining_ ? shutdown_linger_time : std::chrono::milliseconds(linger_time));
     }
+    read();
 }
 
-void Connection::close_within(std::chrono::seconds time) {
+void Connection::set_protocol_timer() {
+    const std::optional<Clock::time_point> next = protocol_->next_timer();
+    if (!next || (protocol_timer_due_ && *protocol_timer_due_ <= *next)) {
+        return;
+    }
+    protocol_timer_due_ = next;
+    protocol_timer_.expires_at(*next);
+    protocol_timer_.async_wait([self = shared_from_this()](error_code cancelled) {
+        if (!cancelled && !self->over_) {
+            self->protocol_->on_timer();
+            self->protocol_timer_due_.reset();
+            self->wake();
+            self->read();
+        }
+    });
+}
+
+void Connection::close_within(std::chrono::milliseconds time) {
+    if (!socket_.is_open()) {
+        return;
+    }
     timer_.expires_after(time);
     timer_.async_wait([self = shared_from_this()](error_code cancelled) {
         if (!cancelled) {
@@ -103,10 +173,11 @@ void Connection::close_within(std::chrono::seconds time) {
 
 void Connection::close() {
     over_ = true;
-    protocol_.reset();
-    timer_.cancel();
     error_code ignored;
     socket_.close(ignored);
+    timer_.cancel();
+    protocol_timer_.cancel();
+    protocol_.reset();
 }
 
 }  // namespace loyal::gateway

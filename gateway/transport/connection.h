@@ -1,41 +1,63 @@
-// Connection moves bytes between a client's socket and a Protocol. It stays alive as long as a read or write is
-// pending.
+// Connection moves bytes between a client's socket and a Protocol. It stays alive as long as a read, a write or
+// a timer is pending.
 #pragma once
 
 #include <array>
 #include <optional>
+#include <unordered_set>
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "config/tls.h"
 #include "gateway/transport/protocol.h"
 
 namespace loyal::gateway {
 
+class Connection;
+
+// The state that a server shares with all its connections. It must outlive them.
+struct ServerState {
+    Routes& routes;
+    BufferBudget buffers{};
+    std::shared_ptr<const config::TlsContext> tls{};  // Null if connections are unencrypted.
+    std::unordered_set<Connection*> connections{};
+};
+
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-    Connection(boost::asio::ip::tcp::socket socket, Routes& routes, std::string url);
-    // Starts serving the connection. If `tls` is null, the connection is unencrypted.
-    void start(boost::asio::ssl::context* tls);
+    Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url);
+    ~Connection();
+    Connection(const Connection&) = delete;
+    Connection& operator=(const Connection&) = delete;
+
+    void start();
+    // Closes the connection if the server's current TLS context does not trust the client's certificate.
+    void check_client();
+    // Closes the connection once its unary calls have finished (Protocol::drain).
+    void drain();
+    void close();
 
  private:
     void read();
     void received(std::string_view bytes);
     void wake();
     void write();
-    void close_within(std::chrono::seconds time);
-    void close();
+    void set_protocol_timer();
+    void close_within(std::chrono::milliseconds time);
 
+    ServerState& server_;
     boost::asio::ip::tcp::socket socket_;
     std::optional<boost::asio::ssl::stream<boost::asio::ip::tcp::socket&>> tls_;
-    boost::asio::steady_timer timer_;
+    boost::asio::steady_timer timer_, protocol_timer_;
+    std::optional<Clock::time_point> protocol_timer_due_;
     Line line_;
     std::unique_ptr<Protocol> protocol_;
     std::array<char, 16U << 10U> in_{};
     std::string first_bytes_, out_;
     bool writes_ = false;  // True if a write is in progress or scheduled.
-    bool over_ = false;
+    bool reads_ = false, is_established_ = false, is_draining_ = false, over_ = false;
 };
 
 }  // namespace loyal::gateway

@@ -2,7 +2,10 @@
 // responds in chunks, with one JSON object per line.
 #include <google/protobuf/message.h>
 
+#include <algorithm>
+#include <charconv>
 #include <optional>
+#include <stdexcept>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,17 +21,24 @@ namespace {
 
 namespace http = boost::beast::http;
 
-constexpr std::size_t body_bytes_max = request_bytes_max * 3 / 2;  // base64
+// Leaves space for base64, field names and whitespace. requests_in() checks the size of the decoded requests.
+constexpr std::size_t body_bytes_max = 2 * request_bytes_max;
 
 // The response to one request.
 class HttpCall final : public Call {
  public:
     HttpCall(const Line& line, bool is_http_1_1, bool keeps_alive)
-        : line_(line), is_http_1_1_(is_http_1_1), keeps_alive_(keeps_alive && is_http_1_1) {
+        : out(line.buffers, [this] { on_evicted(); }),
+          line_(line),
+          is_http_1_1_(is_http_1_1),
+          keeps_alive_(keeps_alive && is_http_1_1) {
         url = line.url;
     }
 
     void send(const Message& answer) override {
+        if (ended) {
+            return;
+        }
         if (!streams) {
             return give({200, json_of(answer)});
         }
@@ -48,7 +58,7 @@ class HttpCall final : public Call {
         write_chunk("");
         ended = true;
     }
-    [[nodiscard]] std::size_t backlog() const override { return out.size(); }
+    [[nodiscard]] std::size_t backlog() const override { return out.backlog(); }
 
     void give(const Page& page) {
         write_head(page, fmt::format("Content-Length: {}\r\n", page.body.size()));
@@ -56,15 +66,21 @@ class HttpCall final : public Call {
         ended = true;
     }
     [[nodiscard]] bool keeps_alive() const { return keeps_alive_; }
+    void close_after_response() { keeps_alive_ = false; }
 
     bool streams = false, head_only = false;
     bool ended = false;  // Once true, the call does not touch `line_` again.
-    std::string out;
+    SendQueue out;
 
  private:
-    void write(const std::string& text) {
+    void on_evicted() {
+        ended = true;
+        close_after_response();
+        line_.abort();
+    }
+    void write(std::string text) {
         if (!ended) {
-            out += text;
+            out.push(std::move(text));
             line_.wake();
         }
     }
@@ -84,12 +100,18 @@ class HttpCall final : public Call {
 
 class Http final : public Protocol {
  public:
-    explicit Http(Line line) : line_(std::move(line)) {}
+    explicit Http(Line line) : line_(std::move(line)), in_account_(line_.buffers, [this] { abort(); }) {}
     ~Http() override { drop_call(); }
 
     void receive(std::string_view bytes) override {
-        over_ = over_ || in_.size() > body_bytes_max;
-        in_ += over_ ? "" : bytes;
+        if (in_.size() > body_bytes_max) {
+            return abort();
+        }
+        if (!over_) {
+            in_ += bytes;
+            in_account_.note_progress();
+            count_input();
+        }
     }
     void produce(std::string& out) override {
         if (!call_ && !over_) {
@@ -98,50 +120,110 @@ class Http final : public Protocol {
         if (!call_) {
             return;
         }
-        out += std::exchange(call_->out, {});
+        const std::size_t bytes = std::min(call_->out.size(), write_bytes_target);
+        out.resize(out.size() + bytes);
+        call_->out.pop_into(std::span(out).last(bytes));
+        if (!call_->out.empty()) {
+            return;
+        }
         if (call_->ended) {
             over_ = over_ || !call_->keeps_alive();
             drop_call();
-        } else if (handler_) {
+        } else if (handler_ && bytes != 0) {
             handler_->drained();
         }
     }
     [[nodiscard]] bool is_over() const override { return over_; }
 
+    [[nodiscard]] std::optional<Clock::time_point> next_timer() const override { return deadline_; }
+    void on_timer() override {
+        if (deadline_ && *deadline_ <= line_.now()) {
+            call_->end(deadline_exceeded);
+            release_handler();
+        }
+    }
+
+    void drain() override {
+        if (!call_) {
+            over_ = true;
+            return;
+        }
+        call_->close_after_response();
+        if (call_->streams) {
+            call_->end(server_stopped);
+        }
+    }
+
  private:
+    void release_handler() {
+        deadline_.reset();
+        call_->gone.request_stop();
+        handler_.reset();
+    }
     void drop_call() {
         if (call_) {
             call_->ended = true;
-            call_->gone.request_stop();
+            call_->out.clear();
+            release_handler();
+            call_.reset();
         }
-        handler_.reset();
-        call_.reset();
+    }
+
+    void count_input() {
+        if (in_.empty()) {
+            in_.shrink_to_fit();
+        }
+        in_account_.resize(in_.size() + (parser_ ? parser_->get().body().size() : 0));
+    }
+    void abort() {
+        over_ = true;
+        in_.clear();
+        parser_.reset();
+        count_input();
+        line_.abort();
     }
 
     void parse(std::string& out) {
         if (!parser_) {
             parser_.emplace().body_limit(body_bytes_max);
+            parser_->header_limit(header_bytes_max);
         }
         boost::system::error_code error;
         while (!in_.empty() && !parser_->is_done() && !error) {
             const bool had_header = parser_->is_header_done();
-            in_.erase(0, parser_->put(boost::asio::buffer(in_), error));
+            try {
+                in_.erase(0, parser_->put(boost::asio::buffer(in_), error));
+            } catch (const std::length_error&) {  // Beast does not apply its header limit to trailers.
+                error = http::error::header_limit;
+            }
             if (!error && !had_header && boost::beast::iequals(parser_->get()[http::field::expect], "100-continue")) {
                 out += "HTTP/1.1 100 Continue\r\n\r\n";
             }
         }
-        if (error && error != http::error::need_more) {
-            call_ = std::make_shared<HttpCall>(line_, true, false);
-            call_->end({Code::invalid_argument, error == http::error::body_limit
-                                                    ? "etcdserver: request is too large"
-                                                    : "invalid HTTP request: " + error.message()});
-        } else if (parser_->is_done()) {
-            call_ = std::make_shared<HttpCall>(line_, parser_->get().version() == 11, parser_->keep_alive());
-            if (const Reply<void> begun = begin(parser_->get()); !begun) {
-                call_->end(begun.error());
-            }
-            parser_.reset();
+        const bool is_invalid = error && error != http::error::need_more;
+        if (!is_invalid && !parser_->is_done()) {
+            return count_input();
         }
+        // Take the request out of the budget, so that a handler's response cannot evict it while it is in use.
+        const bool keeps_alive = !is_invalid && parser_->keep_alive();
+        const http::request<http::string_body> request = parser_->release();
+        parser_.reset();
+        count_input();
+        call_ = std::make_shared<HttpCall>(line_, is_invalid || request.version() == 11, keeps_alive);
+        if (is_invalid) {
+            call_->end(error_of(error, request[http::field::content_length]));
+        } else if (const Reply<void> begun = begin(request); !begun) {
+            call_->end(begun.error());
+        }
+    }
+
+    static Ending error_of(const boost::system::error_code& error, std::string_view content_length) {
+        if (error != http::error::body_limit) {
+            return {Code::invalid_argument, "invalid HTTP request: " + error.message()};
+        }
+        std::uint64_t bytes = body_bytes_max + 1;  // Stays if the body is chunked.
+        (void)std::from_chars(content_length.begin(), content_length.end(), bytes);
+        return request_too_large(bytes, body_bytes_max);
     }
 
     Reply<void> begin(const http::request<http::string_body>& request) {
@@ -157,6 +239,11 @@ class Http final : public Protocol {
         }
         const Method* method = TRY(line_.routes.method(path));
         const auto requests = TRY(requests_in(request.body(), *method));
+        if (const std::string_view timeout = request["Grpc-Timeout"]; !timeout.empty()) {
+            call_->timeout_ms = TRY(timeout_ms_of(timeout));
+            deadline_ = line_.now() + std::chrono::milliseconds(call_->timeout_ms);
+            line_.wake();
+        }
         call_->streams = method->streams;
         call_->needs_leader = request["Grpc-Metadata-hasleader"] == "true";
         handler_ = method->begin(call_);
@@ -170,6 +257,8 @@ class Http final : public Protocol {
     const Line line_;
     std::string in_;
     std::optional<http::request_parser<http::string_body>> parser_;
+    BufferBudget::Account in_account_;  // Counts `in_` and the body in `parser_`.
+    std::optional<Clock::time_point> deadline_;
     std::shared_ptr<HttpCall> call_;
     std::shared_ptr<Handler> handler_;
     bool over_ = false;

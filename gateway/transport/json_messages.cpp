@@ -7,19 +7,44 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/limits.h"
+#include "gateway/transport/protocol.h"
+
 namespace loyal::gateway {
 
 namespace {
 
 using nlohmann::json;
 
-constexpr int json_depth_max = 32;
+// Each level of nested transactions takes three levels of JSON. The spare levels let a transaction that is somewhat too
+// deep reach the service, whose error names the limit.
+constexpr int json_depth_max = 100;
+static_assert(json_depth_max > 3 * (limits::txn_depth_max + 2));
 constexpr std::size_t requests_max = 16'384, quoted_bytes_max = 300;
 
-// Removes the fields that `type` does not define. Returns false if the rest is nested too deeply to be a request.
-bool keep_known(json& value, const google::protobuf::Descriptor* type, int depth) {
-    if (!value.is_structured() || depth == json_depth_max) {
-        return depth < json_depth_max;
+// Checked before parsing, to bound the memory of the parsed document and the recursion over it.
+bool is_nested_too_deeply(std::string_view text) {
+    int depth = 0;
+    bool in_string = false;
+    for (std::size_t i = 0; i < text.size() && depth <= json_depth_max; ++i) {
+        const char c = text[i];
+        if (c == '"') {
+            in_string = !in_string;
+        } else if (in_string) {
+            i += c == '\\' ? 1 : 0;
+        } else if (c == '{' || c == '[') {
+            ++depth;
+        } else if (c == '}' || c == ']') {
+            --depth;
+        }
+    }
+    return depth > json_depth_max;
+}
+
+// Removes the fields that `type` does not define.
+void keep_known(json& value, const google::protobuf::Descriptor* type) {
+    if (!value.is_structured()) {
+        return;
     }
     for (auto each = value.begin(); each != value.end();) {
         const google::protobuf::Descriptor* inner = type;
@@ -32,11 +57,8 @@ bool keep_known(json& value, const google::protobuf::Descriptor* type, int depth
             }
             inner = field->message_type();
         }
-        if (!keep_known(*each++, inner, depth + 1)) {
-            return false;
-        }
+        keep_known(*each++, inner);
     }
-    return true;
 }
 
 tl::unexpected<Ending> bad_json(const std::string& why) {
@@ -46,6 +68,10 @@ tl::unexpected<Ending> bad_json(const std::string& why) {
 }  // namespace
 
 Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body, const Method& method) {
+    if (is_nested_too_deeply(body)) {
+        return bad_json("the body is not a valid " + std::string(method.request->GetTypeName()) +
+                        ": it is nested too deeply");
+    }
     std::vector<std::unique_ptr<Message>> requests;
     for (std::istringstream in(body); !(in >> std::ws).eof();) {
         if (requests.size() == (method.streams ? requests_max : 1)) {
@@ -57,14 +83,18 @@ Reply<std::vector<std::unique_ptr<Message>>> requests_in(const std::string& body
         } catch (const json::exception& error) {
             return bad_json(std::string("the body is not valid JSON: ") + error.what());
         }
-        if (!value.is_object() || !keep_known(value, method.request->GetDescriptor(), 0)) {
+        if (!value.is_object()) {
             return bad_json("the body is not a valid " + std::string(method.request->GetTypeName()));
         }
+        keep_known(value, method.request->GetDescriptor());
         const auto status = google::protobuf::util::JsonStringToMessage(
             value.dump(), requests.emplace_back(method.request->New()).get());
         if (!status.ok()) {
             return bad_json("a field has the wrong type (keys and values must be base64): " +
                             std::string(status.message()));
+        }
+        if (const std::size_t bytes = requests.back()->ByteSizeLong(); bytes > request_bytes_max) {
+            return tl::unexpected(request_too_large(bytes, request_bytes_max));
         }
     }
     if (requests.empty() && !method.streams) {
@@ -101,7 +131,10 @@ unsigned http_status_of(Code code) {
         case Code::not_found: return 404;
         case Code::failed_precondition: return 412;
         case Code::resource_exhausted: return 429;
+        case Code::unknown:
+        case Code::internal: return 500;
         case Code::unimplemented: return 501;
+        case Code::deadline_exceeded: return 504;
         case Code::unavailable: break;
     }
     return 503;

@@ -19,6 +19,9 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 using boost::system::error_code;
 
+// At shutdown, unary calls have this long to finish.
+constexpr std::chrono::seconds drain_time(3);
+
 template <class T>
 using Started = tl::expected<T, NoServer>;
 
@@ -54,35 +57,30 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* size, con
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
-Result<asio::ssl::context> tls_of(const ServerOptions& options) {
-    config::TlsContext tls;
-    TRY(tls.use_certificate(options.certificate));
-    TRY(tls.use_key(options.key));
-    TRY(tls.verify_clients(options.client_authority, config::TlsContext::ClientCertificate::required));
-    SSL_CTX_set_alpn_select_cb(tls.get(), choose_protocol, nullptr);
-    return asio::ssl::context(tls.release());
-}
-
 }  // namespace
 
 struct Server::Loop {
-    explicit Loop(Routes& all) : routes(all) {}
+    explicit Loop(Routes& all) : state{all} {}
 
     [[nodiscard]] std::string url_of(const tcp::endpoint& at) const {
         const std::string host = at.address().to_string();
-        return fmt::format("{}://{}:{}", tls ? "https" : "http", at.address().is_v6() ? "[" + host + "]" : host,
+        return fmt::format("{}://{}:{}", state.tls ? "https" : "http", at.address().is_v6() ? "[" + host + "]" : host,
                            at.port());
     }
 
     void accept() {
         accepts = true;
         acceptor.async_accept([this](error_code error, tcp::socket socket) {
+            if (!acceptor.is_open()) {
+                return;
+            }
             if (error) {  // Usually out of file descriptors. The next tick retries.
                 accepts = false;
                 return spdlog::warn(R"(event=accept_failed why="{}")", error.message());
             }
             std::string url = advertise.empty() ? url_of(socket.local_endpoint(error)) : advertise;
-            std::make_shared<Connection>(std::move(socket), routes, std::move(url))->start(tls ? &*tls : nullptr);
+            reload_tls();  // As in etcd, a new connection always sees the current files.
+            std::make_shared<Connection>(std::move(socket), state, std::move(url))->start();
             accept();
         });
     }
@@ -91,14 +89,53 @@ struct Server::Loop {
         if (!accepts) {
             accept();
         }
+        reload_tls();
+        warn_of_evictions();
         tick();
         timer.expires_after(std::chrono::seconds(1));
         timer.async_wait([this, &tick](error_code) { every_second(tick); });
     }
 
-    Routes& routes;
+    void use_tls(std::shared_ptr<const config::TlsContext> context) {
+        SSL_CTX_set_alpn_select_cb(context->get(), choose_protocol, nullptr);
+        state.tls = std::move(context);
+    }
+
+    void reload_tls() {
+        if (auto context = tls_reloader.poll(state.tls.get())) {
+            use_tls(std::move(context));
+            for (Connection* connection : state.connections) {
+                connection->check_client();
+            }
+        }
+    }
+
+    void warn_of_evictions() {
+        const std::uint64_t now = state.buffers.evictions();
+        if (const std::uint64_t before = std::exchange(logged_evictions, now); before != now) {
+            spdlog::warn(R"(event=slow_clients calls={} why="the buffers of all clients exceeded {} MiB")",
+                         now - before, buffered_bytes_max >> 20U);
+        }
+    }
+
+    void shut_down() {
+        error_code ignored;
+        acceptor.close(ignored);
+        for (Connection* connection : state.connections) {
+            connection->drain();
+        }
+        for (const auto end = Clock::now() + drain_time; !state.connections.empty() && Clock::now() < end;) {
+            io.run_one_until(end);
+        }
+        for (Connection* connection : state.connections) {
+            connection->close();
+        }
+    }
+
+    ServerState state;
     std::string advertise;
-    std::optional<asio::ssl::context> tls;
+    config::TlsReloader tls_reloader;
+    std::uint64_t logged_evictions = 0;
     asio::io_context io{1};
     tcp::acceptor acceptor{io};
     asio::steady_timer timer{io};
@@ -106,23 +143,32 @@ struct Server::Loop {
     bool accepts = false;
 };
 
-Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {}
+Server::Server(Routes& routes) : loop_(std::make_unique<Loop>(routes)) {
+    routes.transport_report = [&loop = *loop_] {
+        const ServerState& state = loop.state;
+        return TransportReport{state.buffers.used(), state.buffers.evictions(),
+                               state.tls ? std::optional(state.tls->expiry()) : std::nullopt,
+                               loop.tls_reloader.has_failed()};
+    };
+}
 Server::~Server() = default;
 
 tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
     const tcp::endpoint at = TRY(endpoint_of(options.listen));
-    if (!options.certificate.empty()) {
-        auto tls = tls_of(options);
-        if (!tls) {
-            return no_server(FatalCode::key, tls.error().message);
-        }
-        loop_->tls = std::move(*tls);
-    } else if (!at.address().is_loopback()) {
+    if (!at.address().is_loopback() && (options.certificate.empty() || options.client_authority.empty())) {
         return no_server(FatalCode::config,
                          "--listen " + options.listen +
                              " is not a loopback address, and anyone who can reach the gateway can act with its key; "
                              "listen on loopback next to the application, or require client certificates with "
                              "--cert-file, --key-file and --trusted-ca-file");
+    }
+    if (!options.certificate.empty()) {
+        auto tls = config::TlsContext::load(options.certificate, options.key, options.client_authority,
+                                            config::TlsContext::ClientCertificate::required);
+        if (!tls) {
+            return no_server(FatalCode::key, tls.error().message);
+        }
+        loop_->use_tls(std::move(*tls));
     }
     loop_->advertise = options.advertise;
     tcp::acceptor& acceptor = loop_->acceptor;
@@ -140,6 +186,8 @@ void Server::run(const std::function<void()>& tick) {
     loop_->signals.async_wait([this](error_code, int) { loop_->io.stop(); });
     loop_->every_second(tick);
     loop_->io.run();
+    loop_->io.restart();
+    loop_->shut_down();
 }
 
 void Server::post(std::function<void()> task) {

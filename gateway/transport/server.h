@@ -12,7 +12,8 @@ struct ServerOptions {
     // The URL to show in etcd's member list. If it is empty, each client sees the address that it connected to.
     std::string advertise;
     // Paths of the PEM files for TLS: the server's certificate, its private key, and the CA that signs client
-    // certificates. Set either all three or none.
+    // certificates. The first two go together. Without the third, clients need no certificate. The server reloads the
+    // files when they change.
     std::string certificate, key, client_authority;
 };
 struct NoServer {
@@ -25,9 +26,10 @@ class Server {
     explicit Server(Routes& routes);  // `routes` must outlive the server.
     ~Server();
 
-    // Starts listening and returns the server's URL. A non-loopback address requires TLS.
+    // Starts listening and returns the server's URL. A non-loopback address requires TLS with client certificates.
     [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
-    // Serves requests until SIGTERM or SIGINT. Calls `tick` immediately and then every second.
+    // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
+    // immediately and then every second.
     void run(const std::function<void()>& tick);
     // Schedules `task` on the server's thread. Callable from any thread.
     void post(std::function<void()> task);

@@ -45,9 +45,12 @@ class EchoRoutes final : public Routes {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     const std::string_view bytes = text_of({data, size});
     EchoRoutes routes;
-    const auto protocol = (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)({routes, "", [] {}});
+    BufferBudget buffers(1024);  // Small enough for inputs to cause evictions.
+    const auto protocol =
+        (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)({routes, buffers, "", [] {}, [] {}});
     for (const std::string_view piece : {bytes.substr(0, size / 2), bytes.substr(size / 2)}) {
         protocol->receive(piece);
+        protocol->on_timer();
         for (std::string out = "?"; !out.empty(); protocol->produce(out)) {
             out.clear();
         }

@@ -12,7 +12,8 @@ def test_what_it_does_not_start_with(cluster, gateway):
     for options, code, said in [
         ("--listen=0.0.0.0:0", 2, "--trusted-ca-file"), ("--listen=2379", 2, "not an IP address with a port"),
         (f"--listen=127.0.0.1:{gateway.port}", 64, "in use"), (f"{free} --as=nobody", 5, "client-nobody.key"),
-        (f"{free} --cert-file=a --key-file=b", 2, "--trusted-ca-file"), (f"{free} --timeout=0s", 2, "--timeout"),
+        ("--listen=0.0.0.0:0 --cert-file=a --key-file=b", 2, "--trusted-ca-file"),
+        (f"{free} --trusted-ca-file=c", 2, "--cert-file"), (f"{free} --timeout=0s", 2, "--timeout"),
         (f"{free} --cert-file=a --key-file=b --trusted-ca-file=c", 5, "a cannot be read"),
     ]:
         assert said in run(GATEWAY, "--cluster", cluster.folder, *options.split(), code=code)
@@ -62,8 +63,8 @@ def test_bad_requests_are_named_and_change_nothing(gateway):
         ("kv/put", '{"key":"no base64!"}', 400, "base64"), ("kv/put", None, 405, "POST"),
         ("kv/put", '{"key":' + "[" * 100_000 + "]" * 100_000 + "}", 400, "not a valid etcd.PutRequest"),
         ("kv/put", json.dumps({"key": b64("k" * 481)}), 400, "at most 480"),
-        ("kv/put", json.dumps({"key": b64("k"), "value": b64("v" * (2**20 + 1))}), 400, "request is too large"),
-        ("kv/put", " " * 4_000_000, 400, "request is too large"),
+        ("kv/put", json.dumps({"key": b64("k"), "value": b64("v" * (3 * 2**19 + 1))}), 400, "request is too large"),
+        ("kv/put", " " * 5_000_000, 429, "larger than max"),
         ("kv/txn", '{"compare":[{"key":"aw==","target":"MODIFIED"}]}', 400, "MODIFIED"),
         ("kv/txn", '{"success":[{"request_txn":{"success":[{"request_txn":{}}]}}]}', 501, "one level"),
         ("lease/grant", '{"ID":5,"TTL":5}', 501, "ID to 0"), ("maintenance/snapshot", "", 501, "`loyal backup`"),
@@ -77,7 +78,7 @@ def test_bad_requests_are_named_and_change_nothing(gateway):
         assert answers.count("200 OK") == 2 and "invalid HTTP request" in answers
     with grpc.insecure_channel(f"127.0.0.1:{gateway.port}", [("grpc.enable_http_proxy", 0)]) as channel:
         assert channel.unary_unary("/grpc.health.v1.Health/Check")(b"") == b"\x08\x01"
-        for request, said in [(b"\xff", "not a valid etcd.PutRequest"), (bytes(9_000_000), "request is too large")]:
+        for request, said in [(b"\xff", "not a valid etcd.PutRequest"), (bytes(9_000_000), "larger than max")]:
             with pytest.raises(grpc.RpcError, match=said):
                 channel.unary_unary("/etcdserverpb.KV/Put")(request, PATIENCE_S)
     assert gateway.put("k") == 2

@@ -270,6 +270,20 @@ tests:
               summary: "the HTTP certificate of a expires in 13d 23h 59m 0s"
               runbook: certificate-ends.md
 
+  - name: certificate expiry covers gateways
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_certificate_expiry_timestamp_seconds{job="loyalkv-gateway", instance="a"}', values: 1209600 1209600}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalCertificateEnds}
+      - eval_time: 1m
+        alertname: LoyalCertificateEnds
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: warning}
+            exp_annotations:
+              summary: "the HTTP certificate of a expires in 13d 23h 59m 0s"
+              runbook: certificate-ends.md
+
   - name: key rotation fires 14 days ahead
     interval: 1m
     input_series:

@@ -10,7 +10,7 @@ from rig import Cluster
 # For each section of the page: the source file that defines its metrics, and a pattern that finds their names there.
 SOURCES = {
     "Replica metrics": ("replica/metrics.cpp", r'"(loyal_\w+)"'),
-    "Gateway metrics": ("gateway/etcd/metrics.cpp", r'\b(?:gauge|counters)\(\s*"(\w+)"'),
+    "Gateway metrics": ("gateway/etcd/metrics.cpp", r'\b(?:gauge|counters?)\(\s*"(\w+)"'),
 }
 
 
@@ -45,4 +45,5 @@ def test_a_running_replica_exports_only_listed_metrics_of_the_listed_type(cluste
 
 def test_a_running_gateway_exports_exactly_the_listed_metrics(cluster: Cluster) -> None:
     url = cluster.json("cluster up --gateway --gateway-listen 127.0.0.1:0")["gateway"]["url"]
-    assert exported(url) == documented("Gateway metrics")
+    only_with_tls = {"loyal_gateway_certificate_expiry_timestamp_seconds": "gauge"}
+    assert exported(url) | only_with_tls == documented("Gateway metrics")

@@ -1,0 +1,95 @@
+#include "gateway/transport/buffers.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+constexpr std::size_t piece_overhead_bytes = 48;  // A std::string and its allocation.
+constexpr std::size_t congested_backlog_bytes_max = 64U << 10U;
+
+}  // namespace
+
+void BufferBudget::Account::set_bytes(std::size_t bytes) {
+    if (bytes == bytes_) {
+        return;
+    }
+    if (bytes_ == 0) {
+        position_ = budget_.accounts_.insert(budget_.accounts_.end(), this);
+    } else if (bytes == 0) {
+        budget_.accounts_.erase(position_);
+    }
+    budget_.used_ = budget_.used_ - bytes_ + bytes;
+    bytes_ = bytes;
+}
+
+void BufferBudget::Account::resize(std::size_t bytes) {
+    const bool grows = bytes > bytes_;
+    set_bytes(bytes);
+    if (grows) {
+        budget_.evict_excess();
+    }
+}
+
+void BufferBudget::Account::note_progress() {
+    if (bytes_ != 0) {
+        budget_.accounts_.splice(budget_.accounts_.end(), budget_.accounts_, position_);
+    }
+}
+
+void BufferBudget::evict_excess() {
+    while (used_ > limit_) {
+        Account& slowest = *accounts_.front();
+        slowest.set_bytes(0);
+        ++evictions_;
+        slowest.evict_();
+    }
+}
+
+SendQueue::SendQueue(BufferBudget& budget, std::function<void()> evicted)
+    : account_(budget, [this, evicted = std::move(evicted)] {
+          clear();
+          evicted();
+      }) {}
+
+void SendQueue::push(std::string bytes) {
+    if (!bytes.empty()) {
+        size_ += bytes.size();
+        const std::size_t memory = pieces_.emplace_back(std::move(bytes)).capacity() + piece_overhead_bytes;
+        account_.resize(account_.bytes() + memory);
+    }
+}
+
+std::size_t SendQueue::pop_into(std::span<char> to) {
+    std::size_t filled = 0;
+    while (!pieces_.empty() && filled < to.size()) {
+        const std::string& first = pieces_.front();
+        const std::size_t bytes = first.copy(to.data() + filled, to.size() - filled, sent_of_first_);
+        filled += bytes;
+        sent_of_first_ += bytes;
+        account_.note_progress();
+        if (sent_of_first_ == first.size()) {
+            account_.resize(account_.bytes() - first.capacity() - piece_overhead_bytes);
+            pieces_.pop_front();
+            sent_of_first_ = 0;
+        }
+    }
+    size_ -= filled;
+    return filled;
+}
+
+void SendQueue::clear() {
+    pieces_.clear();
+    size_ = sent_of_first_ = 0;
+    account_.resize(0);
+}
+
+std::size_t SendQueue::backlog() const {
+    const bool must_pause = size_ > congested_backlog_bytes_max && account_.budget().is_congested();
+    return must_pause ? std::max(size_, limits::watch_backlog_bytes_max + 1) : size_;
+}
+
+}  // namespace loyal::gateway

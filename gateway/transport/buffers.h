@@ -1,0 +1,79 @@
+// Bounds the memory that slow clients occupy across all connections, with responses that they have not read and
+// requests that they have not finished.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <list>
+#include <span>
+#include <string>
+
+namespace loyal::gateway {
+
+// The limit for all buffers together. It is twice the size of the largest response.
+inline constexpr std::size_t buffered_bytes_max = 512U << 20U;
+
+// Counts the bytes in all buffers. Above its limit, it evicts the buffers that have gone longest without progress.
+class BufferBudget {
+ public:
+    // One buffer's share of the budget. It may outlive the budget only while it is empty.
+    class Account {
+     public:
+        // `evict` must free the buffer and fail its call. It can be called from within resize() of any account.
+        Account(BufferBudget& budget, std::function<void()> evict) : budget_(budget), evict_(std::move(evict)) {}
+        ~Account() { resize(0); }
+        Account(const Account&) = delete;
+        Account& operator=(const Account&) = delete;
+
+        void resize(std::size_t bytes);
+        // Records that the client has sent or read some bytes, which makes this buffer the last one to be evicted.
+        void note_progress();
+        [[nodiscard]] std::size_t bytes() const { return bytes_; }
+        [[nodiscard]] const BufferBudget& budget() const { return budget_; }
+
+     private:
+        friend class BufferBudget;
+        void set_bytes(std::size_t bytes);
+
+        BufferBudget& budget_;
+        std::function<void()> evict_;
+        std::size_t bytes_ = 0;
+        std::list<Account*>::iterator position_;  // Valid while bytes_ is not 0.
+    };
+
+    explicit BufferBudget(std::size_t limit = buffered_bytes_max) : limit_(limit) {}
+
+    [[nodiscard]] std::size_t used() const { return used_; }
+    [[nodiscard]] bool is_congested() const { return used_ > limit_ / 4; }
+    [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
+
+ private:
+    void evict_excess();
+
+    std::size_t limit_, used_ = 0;
+    std::uint64_t evictions_ = 0;
+    std::list<Account*> accounts_;  // The non-empty accounts, in the order of their last progress.
+};
+
+// The unsent response bytes of one call.
+class SendQueue {
+ public:
+    // `evicted` is called after the budget has emptied the queue. That can happen within push() of any queue.
+    SendQueue(BufferBudget& budget, std::function<void()> evicted);
+
+    void push(std::string bytes);
+    // Moves bytes from the front of the queue to `to`, and returns their number.
+    std::size_t pop_into(std::span<char> to);
+    void clear();
+    [[nodiscard]] std::size_t size() const { return size_; }
+    [[nodiscard]] bool empty() const { return size_ == 0; }
+    [[nodiscard]] std::size_t backlog() const;  // See Call::backlog().
+
+ private:
+    std::deque<std::string> pieces_;
+    std::size_t size_ = 0, sent_of_first_ = 0;
+    BufferBudget::Account account_;
+};
+
+}  // namespace loyal::gateway

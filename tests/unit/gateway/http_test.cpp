@@ -1,0 +1,97 @@
+// The JSON protocol over HTTP/1.1.
+#include "base/limits.h"
+#include "gateway/transport/json_messages.h"
+#include "tests/unit/gateway/transport_rig.h"
+
+namespace loyal::gateway {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::EndsWith;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+class GatewayHttp : public TransportRig {
+ protected:
+    // Opens a new connection, sends a request on it, and returns the response so far.
+    std::string post(const std::string& path, const std::string& body, const std::string& headers = "") {
+        return send("POST " + path + " HTTP/1.1\r\n" + headers + "Content-Length: " + std::to_string(body.size()) +
+                    "\r\n\r\n" + body);
+    }
+    std::string send(const std::string& bytes) {
+        server_ = speak_json(line());
+        server_->receive(bytes);
+        return read();
+    }
+    std::string read() {
+        std::string all;
+        for (std::string out = "?"; !out.empty(); all += out) {
+            out.clear();
+            server_->produce(out);
+        }
+        return all;
+    }
+
+    std::unique_ptr<Protocol> server_;
+};
+
+TEST_F(GatewayHttp, requests_have_the_size_limit_of_etcd) {
+    EXPECT_EQ(post("/unary", json_of(txn_of_size(request_bytes_max))), "");
+    EXPECT_EQ(begun_.at(0).requests.at(0).ByteSizeLong(), request_bytes_max);
+    EXPECT_THAT(post("/unary", json_of(txn_of_size(request_bytes_max + 1))),
+                AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (2097153 vs. 2097152)")));
+    EXPECT_THAT(send("POST /unary HTTP/1.1\r\nContent-Length: 9000000\r\n\r\n"),
+                AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (9000000 vs.")));
+}
+
+TEST_F(GatewayHttp, nesting_is_bounded) {
+    const etcd::TxnRequest deepest = txn_with(1, limits::txn_depth_max + 1);
+    EXPECT_EQ(post("/unary", json_of(deepest)), "");
+    EXPECT_EQ(begun_.at(0).requests.at(0).SerializeAsString(), deepest.SerializeAsString());
+    EXPECT_EQ(post("/unary", "{\"text\":\"\\\"" + std::string(1'000, '[') + "\"}"), "");
+    EXPECT_THAT(post("/unary", std::string(1'000'000, '[')), HasSubstr("nested too deeply"));
+}
+
+TEST_F(GatewayHttp, an_oversized_header_or_trailer_is_a_bad_request) {
+    EXPECT_EQ(post("/unary", "{}", "A: " + std::string(60'000, 'a') + "\r\n"), "");
+    const std::string field = "A: " + std::string(70'000, 'a') + "\r\n";
+    EXPECT_THAT(post("/unary", "{}", field), StartsWith("HTTP/1.1 400"));
+    EXPECT_THAT(send("POST /unary HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n" + field + "\r\n"),
+                StartsWith("HTTP/1.1 400"));
+}
+
+TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) {
+    EXPECT_EQ(post("/stream", "{}"), "");
+    for (int i = 0; i < 2; ++i) {
+        begun_.at(0).call->send(etcd::TxnRequest());
+        EXPECT_THAT(read(), EndsWith("{\"result\":{}}\n\r\n"));
+    }
+    server_->drain();
+    EXPECT_THAT(read(), AllOf(HasSubstr("\"grpc_code\":14"), EndsWith("0\r\n\r\n")));
+    EXPECT_TRUE(server_->is_over());
+}
+
+TEST_F(GatewayHttp, a_blocked_call_ends_only_at_its_deadline_or_with_its_connection) {
+    post("/unary", "{}");
+    EXPECT_EQ(server_->next_timer(), std::nullopt);
+    post("/unary", "{}", "Grpc-Timeout: 2S\r\n");
+    EXPECT_TRUE(begun_.at(0).is_released());
+    ASSERT_EQ(server_->next_timer(), now_ + std::chrono::seconds(2));
+    now_ += std::chrono::seconds(2);
+    server_->on_timer();
+    EXPECT_TRUE(begun_.at(1).is_released());
+    EXPECT_THAT(read(), StartsWith("HTTP/1.1 504"));
+}
+
+TEST_F(GatewayHttp, a_client_that_does_not_read_is_disconnected) {
+    post("/stream", "{}");
+    while (aborts_ == 0) {
+        begun_.at(0).call->send(txn_with(1'000'000));
+        ASSERT_LE(buffers_.used(), budget_bytes);
+    }
+    EXPECT_EQ(read(), "");
+    EXPECT_TRUE(server_->is_over() && begun_[0].is_released());
+}
+
+}  // namespace
+}  // namespace loyal::gateway
