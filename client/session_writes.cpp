@@ -56,6 +56,8 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     const bool may_be_too_large =
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
     const bool may_take_no_room = kvstore::takes_no_room(operation);
+    // During an upgrade, an operation that the cluster does not support yet invalidates its whole envelope.
+    const bool alone = kvstore::execution_rules_of(operation) > consensus::execution_rules_members;
     std::vector<kvstore::Operation> one;
     one.push_back(std::move(operation));
     Bytes encoded = kvstore::encode_operations(one);
@@ -66,7 +68,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
         return;
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
-    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, false, cluster_.now_ms(),
+    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone, cluster_.now_ms(),
                              std::move(patience), std::move(done), order});
 }
 

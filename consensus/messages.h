@@ -66,7 +66,7 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 4: Adds the operations that etcd clients need (kvstore::execution_rules_of). Each change records its author.
 // - 5: Adds membership changes (protocol rule G16). This is the version of release 0.2.0.
 // - 6: Every operation is charged against the block's work budget (kvstore/state/block_budget.h). Adds values
-//   over 1 MiB, lease IDs that the client chooses, and transactions that nest more than one level deep.
+//   over 1 MiB, lease IDs that the client chooses, deeper transactions, and compactions that keep their last changes.
 inline constexpr std::uint8_t execution_rules_newest = 6;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;

@@ -226,7 +226,7 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
     command->add_option("--prefix", arguments->prefix,
                         "Reuse the keys that an earlier run stored under this prefix; give the same --keys and "
                         "--key-bytes (default: a new random prefix under bench/)");
-    command->add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes, at most 1048576")
+    command->add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes, at most 1572864")
         ->capture_default_str();
     command
         ->add_option("--mix", arguments->mix,

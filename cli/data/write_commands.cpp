@@ -293,9 +293,9 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
                     "  loyal put --hex 00ff 01\n  loyal put -- -key- -value-\n  loyal put session me --ttl 30s\n"
                     "  loyal put --literal handle @anna\n  loyal put job done --fence worker=7");
     put_command->add_option("key", put_options->key, "Key to write, 1 to 480 bytes")->required();
-    CLI::Option* value =
-        put_command->add_option("value", put_options->value,
-                                "Value to store, at most 1 MiB; - reads it from standard input, and @FILE from a file");
+    CLI::Option* value = put_command->add_option(
+        "value", put_options->value,
+        "Value to store, at most 1.5 MiB; - reads it from standard input, and @FILE from a file");
     put_command
         ->add_option("--value-file", put_options->value_file,
                      "Read the value from this file instead of the value argument")
@@ -356,7 +356,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
         cas_command->add_option("old", (*given)[0],
                                 "Expected current value; - reads it from standard input, and @FILE from a file"),
         cas_command->add_option("new", (*given)[1],
-                                "New value, at most 1 MiB; - reads it from standard input, and @FILE from a file")};
+                                "New value, at most 1.5 MiB; - reads it from standard input, and @FILE from a file")};
     cas_command->add_flag("--absent", cas_options->absent, "Succeed only if the key does not exist; omit OLD");
     cas_command->add_flag("--delete", cas_options->remove, "Delete the key if its value is OLD; omit NEW");
     add_literal(cas_command, cas_options->literal);

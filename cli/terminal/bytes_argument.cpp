@@ -49,8 +49,8 @@ Answer<Bytes> read_all(std::FILE* file, const std::string& name) {
         return refuse_input(fmt::format("cannot read {}: {}", name, std::strerror(errno)));
     }
     if (bytes.size() > limits::value_bytes_max) {
-        return refuse_input(
-            fmt::format("{} is larger than the maximum value size of {} bytes (1 MiB)", name, limits::value_bytes_max));
+        return refuse_input(fmt::format("{} is larger than the maximum value size of {} bytes (1.5 MiB)", name,
+                                        limits::value_bytes_max));
     }
     return bytes;
 }

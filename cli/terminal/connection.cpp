@@ -126,7 +126,7 @@ Answer<void> check_range(ByteView begin, ByteView end) {
 Answer<void> check_value(ByteView value) {
     if (value.size() > limits::value_bytes_max) {
         return refuse_input(
-            fmt::format("the value has {} bytes; the limit is {} (1 MiB)", value.size(), limits::value_bytes_max));
+            fmt::format("the value has {} bytes; the limit is {} (1.5 MiB)", value.size(), limits::value_bytes_max));
     }
     return {};
 }

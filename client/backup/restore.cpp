@@ -118,6 +118,7 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
         // Only one gap in the revisions is supported, so the history before the older gap is compacted.
         meta.compacted = meta.restored.first;
         meta.compacted_at = meta.restored.at;
+        meta.keeps_compacted_changes = false;
     }
     meta.restored.last = meta.revision;
     meta.revision = meta.restored.first = meta.revision.plus(skipped);

@@ -1,70 +1,103 @@
 #include "kvstore/operation/branches.h"
 
 #include <algorithm>
-#include <map>
+
+#include "base/limits.h"
 
 namespace loyal::kvstore {
 
 namespace {
 
-// Returns true if `visit(place, step)` is true for every operation that the branch might execute. `place` is the
-// top-level entry of the branch, so all operations of a nested transaction share one.
-template <class Visit>
-bool all_steps(const std::vector<TxnOperation>& branch, const Visit& visit) {
-    for (const TxnOperation& place : branch) {
-        const auto holds = [&](const TxnOperation& step) { return visit(&place, step); };
-        const auto* inner = std::get_if<Txn>(&place);
-        const bool all = inner == nullptr ? holds(place)
-                                          : std::all_of(inner->then.begin(), inner->then.end(), holds) &&
-                                                std::all_of(inner->otherwise.begin(), inner->otherwise.end(), holds);
-        if (!all) {
+// A put or delete that a branch might execute. `entry` is the index of the branch's top-level entry that contains it,
+// so all operations of a nested transaction share one.
+struct PossiblePut {
+    std::string_view key;
+    std::size_t entry = 0;
+};
+struct PossibleDelete {
+    const Delete* erase = nullptr;
+    std::size_t entry = 0;
+};
+struct PossibleWrites {
+    std::vector<PossiblePut> puts;
+    std::vector<PossibleDelete> deletes;
+
+    void add(const TxnOperation& operation, std::size_t entry) {
+        if (const auto* put = std::get_if<Put>(&operation)) {
+            puts.push_back({text_of(put->key), entry});
+        } else if (const auto* erase = std::get_if<Delete>(&operation)) {
+            deletes.push_back({erase, entry});
+        } else if (const auto* nested = std::get_if<Txn>(&operation)) {
+            for (const auto* branch : {&nested->then, &nested->otherwise}) {
+                for (const TxnOperation& each : *branch) {
+                    add(each, entry);
+                }
+            }
+        }
+    }
+};
+
+// Returns true if one top-level entry of the branch may put a key that another one may put or delete. Takes O(n log n)
+// time for n operations.
+bool entries_overlap(const std::vector<TxnOperation>& branch) {
+    PossibleWrites writes;
+    for (std::size_t entry = 0; entry < branch.size(); ++entry) {
+        writes.add(branch[entry], entry);
+    }
+    std::vector<PossiblePut>& puts = writes.puts;
+    std::sort(puts.begin(), puts.end(), [](const auto& a, const auto& b) { return a.key < b.key; });
+    // For each put, the index of the next put that belongs to another entry.
+    std::vector<std::size_t> next_entry(puts.size(), puts.size());
+    for (std::size_t i = puts.size(); i-- > 1;) {
+        const bool same_entry = puts[i - 1].entry == puts[i].entry;
+        if (!same_entry && puts[i - 1].key == puts[i].key) {
+            return true;
+        }
+        next_entry[i - 1] = same_entry ? next_entry[i] : i;
+    }
+    return std::any_of(writes.deletes.begin(), writes.deletes.end(), [&](const PossibleDelete& each) {
+        const auto is_before = [&](const PossiblePut& put) { return put.key < text_of(each.erase->key); };
+        auto at = static_cast<std::size_t>(std::partition_point(puts.begin(), puts.end(), is_before) - puts.begin());
+        at = at < puts.size() && puts[at].entry == each.entry ? next_entry[at] : at;
+        return at < puts.size() && covers(each.erase->key, each.erase->end, view_of(puts[at].key));
+    });
+}
+
+bool is_consistent_branch(const std::vector<TxnOperation>& branch) {
+    const auto is_so_within = [](const TxnOperation& each) {
+        return !std::holds_alternative<Txn>(each) || is_consistent(std::get<Txn>(each));
+    };
+    return (branch.size() < 2 || !entries_overlap(branch)) && std::all_of(branch.begin(), branch.end(), is_so_within);
+}
+
+// Appends the steps of `branch`, and advances `decided` past the results of its nested transactions. Returns false if
+// `inner` has too few results.
+bool add_steps(const std::vector<TxnOperation>& branch, const std::vector<bool>& inner, std::size_t& decided,
+               Steps& steps) {
+    for (const TxnOperation& operation : branch) {
+        const auto* nested = std::get_if<Txn>(&operation);
+        if (nested == nullptr) {
+            steps.push_back(&operation);
+            continue;
+        }
+        if (decided == inner.size()) {
+            return false;
+        }
+        const bool succeeded = inner[decided++];
+        if (!add_steps(succeeded ? nested->then : nested->otherwise, inner, decided, steps)) {
             return false;
         }
     }
     return true;
 }
 
-bool is_consistent_branch(const std::vector<TxnOperation>& branch) {
-    std::map<std::string_view, const TxnOperation*> put_at;
-    const auto is_put_once = [&](const TxnOperation* place, const TxnOperation& step) {
-        const auto* put = std::get_if<Put>(&step);
-        return put == nullptr || put_at.emplace(text_of(put->key), place).first->second == place;
-    };
-    const auto spares_puts = [&](const TxnOperation* place, const TxnOperation& step) {
-        const auto* erase = std::get_if<Delete>(&step);
-        if (erase == nullptr) {
-            return true;
-        }
-        const auto other = std::find_if(put_at.lower_bound(text_of(erase->key)), put_at.end(),
-                                        [&](const auto& put) { return put.second != place; });
-        return other == put_at.end() || !covers(erase->key, erase->end, view_of(other->first));
-    };
-    const auto is_so_within = [](const TxnOperation& each) {
-        return !std::holds_alternative<Txn>(each) || is_consistent(std::get<Txn>(each));
-    };
-    return all_steps(branch, is_put_once) && all_steps(branch, spares_puts) &&
-           std::all_of(branch.begin(), branch.end(), is_so_within);
-}
-
 }  // namespace
 
 std::optional<Steps> steps_of(const Txn& txn, bool succeeded, const std::vector<bool>& inner) {
     Steps steps;
-    auto decided = inner.begin();
-    for (const TxnOperation& operation : succeeded ? txn.then : txn.otherwise) {
-        const auto* nested = std::get_if<Txn>(&operation);
-        if (nested == nullptr) {
-            steps.push_back(&operation);
-            continue;
-        }
-        if (decided == inner.end()) {
-            return std::nullopt;
-        }
-        for (const TxnOperation& step : *decided++ ? nested->then : nested->otherwise) {
-            steps.push_back(&step);
-        }
-    }
-    return decided == inner.end() ? std::optional(std::move(steps)) : std::nullopt;
+    std::size_t decided = 0;
+    const bool fits = add_steps(succeeded ? txn.then : txn.otherwise, inner, decided, steps) && decided == inner.size();
+    return fits ? std::optional(std::move(steps)) : std::nullopt;
 }
 
 Range range_of(const TxnOperation& step) {
@@ -77,16 +110,29 @@ Range range_of(const TxnOperation& step) {
     return std::get<Range>(step);
 }
 
-std::size_t parts_of(const Txn& txn) {
-    std::size_t most = std::max<std::size_t>(txn.compares.size(), 1);
+TxnShape shape_of(const Txn& txn) {
+    TxnShape shape{.parts = std::max<std::size_t>(txn.compares.size(), 1)};
     for (const auto* branch : {&txn.then, &txn.otherwise}) {
         std::size_t parts = 0;
+        std::size_t decisions = 0;
         for (const TxnOperation& each : *branch) {
-            parts += std::holds_alternative<Txn>(each) ? parts_of(std::get<Txn>(each)) : 1;
+            const auto* nested = std::get_if<Txn>(&each);
+            const TxnShape inner = nested != nullptr ? shape_of(*nested) : TxnShape{.parts = 1};
+            const std::size_t level = nested != nullptr ? 1 : 0;
+            parts += inner.parts;
+            decisions += level + inner.decisions;
+            shape.depth = std::max(shape.depth, level + inner.depth);
+            shape.nodes += 1 + inner.nodes;
         }
-        most = std::max(most, parts);
+        shape.parts = std::max(shape.parts, parts);
+        shape.decisions = std::max(shape.decisions, decisions);
     }
-    return most;
+    return shape;
+}
+
+bool TxnShape::is_within_limits() const {
+    return parts <= limits::txn_parts_max && decisions <= limits::txn_parts_max && depth <= limits::txn_depth_max &&
+           nodes <= limits::txn_nodes_max;
 }
 
 bool is_consistent(const Txn& txn) {

@@ -143,7 +143,7 @@ struct ChangePage {
     // True if the scan stopped at one of the query's limits; false if it reached the newest change.
     bool more = false;
     // Set only if the query starts at a revision that is not available, for example because it has been compacted. It
-    // is then the oldest revision that the caller can use instead, and the page has no changes.
+    // is then the oldest revision that the caller can continue after, and the page has no changes.
     std::optional<Revision> compacted;
 };
 

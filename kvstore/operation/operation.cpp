@@ -132,8 +132,11 @@ struct Encoder {
         }
     }
     void operator()(const LeaseGrant& grant) const {
-        write_head(out, Kind::lease_grant);
+        write_head(out, Kind::lease_grant, flags_of({{grant.id.value != 0, grant_has_id}}));
         out.number(grant.ttl_ms);
+        if (grant.id.value != 0) {
+            out.number(grant.id.value);
+        }
     }
     void operator()(const LeaseRevoke& revoke) const {
         write_head(out, Kind::lease_revoke);
@@ -154,7 +157,7 @@ struct Encoder {
         out.number(release.lease.value);
     }
     void operator()(const Compact& compact) const {
-        write_head(out, Kind::compact);
+        write_head(out, Kind::compact, flags_of({{compact.keep_changes, compact_keeps_changes}}));
         out.number(compact.revision.value);
     }
     void operator()(const LeaseQuery& query) const {

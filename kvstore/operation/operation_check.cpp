@@ -112,6 +112,21 @@ Result<void> check_history_read(const Range& range) {
     return {};
 }
 
+Result<void> check_shape(const TxnShape& shape) {
+    const auto check = [](const char* before, std::size_t count, const char* what, std::size_t limit) -> Result<void> {
+        if (count <= limit) {
+            return {};
+        }
+        return out_of_bounds(before + std::to_string(count) + what + ", but the limit is " + std::to_string(limit) +
+                             "; split it into several transactions");
+    };
+    TRY(check("a branch of the transaction has ", shape.parts,
+              " operations (counting the size of any nested transactions)", limits::txn_parts_max));
+    TRY(check("a branch of the transaction runs ", shape.decisions, " nested transactions", limits::txn_parts_max));
+    return check("the transaction has ", shape.nodes, " operations and nested transactions in all its branches",
+                 limits::txn_nodes_max);
+}
+
 struct Checker {
     unsigned depth = 0;  // Number of transactions that enclose the operation being checked.
 
@@ -167,10 +182,11 @@ struct Checker {
         });
     }
     Result<void> operator()(const Txn& txn) const {
-        if (depth > 1) {
-            return out_of_bounds("transactions can be nested only one level deep; flatten the innermost transaction");
+        if (depth > limits::txn_depth_max) {
+            return out_of_bounds("transactions can be nested at most " + std::to_string(limits::txn_depth_max) +
+                                 " levels deep; flatten the innermost transactions");
         }
-        if (depth == 1 && txn.want_path) {
+        if (depth > 0 && txn.want_path) {
             return out_of_bounds("a nested transaction cannot set want_path; set it on the outer transaction");
         }
         if (txn.compares.size() > limits::txn_parts_max) {
@@ -188,12 +204,7 @@ struct Checker {
             }
         }
         // Checked last, so that a nested transaction that is too large reports its own cause.
-        if (const std::size_t most = parts_of(txn); most > limits::txn_parts_max) {
-            return out_of_bounds("a branch of the transaction has " + std::to_string(most) +
-                                 " operations (counting the size of any nested transactions), but the limit is " +
-                                 std::to_string(limits::txn_parts_max) + "; split it into several transactions");
-        }
-        return {};
+        return check_shape(shape_of(txn));
     }
     Result<void> operator()(const LeaseGrant& grant) const { return check_ttl(grant.ttl_ms); }
     Result<void> operator()(const LeaseRevoke& revoke) const { return check_lease(revoke.lease); }

@@ -167,13 +167,15 @@ void allow(CanonicalReader& in, std::uint8_t flags, unsigned known) {
 constexpr unsigned put_flags = put_has_lease | put_has_ttl | has_fence | put_keeps_value | put_keeps_lease;
 constexpr unsigned delete_flags = delete_has_end | has_fence;
 
-Txn read_txn(CanonicalReader& in, std::uint8_t flags, bool is_inner);
+// `depth` is the number of enclosing transactions. `nodes_left` is the number of operations and nested transactions
+// that the outermost transaction may still contain.
+Txn read_txn(CanonicalReader& in, std::uint8_t flags, std::size_t depth, std::size_t& nodes_left);
 
-TxnOperation read_txn_operation(CanonicalReader& in, bool of_inner) {
+TxnOperation read_txn_operation(CanonicalReader& in, std::size_t depth, std::size_t& nodes_left) {
     const auto kind = static_cast<Kind>(in.number<std::uint8_t>());
     const auto flags = in.number<std::uint8_t>();
-    if (kind == Kind::txn && !of_inner) {
-        return read_txn(in, flags, true);
+    if (kind == Kind::txn && depth <= limits::txn_depth_max) {
+        return read_txn(in, flags, depth, nodes_left);
     }
     switch (kind) {
         case Kind::put: allow(in, flags, put_flags | wants_previous); return read_put(in, flags);
@@ -183,28 +185,44 @@ TxnOperation read_txn_operation(CanonicalReader& in, bool of_inner) {
     }
 }
 
-Txn read_txn(CanonicalReader& in, std::uint8_t flags, bool is_inner) {
-    allow(in, flags, is_inner ? 0U : txn_wants_path);
+Txn read_txn(CanonicalReader& in, std::uint8_t flags, std::size_t depth, std::size_t& nodes_left) {
+    allow(in, flags, depth > 0 ? 0U : txn_wants_path);
     Txn txn;
     txn.want_path = (flags & txn_wants_path) != 0;
     const auto compares = in.number<std::uint16_t>();
     const std::array<std::uint16_t, 2> sizes{in.number<std::uint16_t>(), in.number<std::uint16_t>()};
-    if (compares > limits::txn_parts_max || sizes[0] > limits::txn_parts_max || sizes[1] > limits::txn_parts_max) {
+    const std::size_t nodes = std::size_t{sizes[0]} + sizes[1];
+    if (std::max({compares, sizes[0], sizes[1]}) > limits::txn_parts_max || nodes > nodes_left) {
         in.reject();
         return txn;
     }
+    nodes_left -= nodes;
     for (std::uint16_t i = 0; i < compares && in.ok(); ++i) {
         txn.compares.push_back(read_compare(in));
     }
     for (std::size_t branch = 0; branch < sizes.size(); ++branch) {
         for (std::uint16_t i = 0; i < sizes[branch] && in.ok(); ++i) {
-            (branch == 0 ? txn.then : txn.otherwise).push_back(read_txn_operation(in, is_inner));
+            (branch == 0 ? txn.then : txn.otherwise).push_back(read_txn_operation(in, depth + 1, nodes_left));
         }
     }
-    if (parts_of(txn) > limits::txn_parts_max) {
+    return txn;
+}
+
+Txn read_outermost_txn(CanonicalReader& in, std::uint8_t flags) {
+    std::size_t nodes_left = limits::txn_nodes_max;
+    Txn txn = read_txn(in, flags, 0, nodes_left);
+    if (!shape_of(txn).is_within_limits()) {
         in.reject();
     }
     return txn;
+}
+
+LeaseGrant read_grant(CanonicalReader& in, std::uint8_t flags) {
+    LeaseGrant grant{read_ttl(in)};
+    if ((flags & grant_has_id) != 0) {
+        grant.id = LeaseId(read_positive(in));
+    }
+    return grant;
 }
 
 LockAcquire read_acquire(CanonicalReader& in) {
@@ -302,18 +320,20 @@ Operation read_operation(CanonicalReader& in) {
             allow(in, flags, cas_has_expect | cas_has_value | has_fence);
             return read_compare_and_set(in, flags);
         case Kind::range: return read_range(in, flags);
-        case Kind::txn: return read_txn(in, flags, false);
+        case Kind::txn: return read_outermost_txn(in, flags);
+        case Kind::lease_grant: allow(in, flags, grant_has_id); return read_grant(in, flags);
+        case Kind::compact:
+            allow(in, flags, compact_keeps_changes);
+            return Compact{Revision(read_positive(in)), (flags & compact_keeps_changes) != 0};
         case Kind::members_step: return read_members_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         default: allow(in, flags, 0); break;
     }
     switch (static_cast<Kind>(kind)) {
-        case Kind::lease_grant: return LeaseGrant{read_ttl(in)};
         case Kind::lease_revoke: return LeaseRevoke{LeaseId(read_positive(in))};
         case Kind::lease_keep_alive: return LeaseKeepAlive{LeaseId(read_positive(in))};
         case Kind::lock_acquire: return read_acquire(in);
         case Kind::lock_release: return read_release(in);
-        case Kind::compact: return Compact{Revision(read_positive(in))};
         case Kind::lock_query: return LockQuery{read_key(in, false)};
         case Kind::client_add: return read_client_add(in);
         case Kind::client_remove: return ClientRemove{read_name(in)};

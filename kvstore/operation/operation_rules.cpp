@@ -1,6 +1,7 @@
 // Defines the lowest cluster feature version that supports each operation.
 #include <algorithm>
 
+#include "base/limits.h"
 #include "consensus/messages.h"
 #include "kvstore/operation/operation.h"
 
@@ -8,33 +9,55 @@ namespace loyal::kvstore {
 
 namespace {
 
-struct NeedsRulesEtcd {
-    bool operator()(const Put& put) const { return put.want_previous || put.keep_value || put.keep_lease; }
-    bool operator()(const Delete& erase) const { return erase.want_previous; }
-    bool operator()(const Range& range) const { return range.selection || range.authors; }
-    bool operator()(const LeaseQuery& query) const { return !query.after_key.empty(); }
-    bool operator()(const Txn& txn) const {
-        const auto is_new = [this](const TxnOperation& each) {
-            return std::holds_alternative<Txn>(each) || std::visit(*this, each);
-        };
-        return txn.want_path || std::any_of(txn.then.begin(), txn.then.end(), is_new) ||
-               std::any_of(txn.otherwise.begin(), txn.otherwise.end(), is_new) ||
-               std::any_of(txn.compares.begin(), txn.compares.end(),
-                           [](const Compare& each) { return each.end.has_value(); });
+std::uint8_t etcd_version_if(bool is_needed) {
+    return is_needed ? consensus::execution_rules_etcd : 0;
+}
+std::uint8_t limits_version_if(bool is_needed) {
+    return is_needed ? consensus::execution_rules_etcd_limits : 0;
+}
+std::uint8_t version_for(const Bytes& value) {
+    return limits_version_if(value.size() > limits::early_value_bytes_max);
+}
+std::uint8_t version_for(const std::optional<Bytes>& value) {
+    return value ? version_for(*value) : 0;
+}
+
+struct LowestVersion {
+    unsigned depth = 0;  // Number of transactions that enclose the operation.
+
+    std::uint8_t operator()(const Put& put) const {
+        return std::max(etcd_version_if(put.want_previous || put.keep_value || put.keep_lease), version_for(put.value));
     }
-    bool operator()(const auto&) const { return false; }
+    std::uint8_t operator()(const Delete& erase) const { return etcd_version_if(erase.want_previous); }
+    std::uint8_t operator()(const CompareAndSet& cas) const {
+        return std::max(version_for(cas.expect), version_for(cas.value));
+    }
+    std::uint8_t operator()(const Range& range) const { return etcd_version_if(range.selection || range.authors); }
+    std::uint8_t operator()(const Txn& txn) const {
+        std::uint8_t version = std::max(etcd_version_if(txn.want_path || depth > 0), limits_version_if(depth > 1));
+        for (const Compare& compare : txn.compares) {
+            version = std::max({version, etcd_version_if(compare.end.has_value()), version_for(compare.value)});
+        }
+        for (const auto* branch : {&txn.then, &txn.otherwise}) {
+            for (const TxnOperation& each : *branch) {
+                version = std::max(version, std::visit(LowestVersion{depth + 1}, each));
+            }
+        }
+        return version;
+    }
+    std::uint8_t operator()(const LeaseGrant& grant) const { return limits_version_if(grant.id.value != 0); }
+    std::uint8_t operator()(const Compact& compact) const { return limits_version_if(compact.keep_changes); }
+    std::uint8_t operator()(const LeaseQuery& query) const { return etcd_version_if(!query.after_key.empty()); }
+    std::uint8_t operator()(const SnapshotTake&) const { return 1; }
+    std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }
+    std::uint8_t operator()(const MembersQuery&) const { return consensus::execution_rules_members; }
+    std::uint8_t operator()(const auto&) const { return 0; }
 };
 
 }  // namespace
 
 std::uint8_t execution_rules_of(const Operation& operation) {
-    if (std::holds_alternative<MembersStep>(operation) || std::holds_alternative<MembersQuery>(operation)) {
-        return consensus::execution_rules_members;
-    }
-    if (std::visit(NeedsRulesEtcd{}, operation)) {
-        return consensus::execution_rules_etcd;
-    }
-    return std::holds_alternative<SnapshotTake>(operation) ? 1 : 0;
+    return std::visit(LowestVersion{}, operation);
 }
 
 }  // namespace loyal::kvstore

@@ -233,11 +233,11 @@ Result<bool> KeyReader::begins_with_compacted() {
         const auto at = TRY(parse_history_key(key));
         if (!at.apart) {
             const auto changes = TRY(decode_history(content));
-            is_compacted = changes.back().now.id.revision <= meta_.compacted;
+            is_compacted = changes.back().now.id.revision <= meta_.discarded();
         }
         return at.apart;
     };
-    if (meta_.history_bytes > 0 && meta_.history_first.revision <= meta_.compacted) {
+    if (meta_.history_bytes > 0 && meta_.history_first.revision <= meta_.discarded()) {
         TRY(view_.walk(StateTable::history, history_key(meta_.history_first), {}, false, visit));
     }
     return is_compacted;
@@ -378,7 +378,7 @@ Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
     ChangePage page;
     page.upto = query.after;
     if (!meta_.knows_after(query.after.revision)) {
-        page.compacted = meta_.oldest(query.after.revision);
+        page.compacted = meta_.oldest_after(query.after.revision);
         return page;
     }
     if (query.after.revision >= meta_.revision && query.after.part == last_part) {

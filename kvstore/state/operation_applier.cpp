@@ -233,10 +233,13 @@ Result<Applied> OperationApplier::query(Caller& caller, const Query& query) {
 
 // ---- Leases and locks
 
-bool OperationApplier::may_use(const Caller& caller, const LeaseRecord& lease) const {
+// Any client can choose the ID of a lease that has just expired. If that lease was an operator's, the operator must not
+// renew the new lease in its place, or attach keys that the new owner could then delete.
+bool OperationApplier::may_use(const Caller& caller, const LeaseRecord& lease, bool revokes) const {
     const ClientRecord* client = writer_.clients().find(caller.client);
     const bool is_ending = lease.ttl_ms == 0;
-    return !is_ending && (lease.owner == caller.client || (client != nullptr && is_operator(*client)));
+    const bool operator_may = client != nullptr && is_operator(*client) && (revokes || !lease.has_chosen_id);
+    return !is_ending && (lease.owner == caller.client || operator_may);
 }
 
 Result<Status> OperationApplier::check_lease(const Caller& caller, LeaseId id, bool for_item, std::size_t more_items) {
@@ -251,17 +254,19 @@ Result<Applied> OperationApplier::grant(const Caller& caller, const LeaseGrant& 
     if (const Status status = may_grant(caller); status != Status::ok) {
         return refused(status);
     }
-    return writer_.grant(caller.client, grant.ttl_ms).map([](LeaseId id) {
+    if (writer_.leases().contains(grant.id)) {
+        return refused(Status::exists);
+    }
+    return writer_.grant(caller.client, grant.ttl_ms, grant.id).map([](LeaseId id) {
         return Applied{Status::ok, encode_count(id.value), false};
     });
 }
 
 Result<Applied> OperationApplier::revoke(const Caller& caller, const LeaseRevoke& revoke) {
-    const auto status = TRY(check_lease(caller, revoke.lease, false));
-    if (status != Status::ok) {
-        return refused(status);
-    }
     const auto lease = TRY(writer_.lease(revoke.lease));
+    if (!lease || !may_use(caller, *lease, true)) {
+        return refused(Status::no_lease);
+    }
     WorkMeter& meter = writer_.meter();
     const std::uint64_t units = lease->items * price::key_change;
     if (!meter.can_afford(units)) {
@@ -363,13 +368,15 @@ Result<Applied> OperationApplier::compact(const Compact& compact) {
     if (compact.revision > meta.revision) {
         return refused(Status::future_revision);
     }
-    if (compact.revision <= meta.compacted) {
+    if (compact.revision <= (compact.keep_changes ? meta.compacted : meta.discarded())) {
         return Applied{Status::compacted, encode_count(meta.compacted.value), false};
     }
     const Revision oldest = meta.knows(compact.revision) ? compact.revision : meta.oldest(compact.revision);
+    // A restore skips revisions, and no change was made at those.
+    const bool keeps_changes = compact.keep_changes && meta.knows(oldest.minus(1));
     writer_.flush_history();
     const auto time = TRY(writer_.reader().time_of(oldest));
-    writer_.forget_before(oldest, time);
+    writer_.forget_before(oldest, time, keeps_changes);
     return Applied{};
 }
 

@@ -77,6 +77,9 @@ class OperationApplier {
     // Evaluates one comparison of a transaction. Returns nullopt if that would scan too many keys.
     [[nodiscard]] Result<std::optional<bool>> holds(const Compare& compare);
     [[nodiscard]] Result<std::optional<bool>> succeeds(const Txn& txn);
+    // Evaluates the comparisons of `txn` and of the nested transactions that it executes, and appends the result of
+    // each transaction to `decisions`. Returns false if a comparison would scan too many keys.
+    [[nodiscard]] Result<bool> decide(const Txn& txn, std::vector<bool>& decisions);
     [[nodiscard]] Result<RangeResult> read_part(const Range& range, std::size_t& bytes_left);
     // Checks a transaction's operations without applying them. Returns ok if all of them would succeed, and otherwise
     // the status of one that would fail. It also adds to two output parameters:
@@ -109,8 +112,9 @@ class OperationApplier {
     [[nodiscard]] Result<Status> check_lease(const Caller& caller, LeaseId id, bool for_item,
                                              std::size_t more_items = 1);
     [[nodiscard]] Status may_grant(const Caller& caller) const;
-    // Returns true if the caller is the lease's owner or an operator, and the lease is not already being removed.
-    [[nodiscard]] bool may_use(const Caller& caller, const LeaseRecord& lease) const;
+    // Returns true if the caller is the lease's owner or an operator, and the lease is not already being removed. If
+    // the owner chose the lease's ID, an operator may only revoke the lease.
+    [[nodiscard]] bool may_use(const Caller& caller, const LeaseRecord& lease, bool revokes = false) const;
     // Removes a lease, deleting its keys and releasing its locks, and returns the number of its keys. A block may
     // delete only a limited number of bytes. If the lease's keys exceed that limit, later blocks delete the rest, and
     // the lease is unusable in the meantime. If `all_keys` is true, the limit is ignored and this block deletes every

@@ -268,7 +268,7 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_h
 bool StateMachine::has_work_behind(consensus::Hlc next) const {
     const auto lease_ends = due(last_rules_, false);
     const StateMeta& meta = live_.meta;
-    return (lease_ends && next >= *lease_ends) || meta.history_first.revision < meta.compacted;
+    return (lease_ends && next >= *lease_ends) || meta.history_first.revision < meta.discarded();
 }
 
 // ---- Background writing

@@ -98,9 +98,14 @@ Result<std::optional<LeaseRecord>> StateWriter::lease(LeaseId id) {
     return decode_lease(*content).map([](const LeaseRecord& lease) { return std::optional(lease); });
 }
 
-Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64_t ttl_ms) {
-    const LeaseId id(++meta_.leases_granted);
-    put_lease(id, {owner, ttl_ms, meta_.lease_clock_ms + ttl_ms, 0});
+Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64_t ttl_ms, LeaseId chosen) {
+    const bool has_chosen_id = chosen.value != 0;
+    if (!has_chosen_id) {
+        // The counter passes each chosen ID only once, so the search costs at most one step per lease ever granted.
+        meta_.leases_granted = leases_.first_free(LeaseId(meta_.leases_granted + 1)).value;
+    }
+    const LeaseId id = has_chosen_id ? chosen : LeaseId(meta_.leases_granted);
+    put_lease(id, {owner, ttl_ms, meta_.lease_clock_ms + ttl_ms, 0, has_chosen_id});
     return id;
 }
 
@@ -214,10 +219,11 @@ void StateWriter::flush_history() {
     group_first_.reset();
 }
 
-void StateWriter::forget_before(Revision revision, consensus::Hlc at) {
-    if (revision > meta_.compacted) {
+void StateWriter::forget_before(Revision revision, consensus::Hlc at, bool keeps_changes) {
+    if (revision > meta_.discarded()) {
         meta_.compacted = revision;
         meta_.compacted_at = at;
+        meta_.keeps_compacted_changes = keeps_changes;
     }
 }
 
@@ -248,7 +254,7 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
     flush_history();
     // The policy moves the limit by whole records, so that it costs nothing to find the time that belongs to it.
     const Revision wanted = meta_.before(revisions_max);
-    const bool nothing_is_old = meta_.history_first.revision > std::max(wanted, meta_.compacted);
+    const bool nothing_is_old = meta_.history_first.revision > std::max(wanted, meta_.discarded());
     if (nothing_is_old && meta_.history_bytes <= limits::history_bytes_max) {
         return {};
     }
@@ -258,13 +264,13 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
         if (!at.apart) {
             meta_.history_first = at.first;
             const bool too_many_bytes = meta_.history_bytes - dropped.bytes > limits::history_bytes_max;
-            const bool may_go = too_many_bytes || at.first.revision <= std::max(wanted, meta_.compacted);
+            const bool may_go = too_many_bytes || at.first.revision <= std::max(wanted, meta_.discarded());
             if (!may_go || dropped.records.size() >= dropped_per_block_max) {
                 return false;
             }
             const auto changes = TRY(decode_history(content));
             const KeyVersion& last = changes.back().now;
-            if (!too_many_bytes && last.id.revision > std::max(wanted, meta_.compacted)) {
+            if (!too_many_bytes && last.id.revision > std::max(wanted, meta_.discarded())) {
                 return false;
             }
             forget_before(last.id.revision, last.timestamp);

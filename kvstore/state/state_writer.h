@@ -34,7 +34,8 @@ class StateWriter {
 
     // ---- Methods that read and modify leases
     [[nodiscard]] Result<std::optional<LeaseRecord>> lease(LeaseId id);
-    [[nodiscard]] Result<LeaseId> grant(const consensus::ClientId& owner, std::uint64_t ttl_ms);
+    // Creates a lease with the ID `chosen`, which must be free, or with the next free sequential ID if `chosen` is 0.
+    [[nodiscard]] Result<LeaseId> grant(const consensus::ClientId& owner, std::uint64_t ttl_ms, LeaseId chosen = {});
     void put_lease(LeaseId id, const LeaseRecord& lease);
     // Attaches a key or lock to a lease. The caller must have checked that the lease exists and is below its item
     // limit.
@@ -71,7 +72,9 @@ class StateWriter {
     }
     // Writes buffered changes to the `history` table, so that reads at older revisions can see them.
     void flush_history();
-    void forget_before(Revision revision, consensus::Hlc at);
+    // Compacts the history at `revision`, whose timestamp is `at`, unless it is already compacted further. See
+    // Compact::keep_changes.
+    void forget_before(Revision revision, consensus::Hlc at, bool keeps_changes = false);
     // Compacts the key history at the end of a block, so that it exceeds neither limits::history_bytes_max bytes nor
     // `revisions_max` revisions. Each call deletes only a bounded number of compacted records; later blocks delete the
     // rest.

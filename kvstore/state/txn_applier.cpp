@@ -157,24 +157,33 @@ Result<TxnPart> OperationApplier::apply_part(const Caller& caller, const TxnOper
     return TxnPart(writer_.meter().was_interrupted() ? RangeResult{{}, true} : std::move(read));
 }
 
-Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan) {
+Result<bool> OperationApplier::decide(const Txn& txn, std::vector<bool>& decisions) {
     const auto succeeded = TRY(succeeds(txn));
     if (!succeeded) {
+        return false;
+    }
+    decisions.push_back(*succeeded);
+    for (const TxnOperation& operation : *succeeded ? txn.then : txn.otherwise) {
+        if (const auto* inner = std::get_if<Txn>(&operation)) {
+            const bool decided = TRY(decide(*inner, decisions));
+            if (!decided) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, TxnPlan& plan) {
+    std::vector<bool> decisions;
+    const bool decided = TRY(decide(txn, decisions));
+    if (!decided) {
         plan.status = Status::too_large;
         return {};
     }
-    plan.succeeded = *succeeded;
-    for (const TxnOperation& operation : *succeeded ? txn.then : txn.otherwise) {
-        if (const auto* inner = std::get_if<Txn>(&operation)) {
-            const auto held = TRY(succeeds(*inner));
-            if (!held) {
-                plan.status = Status::too_large;
-                return {};
-            }
-            plan.path.inner.push_back(*held);
-        }
-    }
-    plan.steps = *steps_of(txn, *succeeded, plan.path.inner);
+    plan.succeeded = decisions.front();
+    plan.path.inner.assign(decisions.begin() + 1, decisions.end());
+    plan.steps = *steps_of(txn, plan.succeeded, plan.path.inner);
     const std::uint64_t before = writer_.meter().used();
     std::uint64_t keys = 0;
     plan.status = TRY(check_branch(caller, plan.steps, keys, plan.replaced_bytes));
@@ -211,10 +220,18 @@ Result<Applied> OperationApplier::run_plan(Caller& caller, const Txn& txn, TxnPl
 
 // The writes are paid for before the first of them, so that the work budget never leaves a transaction half done.
 Result<Applied> OperationApplier::txn(Caller& caller, const Txn& txn) {
+    WorkMeter& meter = writer_.meter();
+    // The overlap check visits each operation once for every transaction that encloses it.
+    if (const TxnShape shape = shape_of(txn); shape.depth > 1) {
+        const std::uint64_t units = shape.nodes * shape.depth / price::entries_per_unit;
+        if (!meter.can_afford(units)) {
+            return out_of_work();
+        }
+        meter.add(units);
+    }
     if (!is_consistent(txn)) {
         return Applied{Status::invalid, {}, false};
     }
-    WorkMeter& meter = writer_.meter();
     TxnPlan plan;
     const bool planned = TRY(meter.try_read([&] { return make_plan(caller, txn, plan); }));
     if (!planned) {

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/tables/trailing_flag.h"
 
 namespace loyal::kvstore {
 
@@ -69,13 +70,14 @@ Bytes encode_meta(const StateMeta& meta) {
     for (const auto& [height, digest] : meta.digests) {
         out.number(height.value).digest(digest);
     }
-    if (meta.restored != RestoredFrom{} || meta.snapshot != consensus::Hlc()) {
+    if (meta.restored != RestoredFrom{} || meta.snapshot != consensus::Hlc() || meta.keeps_compacted_changes) {
         out.number(meta.restored.last.value)
             .number(meta.restored.first.value)
             .number(meta.restored.at.packed)
             .number(meta.restored.tokens)
             .number(meta.snapshot.packed);
     }
+    write_trailing_flag(out, meta.keeps_compacted_changes);
     return out.take();
 }
 
@@ -112,6 +114,7 @@ Result<StateMeta> decode_meta(ByteView content) {
         meta.restored.tokens = in.number<std::uint64_t>();
         meta.snapshot = consensus::Hlc(in.number<std::uint64_t>());
     }
+    meta.keeps_compacted_changes = read_trailing_flag(in);
     if (!in.finish() || meta.digests.back().first != meta.height) {
         return fail(Errc::corrupted, "the state's meta record is malformed");
     }

@@ -93,17 +93,27 @@ struct StateMeta {
     // The replicated clock that leases expire by. It is the sum of the time differences between consecutive blocks,
     // each capped at limits::lease_step_ms_max.
     std::uint64_t lease_clock_ms = 0;
-    std::uint64_t leases_granted = 0;
+    std::uint64_t leases_granted = 0;  // The last lease ID that the cluster assigned.
     // The execution digests of the most recent heights, in ascending order and ending at `height`.
     std::vector<std::pair<consensus::Height, crypto::Digest>> digests;
     RestoredFrom restored;    // All zeros unless the cluster was restored from a backup.
     consensus::Hlc snapshot;  // Timestamp of the last block that requested a snapshot, or zero if none has.
+    // True if the changes made at revision `compacted` are still in the history (Compact::keep_changes).
+    bool keeps_compacted_changes = false;
 
+    // Returns the newest revision whose changes may have been deleted from the history.
+    [[nodiscard]] Revision discarded() const { return compacted.minus(keeps_compacted_changes ? 1 : 0); }
     [[nodiscard]] bool is_foreign(Revision wanted) const { return wanted > restored.last && wanted < restored.first; }
     // Returns true if the state can be read at revision `wanted` and all later changes are still in the history.
     [[nodiscard]] bool knows(Revision wanted) const { return wanted >= compacted && !is_foreign(wanted); }
+    // Returns true if all changes after revision `told` are still in the history.
     [[nodiscard]] bool knows_after(Revision told) const {
-        return knows(told) || (told.next() == restored.first && compacted <= restored.first);
+        return (told >= discarded() && !is_foreign(told)) ||
+               (told.next() == restored.first && discarded() <= restored.first);
+    }
+    // If knows_after(told) is false, returns the oldest revision that a watch can continue after instead.
+    [[nodiscard]] Revision oldest_after(Revision told) const {
+        return is_foreign(told) ? std::max(restored.first, discarded()) : discarded();
     }
     // For a revision that cannot be read, returns the oldest readable revision that a client can use instead.
     [[nodiscard]] Revision oldest(Revision wanted) const {

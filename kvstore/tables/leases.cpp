@@ -5,6 +5,7 @@
 #include "base/big_endian.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/tables/trailing_flag.h"
 
 namespace loyal::kvstore {
 
@@ -33,8 +34,10 @@ Result<LeaseId> parse_lease_key(ByteView key) {
 }
 
 Bytes encode_lease(const LeaseRecord& lease) {
-    crypto::CanonicalWriter out(40);
-    return out.raw(lease.owner.bytes).number(lease.ttl_ms).number(lease.expires_ms).number(lease.items).take();
+    crypto::CanonicalWriter out(41);
+    out.raw(lease.owner.bytes).number(lease.ttl_ms).number(lease.expires_ms).number(lease.items);
+    write_trailing_flag(out, lease.has_chosen_id);
+    return out.take();
 }
 
 Result<LeaseRecord> decode_lease(ByteView content) {
@@ -44,6 +47,7 @@ Result<LeaseRecord> decode_lease(ByteView content) {
     lease.ttl_ms = in.number<std::uint64_t>();
     lease.expires_ms = in.number<std::uint64_t>();
     lease.items = in.number<std::uint64_t>();
+    lease.has_chosen_id = read_trailing_flag(in);
     if (!in.finish()) {
         return malformed_lease("lease record");
     }
@@ -93,6 +97,13 @@ void LeaseDirectory::remove(LeaseId id) {
 
 std::optional<std::pair<std::uint64_t, LeaseId>> LeaseDirectory::next() const {
     return by_end_.empty() ? std::nullopt : std::optional(*by_end_.begin());
+}
+
+LeaseId LeaseDirectory::first_free(LeaseId id) const {
+    for (auto taken = leases_.find(id); taken != leases_.end() && taken->first == id; ++taken) {
+        id = id.next();
+    }
+    return id;
 }
 
 std::size_t LeaseDirectory::count_of(const consensus::ClientId& owner) const {

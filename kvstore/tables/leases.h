@@ -6,7 +6,7 @@
 // Leases expire after a block's envelopes are executed, so a keep-alive in that block still counts.
 //
 // Two tables hold the leases, both covered by the state's Merkle root:
-//   leases        id u64 big-endian  ->  owner 16 | ttl u64 | expires u64 | items u64
+//   leases        id u64 big-endian  ->  owner 16 | ttl u64 | expires u64 | items u64 | [1 if the owner chose the ID]
 //   lease_items   id u64 big-endian | kind u8 | key or name  ->  empty       kind 1: a key, 2: a lock
 // LeaseDirectory is built from `leases` when the state is opened. The types here are plain values, owned by the
 // executor, and are not synchronized.
@@ -30,6 +30,7 @@ struct LeaseRecord {
     std::uint64_t ttl_ms = 0;
     std::uint64_t expires_ms = 0;  // by the cluster's clock
     std::uint64_t items = 0;       // keys and locks that are attached to it
+    bool has_chosen_id = false;    // True if the owner chose the lease's ID (LeaseGrant::id).
 };
 [[nodiscard]] Bytes lease_key(LeaseId id);
 [[nodiscard]] Result<LeaseId> parse_lease_key(ByteView key);
@@ -50,9 +51,12 @@ class LeaseDirectory {
  public:
     void put(LeaseId id, const consensus::ClientId& owner, std::uint64_t expires_ms);
     void remove(LeaseId id);
-    // The one that ends first; at the same time the one that was granted first.
+    // The one that ends first; at the same time the one with the lowest ID.
     [[nodiscard]] std::optional<std::pair<std::uint64_t, LeaseId>> next() const;
     [[nodiscard]] std::size_t count_of(const consensus::ClientId& owner) const;
+    [[nodiscard]] bool contains(LeaseId id) const { return leases_.contains(id); }
+    // Returns the lowest ID from `id` on that no lease has.
+    [[nodiscard]] LeaseId first_free(LeaseId id) const;
     [[nodiscard]] std::size_t size() const { return leases_.size(); }
 
  private:

@@ -265,7 +265,7 @@ StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now
 }
 
 ScrubPace::Step StateKeeper::scrub() {
-    // One record at a time, because a record can be up to 1 MiB.
+    // One record at a time, because a record can be over 1 MiB.
     const auto scrubbed = recovery_.maintained()->scrub(1);
     if (!scrubbed) {
         if (scrubbed.error().code == Errc::corrupted) {

@@ -315,9 +315,12 @@ bool ReferenceModel::remove(const Bytes& key) {
     return true;
 }
 
-LeaseId ReferenceModel::grant(const consensus::ClientId& client, std::uint64_t ttl) {
-    const LeaseId id(++granted_);
-    leases_[id] = {client, ttl, clock_ + ttl, now_};
+LeaseId ReferenceModel::grant(const consensus::ClientId& client, std::uint64_t ttl, LeaseId chosen) {
+    LeaseId id = chosen;
+    while (id.value == 0 || leases_.contains(id)) {
+        id = LeaseId(++granted_);
+    }
+    leases_[id] = {client, ttl, clock_ + ttl, now_, chosen.value != 0};
     return id;
 }
 
@@ -354,10 +357,13 @@ Status ReferenceModel::fence(const std::optional<Fence>& fence) const {
     return fence->token > newest ? Status::no_lock : fence->token < newest ? Status::fenced : Status::ok;
 }
 
-Status ReferenceModel::lease_status(LeaseId id, const consensus::ClientId& client) const {
+Status ReferenceModel::lease_status(LeaseId id, const consensus::ClientId& client, bool revokes) const {
     const auto lease = leases_.find(id);
-    const bool may_use = lease != leases_.end() && (lease->second.owner == client || operators_.contains(client));
-    return may_use ? Status::ok : Status::no_lease;
+    if (lease == leases_.end()) {
+        return Status::no_lease;
+    }
+    const bool as_operator = operators_.contains(client) && (revokes || !lease->second.has_chosen_id);
+    return lease->second.owner == client || as_operator ? Status::ok : Status::no_lease;
 }
 
 // ---- Operations
@@ -430,6 +436,18 @@ Status ReferenceModel::refusal(const TxnOperation& operation, const consensus::C
     return refusal(std::get<Range>(operation));
 }
 
+void ReferenceModel::flatten(const std::vector<TxnOperation>& branch, std::vector<bool>& inner,
+                             std::vector<TxnOperation>& steps) const {
+    for (const TxnOperation& each : branch) {
+        if (const auto* nested = std::get_if<Txn>(&each)) {
+            inner.push_back(succeeds(*nested));
+            flatten(inner.back() ? nested->then : nested->otherwise, inner, steps);
+        } else {
+            steps.push_back(each);
+        }
+    }
+}
+
 ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus::ClientId& client) {
     if (has_collision(txn)) {
         return {Status::invalid, {}};
@@ -438,15 +456,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Txn& txn, const consensus
     result.succeeded = succeeds(txn);
     std::vector<bool> inner;
     std::vector<TxnOperation> branch;
-    for (const TxnOperation& each : result.succeeded ? txn.then : txn.otherwise) {
-        if (const auto* nested = std::get_if<Txn>(&each)) {
-            inner.push_back(succeeds(*nested));
-            const auto& taken = inner.back() ? nested->then : nested->otherwise;
-            branch.insert(branch.end(), taken.begin(), taken.end());
-        } else {
-            branch.push_back(each);
-        }
-    }
+    flatten(result.succeeded ? txn.then : txn.otherwise, inner, branch);
     for (const TxnOperation& each : branch) {
         if (const Status status = refusal(each, client); status != Status::ok) {
             return {status, status == Status::compacted ? encode_count(compacted_.value) : Bytes{}};
@@ -496,10 +506,12 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Compact& compact) {
     if (compact.revision > revision()) {
         return {Status::future_revision, {}};
     }
-    if (compact.revision <= compacted_) {
+    const Revision discarded = compact.revision.minus(compact.keep_changes ? 1 : 0);
+    if (compact.revision <= compacted_ && discarded <= discarded_) {
         return {Status::compacted, encode_count(compacted_.value)};
     }
     compacted_ = compact.revision;
+    discarded_ = discarded;
     return {};
 }
 
@@ -524,7 +536,9 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
         return apply_one(*acquire, client);
     }
     if (const auto* lease = std::get_if<LeaseGrant>(&operation)) {
-        return {Status::ok, encode_count(grant(client, lease->ttl_ms).value)};
+        return leases_.contains(lease->id)
+                   ? Answer{Status::exists, {}}
+                   : Answer{Status::ok, encode_count(grant(client, lease->ttl_ms, lease->id).value)};
     }
     if (const auto* compact = std::get_if<Compact>(&operation)) {
         return apply_one(*compact);
@@ -544,7 +558,7 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
     const auto* keep = std::get_if<LeaseKeepAlive>(&operation);
     const auto* release = std::get_if<LockRelease>(&operation);
     const LeaseId id = revoke != nullptr ? revoke->lease : keep != nullptr ? keep->lease : release->lease;
-    if (lease_status(id, client) != Status::ok) {
+    if (lease_status(id, client, revoke != nullptr) != Status::ok) {
         return {Status::no_lease, {}};
     }
     if (revoke != nullptr) {

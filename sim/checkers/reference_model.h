@@ -45,6 +45,8 @@ class ReferenceModel {
     [[nodiscard]] kvstore::RangeResult read(kvstore::Range range, kvstore::Revision revision) const;
 
     [[nodiscard]] kvstore::Revision revision() const { return kvstore::Revision(times_.size() - 1); }
+    // Returns the oldest revision that a watch can continue after.
+    [[nodiscard]] kvstore::Revision discarded() const { return discarded_; }
     [[nodiscard]] std::size_t leases() const { return leases_.size(); }
     // A lease that expired at the end of the most recent block.
     struct Expired {
@@ -60,6 +62,7 @@ class ReferenceModel {
         std::uint64_t ttl = 0;
         std::uint64_t ends = 0;
         consensus::Hlc kept;
+        bool has_chosen_id = false;
     };
 
     [[nodiscard]] const kvstore::Item* at(const Bytes& key, kvstore::Revision revision) const;
@@ -73,8 +76,11 @@ class ReferenceModel {
     [[nodiscard]] Answer answer(const kvstore::LockQuery& query) const;
     [[nodiscard]] Answer answer(const kvstore::LeaseQuery& query) const;
     [[nodiscard]] kvstore::Status fence(const std::optional<kvstore::Fence>& fence) const;
-    [[nodiscard]] kvstore::Status lease_status(kvstore::LeaseId id, const consensus::ClientId& client) const;
+    [[nodiscard]] kvstore::Status lease_status(kvstore::LeaseId id, const consensus::ClientId& client,
+                                               bool revokes = false) const;
     [[nodiscard]] bool succeeds(const kvstore::Txn& txn) const;
+    void flatten(const std::vector<kvstore::TxnOperation>& branch, std::vector<bool>& inner,
+                 std::vector<kvstore::TxnOperation>& steps) const;
     [[nodiscard]] kvstore::Status refusal(const kvstore::Put& put, const consensus::ClientId& client) const;
     [[nodiscard]] kvstore::Status refusal(const kvstore::TxnOperation& operation,
                                           const consensus::ClientId& client) const;
@@ -82,7 +88,7 @@ class ReferenceModel {
     void add(kvstore::Item item);
     void set(const Bytes& key, const Bytes& value, kvstore::LeaseId lease);
     bool remove(const Bytes& key);
-    kvstore::LeaseId grant(const consensus::ClientId& client, std::uint64_t ttl);
+    kvstore::LeaseId grant(const consensus::ClientId& client, std::uint64_t ttl, kvstore::LeaseId chosen = {});
     std::uint64_t end(kvstore::LeaseId id);
     kvstore::Status leave(const Bytes& name, kvstore::LeaseId id);
 
@@ -103,6 +109,7 @@ class ReferenceModel {
     std::uint64_t lease_margin_ms_ = 0;
     std::vector<Expired> expired_;
     kvstore::Revision compacted_;
+    kvstore::Revision discarded_;
     std::uint64_t granted_ = 0;
     std::optional<consensus::Hlc> snapshot_;  // Timestamp of the last accepted snapshot request.
     std::map<kvstore::LeaseId, Lease> leases_;

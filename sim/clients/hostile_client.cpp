@@ -128,7 +128,8 @@ Bytes HostileClient::draw_operations(Episode& episode, std::size_t count) {
         if (large_values_left_ > 0 && random.one_in(16)) {
             --large_values_left_;
             const Bytes value(limits::value_bytes_max, 0x61);
-            operations.emplace_back(kvstore::CompareAndSet{large_key, value, value});
+            operations.emplace_back(
+                kvstore::CompareAndSet{large_key, value, Bytes(limits::early_value_bytes_max / 2, 0x62)});
             operations.back() = random.one_in(2) ? kvstore::Put{large_key, value} : operations.back();
         } else if (random.one_in(2)) {
             operations.emplace_back(source.largest_txn());

@@ -6,6 +6,10 @@
 
 namespace loyal::sim {
 
+namespace {
+constexpr std::size_t drawn_depth_max = 3;  // Levels of nested transactions that are drawn at random.
+}  // namespace
+
 SimSigner guest_key(std::size_t number) {
     constexpr std::uint64_t guest_key_base = 3'100;
     return SimSigner(guest_key_base + number);
@@ -121,8 +125,8 @@ kvstore::Compare OperationSource::compare() {
     return compare;
 }
 
-kvstore::TxnOperation OperationSource::step(bool may_nest) {
-    const std::uint64_t kind = random_.below(may_nest ? 7 : 5);
+kvstore::TxnOperation OperationSource::step(std::size_t depth) {
+    const std::uint64_t kind = random_.below(depth == 0 ? 7 : depth < drawn_depth_max ? 6 : 5);
     if (kind < 2) {
         kvstore::Put made = put();
         made.want_previous = random_.one_in(3);
@@ -133,21 +137,34 @@ kvstore::TxnOperation OperationSource::step(bool may_nest) {
         made.want_previous = random_.one_in(3);
         return made;
     }
-    return kind < 5 ? kvstore::TxnOperation(range()) : kvstore::TxnOperation(txn(false));
+    return kind < 5 ? kvstore::TxnOperation(range()) : kvstore::TxnOperation(txn(depth + 1));
 }
 
-kvstore::Txn OperationSource::txn(bool is_outer) {
+kvstore::Txn OperationSource::txn(std::size_t depth) {
+    const bool is_outer = depth == 0;
     kvstore::Txn txn;
     for (std::uint64_t left = random_.below(3); left > 0; --left) {
         txn.compares.push_back(compare());
     }
     for (auto* branch : {&txn.then, &txn.otherwise}) {
         for (std::uint64_t left = random_.below(is_outer ? 4 : 3); left > 0; --left) {
-            branch->push_back(step(is_outer));
+            branch->push_back(step(depth));
         }
     }
     txn.want_path = is_outer && random_.one_in(3);
     return txn;
+}
+
+// At the limits, wraps a transaction in others until it is as deep as allowed.
+kvstore::Txn OperationSource::outermost_txn() {
+    if (!extreme()) {
+        return txn(0);
+    }
+    kvstore::Txn deepest = txn(drawn_depth_max);
+    for (std::size_t depth = 0; depth < limits::txn_depth_max; ++depth) {
+        deepest = {{}, {range(), std::move(deepest)}, {}};
+    }
+    return deepest;
 }
 
 kvstore::Txn OperationSource::largest_txn() {
@@ -165,19 +182,19 @@ kvstore::Operation OperationSource::write() {
     switch (random_.below(16)) {
         case 0: return erase();
         case 1: return compare_and_set();
-        case 2: return kvstore::LeaseGrant{ttl_ms()};
+        case 2: return kvstore::LeaseGrant{ttl_ms(), random_.one_in(3) ? lease() : kvstore::LeaseId()};
         case 3:
             return random_.one_in(2) ? kvstore::Operation(kvstore::LeaseRevoke{lease()})
                                      : kvstore::Operation(kvstore::LeaseKeepAlive{lease()});
         case 4:
             return random_.one_in(3) ? kvstore::Operation(kvstore::LockRelease{key(), lease()})
                                      : kvstore::Operation(kvstore::LockAcquire{key(), lease(), value()});
-        case 5: return kvstore::Compact{revision()};
+        case 5: return kvstore::Compact{revision(), random_.one_in(2)};
         case 6:
         case 7:
         case 8:
         case 9:
-        case 10: return txn(true);
+        case 10: return outermost_txn();
         default: return put();
     }
 }

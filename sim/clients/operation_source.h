@@ -55,8 +55,9 @@ class OperationSource {
     [[nodiscard]] kvstore::CompareAndSet compare_and_set();
     [[nodiscard]] kvstore::Range range();
     [[nodiscard]] kvstore::Compare compare();
-    [[nodiscard]] kvstore::TxnOperation step(bool may_nest);
-    [[nodiscard]] kvstore::Txn txn(bool is_outer);
+    [[nodiscard]] kvstore::TxnOperation step(std::size_t depth);
+    [[nodiscard]] kvstore::Txn txn(std::size_t depth);  // `depth` is the number of enclosing transactions.
+    [[nodiscard]] kvstore::Txn outermost_txn();
 
     Random& random_;
     std::string prefix_;

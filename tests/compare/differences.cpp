@@ -106,9 +106,10 @@ std::optional<Operation> in_common(Operation operation) {
         query->after_key.clear();
     } else if (auto* grant = std::get_if<kvstore::LeaseGrant>(&operation)) {
         grant->ttl_ms = long_enough(grant->ttl_ms);
+    } else if (auto* compact = std::get_if<kvstore::Compact>(&operation)) {
+        compact->keep_changes = true;
     } else if (!std::holds_alternative<kvstore::LeaseRevoke>(operation) &&
-               !std::holds_alternative<kvstore::LeaseKeepAlive>(operation) &&
-               !std::holds_alternative<kvstore::Compact>(operation)) {
+               !std::holds_alternative<kvstore::LeaseKeepAlive>(operation)) {
         return std::nullopt;
     }
     return operation;

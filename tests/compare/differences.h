@@ -9,7 +9,7 @@
 //                    and the end "\0" there. An end that is the byte 0 is before every key here, as any other end
 //                    would be
 //   count            beside items it is theirs here, and of the whole range there: a page costs what it shows
-//   lease ids        counted here, because the state decides; etcd takes the same number from the client
+//   lease ids        counted here unless the client chooses one; etcd takes the same number from the client
 //   delete           of an absent key is `not found` here, and "deleted 0" there; no revision in either
 //   revoke           tells how many keys went; etcd does not
 //   cas              is a transaction of one comparison there

@@ -25,13 +25,15 @@ json shortened(json value) {
     return value;
 }
 
+// Returns true if the store assigns a lease ID for the operation.
 bool grants(const Operation& operation) {
     const auto* put = std::get_if<Put>(&operation);
-    return std::holds_alternative<LeaseGrant>(operation) || (put != nullptr && put->ttl_ms != 0);
+    const auto* grant = std::get_if<LeaseGrant>(&operation);
+    return (grant != nullptr && grant->id.value == 0) || (put != nullptr && put->ttl_ms != 0);
 }
 
 json must_answer(const json& answer) {
-    if (answer.contains("error")) {
+    if (answer.contains("code")) {
         throw std::runtime_error("etcd cannot be emptied: " + answer.dump());
     }
     return answer;
@@ -74,6 +76,9 @@ json Pair::told_by_etcd(const Operation& operation) {
 }
 
 void Pair::apply(const Operation& operation) {
+    while (grants(operation) && store_.ask(LeaseQuery{next_lease_}).status == Status::ok) {
+        next_lease_ = next_lease_.next();  // A client chose this ID.
+    }
     compare(operation, store_.one(operation));
     ++operations_;
     if (grants(operation)) {

@@ -254,6 +254,7 @@ std::string refusal_of(const std::string& error) {
         {"etcdserver: mvcc: required revision is a future revision", Status::future_revision},
         {"etcdserver: key not found", Status::not_found},
         {"etcdserver: requested lease not found", Status::no_lease},
+        {"etcdserver: lease already exists", Status::exists},
         {"etcdserver: duplicate key given in txn request", Status::invalid}};
     for (const auto& [text, status] : known) {
         if (error == text) {
@@ -360,7 +361,7 @@ std::vector<EtcdRequest> to_etcd(const Operation& operation, LeaseId next_lease,
         return {{"kv/txn", body_of(*txn, empty)}};
     }
     if (const auto* grant = std::get_if<LeaseGrant>(&operation)) {
-        return {grant_of(next_lease, grant->ttl_ms)};
+        return {grant_of(grant->id.value != 0 ? grant->id : next_lease, grant->ttl_ms)};
     }
     if (const auto* revoke = std::get_if<LeaseRevoke>(&operation)) {
         return {{"lease/revoke", {{"ID", number(revoke->lease.value)}}}};
@@ -384,8 +385,8 @@ json said_by_etcd(const Operation& operation, const json& answer, Revision empty
     if (std::holds_alternative<LeaseKeepAlive>(operation) && answer.contains("result")) {
         return kept_alive_said_by_etcd(answer.at("result"), empty);  // it is a stream of them there
     }
-    if (answer.contains("error")) {
-        return {{"refused", refusal_of(answer.at("error").get<std::string>())}};
+    if (answer.contains("code")) {
+        return {{"refused", refusal_of(answer.at("message").get<std::string>())}};
     }
     json said;
     if (const auto* range = std::get_if<Range>(&operation)) {

@@ -98,7 +98,7 @@ void largest_blocks(const Settings& settings, Report& report) {
     fleet.start_all();
     const std::string settled = fleet.settle();
     const std::uint64_t count = 400;
-    const Bytes value(limits::value_bytes_max);
+    const Bytes value(limits::early_value_bytes_max);
     Pump pump(fleet.open_client("default", 60'000), 3, count, [&](std::uint64_t i) {
         return kvstore::CompareAndSet{bulk_key(i % 4), i < 4 ? std::optional<Bytes>() : value, value};
     });

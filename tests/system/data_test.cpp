@@ -80,7 +80,7 @@ TEST(Data, keys_and_values_are_bytes) {
     EXPECT_EQ(json::parse(cluster.loyal({"get", "piped", "-w", "json"}).out)["value"]["base64"], "YQBiCv8=");
     EXPECT_EQ(cluster.loyal({"put", "empty", ""}).exit, 0);
     EXPECT_EQ(cluster.get("empty"), "");
-    const std::string largest(1U << 20U, 'x');
+    const std::string largest(3U << 19U, 'x');
     EXPECT_EQ(cluster.loyal({"put", "largest", "-"}, largest).exit, 0);
     EXPECT_EQ(cluster.get("largest"), largest);
     EXPECT_EQ(cluster.loyal({"put", "too-large", "-"}, largest + "x").exit, 2);

@@ -259,10 +259,10 @@ TEST_F(ArgumentsTest, cas_wants_as_many_values_as_are_not_stood_for) {
 TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent) {
     const std::string path = cluster();
     const fs::path big = folder_ / "big";
-    std::ofstream(big) << std::string((1U << 20U) + 1, 'x');
+    std::ofstream(big) << std::string((3U << 19U) + 1, 'x');
     const Ran value = loyal({"--cluster", path, "put", "k", "@" + big.string()});
     EXPECT_EQ(value.exit, 2);
-    EXPECT_THAT(value.error, HasSubstr("1 MiB"));
+    EXPECT_THAT(value.error, HasSubstr("1.5 MiB"));
     const Ran key = loyal({"--cluster", path, "get", std::string(481, 'k')});
     EXPECT_EQ(key.exit, 2);
     EXPECT_THAT(key.error, HasSubstr("480"));

@@ -143,7 +143,8 @@ TEST_F(SessionWrite, an_envelope_holds_at_most_256_operations_and_its_byte_targe
 TEST_F(SessionWrite, the_largest_value_passes_and_a_larger_one_is_refused_here) {
     cluster.connect_all();
     const std::string largest(limits::value_bytes_max, 'x');
-    kvstore::CompareAndSet cas{Bytes(limits::key_bytes_max, 'k'), bytes_of(largest), bytes_of(largest)};
+    kvstore::CompareAndSet cas{Bytes(limits::key_bytes_max, 'k'), bytes_of(largest),
+                               Bytes(2 * limits::early_value_bytes_max - largest.size())};
     cluster.write(cas);
     const auto sent = cluster.take_envelopes();
     ASSERT_EQ(sent.size(), 1U);
@@ -153,8 +154,20 @@ TEST_F(SessionWrite, the_largest_value_passes_and_a_larger_one_is_refused_here) 
     cluster.advance(10);
     ASSERT_TRUE(cluster.writes[refused] && cluster.writes[nameless]);
     EXPECT_EQ(cluster.writes[refused]->certainty, Certainty::not_applied);
-    EXPECT_NE(cluster.writes[refused]->why.find("1048577"), std::string::npos) << cluster.writes[refused]->why;
+    EXPECT_NE(cluster.writes[refused]->why.find("1572865"), std::string::npos) << cluster.writes[refused]->why;
     EXPECT_EQ(cluster.writes[nameless]->certainty, Certainty::not_applied);
+}
+
+TEST_F(SessionWrite, an_operation_that_an_older_cluster_rejects_shares_no_envelope) {
+    cluster.write(put("before"));
+    cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(7)});
+    cluster.write(put("after"));
+    cluster.connect_all();
+    const auto sent = cluster.take_envelopes();
+    ASSERT_FALSE(sent.empty());
+    for (const auto& [replica, envelope] : sent) {
+        EXPECT_EQ(envelope.count, 1U);
+    }
 }
 
 TEST_F(SessionWrite, nothing_leaves_before_w_replicas_have_told_the_time) {
@@ -203,7 +216,7 @@ TEST_F(SessionWrite, after_t_retry_it_goes_to_all_and_then_less_and_less_often) 
 
 TEST_F(SessionWrite, a_long_one_has_the_time_that_it_takes) {
     cluster.connect_all();
-    cluster.write(put("k", std::string(limits::value_bytes_max, 'v')));
+    cluster.write(put("k", std::string(limits::early_value_bytes_max, 'v')));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
     cluster.advance(340);
     EXPECT_TRUE(cluster.take_envelopes().empty()) << "100 ms, and 1 MiB at 4 MiB a second";

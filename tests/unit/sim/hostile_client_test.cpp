@@ -26,7 +26,8 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
         }
     }
     EXPECT_EQ(kinds.size(), std::variant_size_v<kvstore::Operation> - 2) << "all but the two for membership changes";
-    EXPECT_EQ(rules, (std::set<std::uint8_t>{0, 1, consensus::execution_rules_etcd}));
+    EXPECT_EQ(rules,
+              (std::set<std::uint8_t>{0, 1, consensus::execution_rules_etcd, consensus::execution_rules_etcd_limits}));
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 

@@ -5,6 +5,7 @@
 #include <rapidcheck/gtest.h>
 
 #include "base/limits.h"
+#include "kvstore/operation/branches.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
@@ -133,7 +134,8 @@ TEST(Operations, keys_and_values_have_their_limits) {
     const std::string key(limits::key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_TRUE(decode_operations(encode_operations({put(key, value)}), 1));
-    EXPECT_TRUE(decode_operations(encode_operations({cas(key, value, value)}), 1));
+    const std::string half(limits::early_value_bytes_max, 'v');
+    EXPECT_TRUE(decode_operations(encode_operations({cas(key, half, half)}), 1));
     EXPECT_FALSE(decode_operations(encode_operations({put("k", value + "v")}), 1));
 
     Bytes long_key = encode_operations({put(key, "")});
@@ -168,7 +170,7 @@ TEST(Operations, a_query_decodes_alone_and_nothing_else_as_a_query) {
     EXPECT_FALSE(decode_query(encode_operations({put("k", "v")})));
 }
 
-TEST(Operations, transactions_nest_once_and_have_their_limits) {
+TEST(Operations, transactions_nest_and_have_their_limits) {
     Txn txn;
     txn.then.resize(limits::txn_parts_max, put("k", "v"));
     EXPECT_TRUE(decode_operations(encode_operations({txn}), 1));
@@ -181,7 +183,21 @@ TEST(Operations, transactions_nest_once_and_have_their_limits) {
     Txn outer = around(txn);
     EXPECT_TRUE(decode_operations(encode_operations({outer}), 1));
     outer.then.emplace_back(get("k"));
-    for (const Txn& wrong : {outer, around(around({}))}) {
+    Txn deepest;
+    for (std::size_t depth = 0; depth < limits::txn_depth_max; ++depth) {
+        deepest = around(deepest);
+    }
+    const auto repeated = [](const Txn& inner, std::size_t count) { return std::vector<TxnOperation>(count, inner); };
+    const auto doubled = [](const Txn& inner) { return Txn{{}, {inner}, {inner}}; };
+    Txn bushy;
+    while (shape_of(doubled(bushy)).nodes <= limits::txn_nodes_max) {
+        bushy = doubled(bushy);
+    }
+    for (const Txn& right : {deepest, bushy, Txn{{}, repeated(around({}), 64), {}}}) {
+        EXPECT_TRUE(decode_operations(encode_operations({right}), 1));
+        EXPECT_TRUE(check_operation(right));
+    }
+    for (const Txn& wrong : {outer, around(deepest), doubled(bushy), Txn{{}, repeated(around({}), 65), {}}}) {
         EXPECT_FALSE(decode_operations(encode_operations({wrong}), 1));
         EXPECT_FALSE(check_operation(wrong));
     }

@@ -103,7 +103,7 @@ consensus::Envelope BlockGenerator::envelope(const StateMachine& state) {
     if (dice_.one_in(40) && encode_operation(operations.back()).size() <= repeated_bytes_max) {
         operations.resize(limits::envelope_ops_max, Operation(operations.back()));
     }
-    while (encode_operations(operations).size() > 2 * limits::value_bytes_max) {
+    while (encode_operations(operations).size() > 2 * limits::early_value_bytes_max) {
         operations.pop_back();
     }
     return wrap(sender(state, administers), std::move(operations));
@@ -162,7 +162,9 @@ Operation BlockGenerator::data_operation(const StateMachine& state) {
 Operation BlockGenerator::at_limits(Operation operation) {
     if (auto* put = std::get_if<Put>(&operation)) {
         switch (dice_.below(8)) {
-            case 0: put->value.assign(limits::value_bytes_max, 'l'); return operation;
+            case 0:
+                put->value.assign(dice_.one_in(2) ? limits::value_bytes_max : limits::early_value_bytes_max, 'l');
+                return operation;
             case 1: put->key.resize(limits::key_bytes_max, 0xFF); return operation;
             default: return Txn{{}, full_branch(*put, dice_.below(4)), {}};
         }
@@ -173,11 +175,16 @@ Operation BlockGenerator::at_limits(Operation operation) {
     if (const auto* erase = std::get_if<Delete>(&operation)) {
         return Txn{{}, full_branch(*erase, 0), {}};
     }
-    if (auto* txn = std::get_if<Txn>(&operation)) {
+    if (auto* txn = std::get_if<Txn>(&operation); txn != nullptr && dice_.one_in(2)) {
+        txn->want_path = false;
+        while (shape_of(*txn).depth < limits::txn_depth_max) {
+            *txn = Txn{{}, {get("a"), std::move(*txn)}, {}};
+        }
+    } else if (txn != nullptr) {
         if (!txn->compares.empty() && txn->compares.back().value.size() < 100) {
             txn->compares.resize(limits::txn_parts_max, Compare(txn->compares.back()));
         }
-        while (parts_of(*txn) < limits::txn_parts_max - 1 && txn->then.size() < limits::txn_parts_max - 1) {
+        while (shape_of(*txn).parts < limits::txn_parts_max - 1 && txn->then.size() < limits::txn_parts_max - 1) {
             txn->then.emplace_back(Range{.begin = {}, .end = Bytes(), .limit = 2, .reverse = dice_.one_in(2)});
         }
     }

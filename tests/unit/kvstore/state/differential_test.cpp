@@ -129,7 +129,8 @@ class StateUnderTest {
 
 // What the seeds have exercised together.
 struct Coverage {
-    std::set<std::size_t> succeeded;  // indexes of Operation
+    std::set<std::size_t> succeeded;          // indexes of Operation
+    std::set<std::size_t> succeeded_since_6;  // those among them in a form that needs feature version 6
     std::set<Status> statuses;
     std::set<std::uint8_t> rules;
     std::map<std::string, std::uint64_t> events;
@@ -180,7 +181,11 @@ class DifferentialRun {
             const auto operations = decode_operations(envelope.operations, envelope.count);
             for (const ExecutedOperationRef& each : executed.results->operations) {
                 if (each.outcome.status == Status::ok && each.operations.data() == envelope.operations.data()) {
-                    coverage_.succeeded.insert(operations->at(each.index).operation.index());
+                    const Operation& operation = operations->at(each.index).operation;
+                    coverage_.succeeded.insert(operation.index());
+                    if (execution_rules_of(operation) == consensus::execution_rules_etcd_limits) {
+                        coverage_.succeeded_since_6.insert(operation.index());
+                    }
                 }
             }
         }
@@ -294,6 +299,9 @@ TEST(DifferentialExecution, a_disturbed_state_machine_equals_a_steady_one) {
         return;
     }
     EXPECT_EQ(coverage.succeeded.size(), std::variant_size_v<Operation>) << "BlockGenerator lacks an operation";
+    for (const Operation& added : std::vector<Operation>{Put{}, Txn{}, LeaseGrant{}, Compact{}}) {
+        EXPECT_TRUE(coverage.succeeded_since_6.contains(added.index())) << added.index();
+    }
     EXPECT_EQ(coverage.rules.size(), consensus::execution_rules_newest + 1U);
     for (std::uint8_t number = 0; is_status(number); ++number) {
         EXPECT_TRUE(coverage.statuses.contains(Status(number))) << "no outcome was: " << to_string(Status(number));

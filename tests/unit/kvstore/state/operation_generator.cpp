@@ -13,11 +13,11 @@ Operation OperationGenerator::operation() const {
         case 4: return range();
         case 5:
         case 6: return txn();
-        case 7: return LeaseGrant{pick<std::uint64_t>({1'000, 3'000, 60'000})};
+        case 7: return LeaseGrant{pick<std::uint64_t>({1'000, 3'000, 60'000}), one_of(3) == 2 ? lease() : LeaseId()};
         case 8: return maybe() ? Operation(LeaseRevoke{lease()}) : Operation(LeaseKeepAlive{lease()});
         case 9: return LockAcquire{name(), lease(), maybe() ? bytes_of("me") : Bytes{}};
         case 10: return LockRelease{name(), lease()};
-        case 11: return one_of(4) == 0 ? Operation(Compact{revision()}) : Operation(put());
+        case 11: return one_of(4) == 0 ? Operation(Compact{revision(), maybe()}) : Operation(put());
         default: return put();
     }
 }
@@ -132,30 +132,30 @@ Compare OperationGenerator::compare() const {
     }
     return compare;
 }
-std::vector<TxnOperation> OperationGenerator::branch(bool of_inner) const {
+std::vector<TxnOperation> OperationGenerator::branch(unsigned depth) const {
     std::vector<TxnOperation> branch;
     const auto with_previous = [](auto write) {
         write.want_previous = maybe();
         return write;
     };
-    for (std::uint64_t left = up_to(of_inner ? 2 : 4); left > 0; --left) {
-        switch (one_of(of_inner ? 4 : 5)) {
+    for (std::uint64_t left = up_to(depth > 0 ? 2 : 4); left > 0; --left) {
+        switch (one_of(depth < 4 ? 5 : 4)) {
             case 0: branch.emplace_back(with_previous(erase())); break;
             case 1: branch.emplace_back(range()); break;
-            case 4: branch.emplace_back(txn(true)); break;
+            case 4: branch.emplace_back(txn(depth + 1)); break;
             default: branch.emplace_back(with_previous(put())); break;
         }
     }
     return branch;
 }
-Txn OperationGenerator::txn(bool is_inner) const {
+Txn OperationGenerator::txn(unsigned depth) const {
     Txn txn;
-    txn.want_path = !is_inner && maybe();
+    txn.want_path = depth == 0 && maybe();
     for (std::uint64_t left = one_of(3); left > 0; --left) {
         txn.compares.push_back(compare());
     }
-    txn.then = branch(is_inner);
-    txn.otherwise = branch(is_inner);
+    txn.then = branch(depth);
+    txn.otherwise = branch(depth);
     return txn;
 }
 

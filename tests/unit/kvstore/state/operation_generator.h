@@ -49,8 +49,8 @@ class OperationGenerator {
     [[nodiscard]] CompareAndSet compare_and_set() const;
     [[nodiscard]] Range range() const;
     [[nodiscard]] Compare compare() const;
-    [[nodiscard]] std::vector<TxnOperation> branch(bool of_inner) const;
-    [[nodiscard]] Txn txn(bool is_inner = false) const;
+    [[nodiscard]] std::vector<TxnOperation> branch(unsigned depth) const;
+    [[nodiscard]] Txn txn(unsigned depth = 0) const;
 
     std::function<Revision()> revision_of_store_;
 };

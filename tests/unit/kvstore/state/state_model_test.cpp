@@ -67,13 +67,16 @@ void check_same_state(Machine& a, Machine& b) {
 }
 
 // What a watcher of everything would have been told, from the history alone, is what the blocks changed.
-void check_history(const Machine& machine, const std::vector<Executed>& executed) {
+void check_history(const Machine& machine, const std::vector<Executed>& executed, Revision compacted) {
     std::vector<Change> all;
     for (const Executed& each : executed) {
         all.insert(all.end(), each.result.changes->begin(), each.result.changes->end());
     }
-    const Revision compacted = (*const_cast<Machine&>(machine)).compacted();
     ChangeQuery query;
+    if (compacted.value > 0) {
+        query.after = {compacted.minus(1), std::numeric_limits<std::uint32_t>::max()};
+        RC_ASSERT(must((*const_cast<Machine&>(machine)).changes(query)).compacted == std::optional(compacted));
+    }
     query.after = {compacted, std::numeric_limits<std::uint32_t>::max()};
     query.end = Bytes();
     query.changes_max = 7;
@@ -171,7 +174,7 @@ RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_cra
         const QueryAnswer answer = machine.ask(query);
         RC_ASSERT((ReferenceModel::Answer{answer.status, answer.result}) == model.query(query));
     }
-    check_history(machine, history);
+    check_history(machine, history, model.discarded());
     if (is_frozen && !is_written) {
         must(machine->write_frozen(Durability::lazy));
     }
