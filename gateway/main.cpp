@@ -24,8 +24,19 @@ struct Arguments {
     std::string url_file;
     std::string timeout = "60s";
     std::string progress = "10m";
+    std::string etcd_version = "3.5.24";
     std::string log_level = "info";
 };
+
+// Returns an empty string for a valid version. Clients such as Patroni parse each part as an integer.
+std::string version_problem(const std::string& version) {
+    const auto is_digit = [](char each) { return each >= '0' && each <= '9'; };
+    const auto dots = std::count(version.begin(), version.end(), '.');
+    const bool is_valid =
+        dots == 2 && std::count_if(version.begin(), version.end(), is_digit) + dots == std::ssize(version) &&
+        is_digit(version.front()) && is_digit(version.back()) && version.find("..") == std::string::npos;
+    return is_valid ? "" : "the version must be three numbers, such as 3.5.24";
+}
 
 void define(CLI::App& app, Arguments& arguments) {
     app.option_defaults()->always_capture_default();
@@ -56,6 +67,10 @@ void define(CLI::App& app, Arguments& arguments) {
         "How long to wait for the cluster if a request has no deadline, for example 500ms or 30s (maximum 1d)");
     app.add_option("--progress-interval", arguments.progress,
                    "Interval between progress notifications on an idle watch that sets progress_notify (maximum 1d)");
+    app.add_option("--etcd-version", arguments.etcd_version,
+                   "etcd version to report, as MAJOR.MINOR.PATCH. Clients enable features by it; the gateway's "
+                   "behavior does not change")
+        ->check(version_problem);
     app.add_option("--log-level", arguments.log_level, "Log level. At debug, the gateway logs why each call fails")
         ->check(CLI::IsMember({"trace", "debug", "info", "warn", "error"}));
     app.set_version_flag("--version", std::string("loyal-gateway ") + LOYAL_VERSION);
@@ -88,6 +103,7 @@ void serve(const Arguments& arguments) {
     Server* running = nullptr;
     Backend backend(*client, cluster, [&running](Backend::Task task) { running->post(std::move(task)); });
     backend.progress_ms = duration_ms("--progress-interval", arguments.progress);
+    backend.etcd_version = arguments.etcd_version;
     EtcdRoutes routes(backend);
     Server server(routes);
     running = &server;

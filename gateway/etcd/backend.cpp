@@ -87,6 +87,7 @@ Ending Backend::ending_of(const client::Failure& failure) {
         case kvstore::Status::compacted: return errors::compacted.value();
         case kvstore::Status::future_revision: return errors::future_revision.value();
         case kvstore::Status::no_lease: return errors::no_lease.value();
+        case kvstore::Status::exists: return errors::lease_exists.value();
         case kvstore::Status::exhausted: return {Code::resource_exhausted, "limit reached: " + failure.why};
         default: return (client_.session_status().disks_full ? errors::no_space : errors::no_leader).value();
     }

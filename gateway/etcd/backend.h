@@ -4,6 +4,7 @@
 
 #include <map>
 #include <mutex>
+#include <set>
 
 #include "client/recipes/answer.h"
 #include "gateway/etcd/translation.h"
@@ -16,7 +17,6 @@ using CallPtr = std::shared_ptr<Call>;
 // always the leader. The replicas' view number is not used as the term, because a Byzantine replica could report a huge
 // one. Clients such as Patroni would then treat every honest response as stale.
 inline constexpr std::uint64_t only_term = 1;
-inline constexpr std::string_view etcd_version = "3.4.23", etcd_cluster_version = "3.4.0";
 
 class Backend {
  public:
@@ -45,6 +45,10 @@ class Backend {
     // Submits a write to the cluster and then completes the etcd call. Use it for methods whose response contains
     // nothing but the response header.
     void write(const CallPtr& call, kvstore::Operation operation);
+    // Fails while a client's NOSPACE alarm is active. Call it before an operation that needs disk space.
+    [[nodiscard]] Reply<void> check_alarms() const {
+        return manual_alarms.empty() ? Reply<void>() : Reply<void>(errors::no_space);
+    }
     // Reads the store's current revision. This works even if the gateway's key has no read permission.
     void read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take);
 
@@ -78,8 +82,12 @@ class Backend {
     [[nodiscard]] std::uint64_t member_id() const { return member_id_; }
     [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
 
+    std::string etcd_version;  // The version that the gateway reports, as MAJOR.MINOR.PATCH.
+    // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
+    std::set<std::uint64_t> manual_alarms;
     std::size_t watches = 0;
-    std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
+    std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
+    std::uint64_t progress_ms = 0;        // Interval between progress notifications for watches that request them.
 
  private:
     void fill_header(etcd::ResponseHeader& header, kvstore::Revision revision);

@@ -43,7 +43,7 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
         backend.read_revision({probe_timeout_ms},
                               [&backend, call, bytes = median_db_bytes(replicas)](const auto& read) {
                                   auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
-                                  response.set_version(std::string(etcd_version));
+                                  response.set_version(backend.etcd_version);
                                   response.set_dbsize(bytes);
                                   response.set_dbsizeinuse(bytes);
                                   response.set_raftterm(only_term);
@@ -61,17 +61,36 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
     return {};
 }
 
-// An alarm clears itself when disk space is available again, so a deactivation request does nothing.
+// The alarm that the replicas raise clears itself when disk space is available again, and cannot be deactivated. An
+// alarm that a client activates applies only to this gateway.
 Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::AlarmRequest& request) {
-    if (request.action() == etcd::AlarmRequest::ACTIVATE) {
-        return refuse(
-            Code::unimplemented,
-            "alarms cannot be activated manually, because replicas raise them automatically; see `loyal status`");
+    constexpr std::size_t manual_alarms_max = 64;
+    const bool is_about_space = request.alarm() == etcd::AlarmMember::NOSPACE;
+    std::set<std::uint64_t> members;
+    if (request.action() == etcd::AlarmRequest::ACTIVATE && request.alarm() != etcd::AlarmMember::NONE) {
+        if (!is_about_space) {
+            return refuse(Code::unimplemented,
+                          "only the alarm NOSPACE can be activated; replicas detect and repair corruption themselves");
+        }
+        if (backend.manual_alarms.size() >= manual_alarms_max) {
+            return errors::too_many_requests;
+        }
+        backend.manual_alarms.insert(request.memberid());
+        members.insert(request.memberid());
+    } else if (request.action() == etcd::AlarmRequest::DEACTIVATE) {
+        if (is_about_space && backend.manual_alarms.erase(request.memberid()) != 0) {
+            members.insert(request.memberid());
+        }
+    } else if (request.action() == etcd::AlarmRequest::GET && request.alarm() != etcd::AlarmMember::CORRUPT) {
+        members = backend.manual_alarms;
+        if (backend.client().session_status().disks_full) {
+            members.insert(backend.member_id());
+        }
     }
     auto response = backend.response_at<etcd::AlarmResponse>(backend.newest());
-    if (request.action() == etcd::AlarmRequest::GET && backend.client().session_status().disks_full) {
+    for (const std::uint64_t member : members) {
         etcd::AlarmMember& alarm = *response.add_alarms();
-        alarm.set_memberid(backend.member_id());
+        alarm.set_memberid(member);
         alarm.set_alarm(etcd::AlarmMember::NOSPACE);
     }
     backend.finish(*call, response);

@@ -26,12 +26,18 @@ inline const tl::unexpected<Ending> no_space =
 inline const tl::unexpected<Ending> too_many_requests =
     refuse(Code::resource_exhausted, "etcdserver: too many requests");
 inline const tl::unexpected<Ending> no_lease = refuse(Code::not_found, "etcdserver: requested lease not found");
+inline const tl::unexpected<Ending> lease_exists =
+    refuse(Code::failed_precondition, "etcdserver: lease already exists");
 inline const tl::unexpected<Ending> ttl_too_large = refuse(Code::out_of_range, "etcdserver: too large lease TTL");
 inline const tl::unexpected<Ending> denied = refuse(Code::permission_denied, "etcdserver: permission denied");
 inline const tl::unexpected<Ending> no_authentication =
     refuse(Code::failed_precondition, "etcdserver: authentication is not enabled");
 inline const tl::unexpected<Ending> no_leader = refuse(Code::unavailable, "etcdserver: no leader");
 inline const tl::unexpected<Ending> timed_out = refuse(Code::unavailable, "etcdserver: request timed out");
+inline const tl::unexpected<Ending> session_expired = refuse(Code::unknown, "mutex: session is expired");
+inline const tl::unexpected<Ending> not_elected = refuse(Code::unknown, "election: not leader");
+inline const tl::unexpected<Ending> none_elected = refuse(Code::unknown, "election: no leader");
+inline const tl::unexpected<Ending> no_leader_key = refuse(Code::unknown, "\"leader\" field must be provided");
 
 }  // namespace errors
 

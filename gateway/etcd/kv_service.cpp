@@ -104,6 +104,7 @@ Reply<void> serve_range(Backend& backend, const CallPtr& call, const etcd::Range
 
 Reply<void> serve_put(Backend& backend, const CallPtr& call, const etcd::PutRequest& request) {
     kvstore::Put put = TRY(translate(request));
+    TRY(backend.check_alarms());
     if (!put.want_previous) {
         backend.write(call, std::move(put));
         return {};
@@ -128,6 +129,9 @@ Reply<void> serve_delete_range(Backend& backend, const CallPtr& call, const etcd
 
 Reply<void> serve_txn(Backend& backend, const CallPtr& call, const etcd::TxnRequest& request) {
     kvstore::Txn txn = TRY(translate(request));
+    if (!backend.check_alarms() && !kvstore::takes_no_room(txn)) {
+        return errors::no_space;
+    }
     auto done = [&backend, call, txn](const TxnAnswer& answer) {
         if (backend.goes_on(*call, answer)) {
             auto response = backend.response_at<etcd::TxnResponse>(answer->revision);
@@ -146,9 +150,24 @@ Reply<void> serve_compact(Backend& backend, const CallPtr& call, const etcd::Com
     }
     if (request.revision() <= 1) {  // Nothing precedes revision 1, so just check that it is not compacted.
         backend.write(call, kvstore::Range{.begin = {0}, .count_only = true, .at = consensus::Hlc()});
-    } else {
-        backend.write(call, kvstore::Compact{inner(request.revision())});
+        return {};
     }
+    // A watch can start at the compaction revision if its changes are kept. They are not kept when disk space matters
+    // more, or while the cluster feature version does not support it.
+    const kvstore::Compact all{inner(request.revision())};
+    if (backend.client().session_status().disks_full) {
+        backend.write(call, all);
+        return {};
+    }
+    auto done = [&backend, call, all](const client::WriteResult& written) {
+        if (written.malformed) {
+            backend.write(call, all);
+        } else if (backend.goes_on(*call, client::answer_to(written))) {
+            backend.finish(*call, backend.response_at<etcd::HeaderResponse>(written.outcome.revision));
+        }
+    };
+    backend.client().write(kvstore::Compact{all.revision, true}, backend.back<client::WriteResult>(std::move(done)),
+                           Backend::options_of(*call));
     return {};
 }
 

@@ -14,14 +14,17 @@ constexpr std::int64_t seconds_of(std::uint64_t ms) {
     return static_cast<std::int64_t>(ms / 1'000);
 }
 
-// To the store, ID 0 means "no lease" or "all leases", so it is mapped to an ID that is never granted.
-kvstore::LeaseId lease_of(const etcd::LeaseRequest& request) {
-    return kvstore::LeaseId(request.id() == 0 ? UINT64_MAX : static_cast<std::uint64_t>(request.id()));
+kvstore::LeaseId lease_of(const auto& request) {
+    return kvstore::LeaseId(static_cast<std::uint64_t>(request.id()));
 }
 
-client::Answer<std::uint64_t> count_in(const client::WriteResult& written) {
-    TRY(client::answer_to(written));
-    return kvstore::decode_count(written.outcome.result).map_error(client::undecodable);
+// No lease has the ID 0, and the store does not accept it. Passes the current revision to `done` instead.
+void without_lease(Backend& backend, const CallPtr& call, std::function<void(kvstore::Revision)> done) {
+    backend.read_revision(Backend::options_of(*call), [&backend, call, done = std::move(done)](const auto& revision) {
+        if (backend.goes_on(*call, revision)) {
+            done(*revision);
+        }
+    });
 }
 
 // Reads all pages of one lease's keys, or of the list of leases. The report is empty if the lease does not exist.
@@ -71,6 +74,10 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
         }
         const auto& request = static_cast<const etcd::LeaseRequest&>(message);
         ++open_;
+        if (request.id() == 0) {
+            return without_lease(backend_, call_,
+                                 [self = shared_from_this()](kvstore::Revision now) { self->respond(0, 0, now); });
+        }
         auto done = [self = shared_from_this(), id = request.id()](const client::WriteResult& written) {
             self->answer(id, written);
         };
@@ -83,12 +90,15 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
     void answer(std::int64_t id, const client::WriteResult& written) {
         const auto left_ms = count_in(written);
         if (written.outcome.status == kvstore::Status::no_lease || backend_.goes_on(*call_, left_ms)) {
-            auto response = backend_.response_at<etcd::LeaseResponse>(written.outcome.revision);
-            response.set_id(id);
-            response.set_ttl(seconds_of(left_ms.value_or(0)));
-            call_->send(response);
-            close_one();
+            respond(id, left_ms.value_or(0), written.outcome.revision);
         }
+    }
+    void respond(std::int64_t id, std::uint64_t left_ms, kvstore::Revision revision) {
+        auto response = backend_.response_at<etcd::LeaseResponse>(revision);
+        response.set_id(id);
+        response.set_ttl(seconds_of(left_ms));
+        call_->send(response);
+        close_one();
     }
     void close_one() {
         if (--open_ == 0) {
@@ -103,13 +113,16 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
 
 }  // namespace
 
+client::Answer<std::uint64_t> count_in(const client::WriteResult& written) {
+    TRY(client::answer_to(written));
+    return kvstore::decode_count(written.outcome.result).map_error(client::undecodable);
+}
+
 Reply<void> serve_grant(Backend& backend, const CallPtr& call, const etcd::LeaseGrantRequest& request) {
     if (request.ttl() > etcd_ttl_seconds_max) {
         return errors::ttl_too_large;
     }
-    if (request.id() != 0) {
-        return refuse(Code::unimplemented, "LoyalKV assigns lease IDs itself; set ID to 0");
-    }
+    TRY(backend.check_alarms());
     const std::int64_t ttl =
         std::clamp(request.ttl(), seconds_of(limits::lease_ttl_ms_min), seconds_of(limits::lease_ttl_ms_max));
     auto done = [&backend, call, ttl](const client::WriteResult& written) {
@@ -120,12 +133,15 @@ Reply<void> serve_grant(Backend& backend, const CallPtr& call, const etcd::Lease
             backend.finish(*call, response);
         }
     };
-    backend.client().write(kvstore::LeaseGrant{static_cast<std::uint64_t>(ttl) * 1'000},
+    backend.client().write(kvstore::LeaseGrant{static_cast<std::uint64_t>(ttl) * 1'000, lease_of(request)},
                            backend.back<client::WriteResult>(done), Backend::options_of(*call));
     return {};
 }
 
 Reply<void> serve_revoke(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request) {
+    if (request.id() == 0) {
+        return errors::no_lease;
+    }
     backend.write(call, kvstore::LeaseRevoke{lease_of(request)});
     return {};
 }
@@ -134,14 +150,20 @@ Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd
     const auto done = [&backend, call, request](const kvstore::LeaseReport& report, kvstore::Revision revision) {
         auto response = backend.response_at<etcd::LeaseResponse>(revision);
         response.set_id(request.id());
-        response.set_ttl(report.leases.empty() ? -1 : seconds_of(report.leases.back().left_ms));
+        // Some time has passed since the block whose clock this is, so a lease never has its whole TTL left.
+        const auto left = [](std::uint64_t ms) { return seconds_of(std::max<std::uint64_t>(ms, 1) - 1); };
+        response.set_ttl(report.leases.empty() ? -1 : left(report.leases.back().left_ms));
         response.set_grantedttl(report.leases.empty() ? 0 : seconds_of(report.leases.back().ttl_ms));
         for (std::size_t i = 0; request.keys() && i < report.keys.size(); ++i) {
             response.add_keys(string_of(report.keys[i]));
         }
         backend.finish(*call, response);
     };
-    LeasePages{backend, call, {lease_of(request), {}, request.keys() ? 0U : 1U}, done}.read();
+    if (request.id() == 0) {
+        without_lease(backend, call, [done](kvstore::Revision now) { done({}, now); });
+    } else {
+        LeasePages{backend, call, {lease_of(request), {}, request.keys() ? 0U : 1U}, done}.read();
+    }
     return {};
 }
 

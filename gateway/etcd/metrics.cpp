@@ -33,6 +33,18 @@ prometheus::MetricFamily counters(const char* name, const char* help, const char
     return family;
 }
 
+prometheus::MetricFamily requests_by_api_version(const CallCounts& calls) {
+    prometheus::MetricFamily family{"etcd_server_client_requests_total",
+                                    "Calls received, by the client's API version and the type of call.",
+                                    prometheus::MetricType::Counter,
+                                    {}};
+    for (const auto& [which, count] : calls.by_api_version) {
+        family.metric.emplace_back().label = {{"client_api_version", which.first}, {"type", which.second}};
+        family.metric.back().counter.value = static_cast<double>(count);
+    }
+    return family;
+}
+
 std::uint64_t resident_bytes() {
     std::uint64_t all = 0;
     std::uint64_t resident = 0;
@@ -42,17 +54,18 @@ std::uint64_t resident_bytes() {
 
 }  // namespace
 
-std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls,
-                         const TransportReport& transport) {
+std::string metrics_page(Backend& backend, const CallCounts& calls, const TransportReport& transport) {
     std::map<std::string, std::uint64_t> failures;
     for (const auto& [code, count] : backend.failures()) {
         failures[std::to_string(static_cast<int>(code))] = count;
     }
     const client::SessionStatus session = backend.client().session_status();
     std::vector families{
-        counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls),
+        counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls.by_method),
+        requests_by_api_version(calls),
         counters("loyal_gateway_failures_total", "Calls that failed, by gRPC status code.", "code", failures),
         gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.watches),
+        gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.watches),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
               session.in_flight + session.waiting),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),

@@ -5,7 +5,12 @@
 
 namespace loyal::gateway {
 
-[[nodiscard]] std::string metrics_page(Backend& backend, const std::map<std::string, std::uint64_t>& calls,
-                                       const TransportReport& transport);
+struct CallCounts {
+    std::map<std::string, std::uint64_t> by_method;
+    // The keys are the client's API version and the type of call, "unary" or "stream".
+    std::map<std::pair<std::string, std::string>, std::uint64_t> by_api_version;
+};
+
+[[nodiscard]] std::string metrics_page(Backend& backend, const CallCounts& calls, const TransportReport& transport);
 
 }  // namespace loyal::gateway

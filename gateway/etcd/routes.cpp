@@ -28,12 +28,21 @@ Method unary(Backend& backend, Reply<void> (*serve)(Backend&, const CallPtr&, co
             [&backend, serve](CallPtr call) { return std::make_shared<Once>(backend, serve, std::move(call)); }};
 }
 
-Method stream(Backend& backend, const Message& request, std::shared_ptr<Handler> (*serve)(Backend&, CallPtr)) {
-    return {&request, true, [&backend, serve](const CallPtr& call) {
+using Begin = std::shared_ptr<Handler> (*)(Backend&, CallPtr);
+
+// A method with one request and one response, whose handler may wait for a long time and needs ticks.
+Method blocking(Backend& backend, const Message& request, Begin serve) {
+    return {&request, false, [&backend, serve](const CallPtr& call) {
                 auto handler = serve(backend, call);
                 backend.add_stream(call, handler);
                 return handler;
             }};
+}
+
+Method stream(Backend& backend, const Message& request, Begin serve) {
+    Method method = blocking(backend, request, serve);
+    method.streams = true;
+    return method;
 }
 
 // Unsupported etcd methods, by path prefix, with the advice that their error message gives.
@@ -45,12 +54,9 @@ constexpr Elsewhere elsewhere[] = {
      "the gateway signs all requests with one client's key; set its permissions with `loyal auth`"},
     {"/etcdserverpb.Cluster/", "cluster/", "use `loyal members` to show and change the replicas"},
     {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use `loyal backup`"},
-    {"/etcdserverpb.Maintenance/Hash", "maintenance/hash",
-     "replicas compare their states automatically; see `loyal status`"},
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer",
      "the primary rotates automatically; see `loyal status`"},
-    {"/v3lockpb.", "lock/", "use your client's own locks, or `loyal lock`"},
-    {"/v3electionpb.", "election/", "use your client's own elections, or `loyal elect`"},
+    {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "use --etcd-version to report another version"},
 };
 
 }  // namespace
@@ -69,17 +75,30 @@ EtcdRoutes::EtcdRoutes(Backend& backend) : backend_(backend) {
     add("etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"},
         unary(backend, serve_time_to_live));
     add("etcdserverpb.Lease/LeaseLeases", {"lease/leases", "kv/lease/leases"}, unary(backend, serve_leases));
+    add("v3lockpb.Lock/Lock", {"lock/lock"}, blocking(backend, etcd::LockRequest::default_instance(), serve_lock));
+    add("v3lockpb.Lock/Unlock", {"lock/unlock"}, unary(backend, serve_unlock));
+    add("v3electionpb.Election/Campaign", {"election/campaign"},
+        blocking(backend, etcd::CampaignRequest::default_instance(), serve_campaign));
+    add("v3electionpb.Election/Proclaim", {"election/proclaim"}, unary(backend, serve_proclaim));
+    add("v3electionpb.Election/Resign", {"election/resign"}, unary(backend, serve_resign));
+    add("v3electionpb.Election/Leader", {"election/leader"}, unary(backend, serve_leader));
+    add("v3electionpb.Election/Observe", {"election/observe"},
+        stream(backend, etcd::LeaderRequest::default_instance(), serve_observe));
     add("etcdserverpb.Cluster/MemberList", {"cluster/member/list"}, unary(backend, serve_members));
     add("etcdserverpb.Maintenance/Status", {"maintenance/status"}, unary(backend, serve_status));
     add("etcdserverpb.Maintenance/Alarm", {"maintenance/alarm"}, unary(backend, serve_alarm));
+    add("etcdserverpb.Maintenance/Hash", {"maintenance/hash"}, unary(backend, serve_hash));
+    add("etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, unary(backend, serve_hash));
     add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(backend, serve_defragment));
     add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, unary(backend, serve_authenticate));
     add("grpc.health.v1.Health/Check", {}, unary(backend, serve_health));
 }
 
 void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*> posts, Method method) {
-    method.begin = [this, &count = calls_[name.substr(name.find('/') + 1)], begin = method.begin](CallPtr call) {
+    method.begin = [this, &count = calls_.by_method[name.substr(name.find('/') + 1)], begin = method.begin,
+                    streams = method.streams](CallPtr call) {
         ++count;
+        count_by_api_version(*call, streams);
         if (call->needs_leader && !backend_.has_quorum()) {
             backend_.fail(*call, errors::no_leader.value());
         }
@@ -89,6 +108,13 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
     for (const char* post : posts) {
         methods_[post] = method;
     }
+}
+
+// The client chooses the label's value, so only versions of the form 3.N get a counter of their own.
+void EtcdRoutes::count_by_api_version(const Call& call, bool streams) {
+    const std::string& version = call.api_version;
+    const bool is_known = version.size() == 3 && version.starts_with("3.") && version[2] >= '0' && version[2] <= '9';
+    ++calls_.by_api_version[{is_known ? version : "unknown", streams ? "stream" : "unary"}];
 }
 
 Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
@@ -103,22 +129,33 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
     });
     return refuse(Code::unimplemented,
                   fmt::format("LoyalKV's gateway does not support {}: {}", path.substr(0, 100),
-                              known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.4"));
+                              known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.5"));
 }
 
 void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> done) {
     if (path == "/version") {
-        done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}"}})", etcd_version, etcd_cluster_version)});
+        const std::string& version = backend_.etcd_version;
+        done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
+                               version.substr(0, version.rfind('.')))});
     } else if (path == "/health") {
         backend_.read_revision({probe_timeout_ms}, [this, done](const auto& read) {
-            const bool is_well = read && !backend_.client().session_status().disks_full;
-            done({is_well ? 200U : 503U, fmt::format(R"({{"health":"{}"}})", is_well)});
+            const bool is_full = backend_.client().session_status().disks_full || !backend_.manual_alarms.empty();
+            const std::string_view reason = !read ? "RAFT NO LEADER" : is_full ? "ALARM NOSPACE" : "";
+            done({reason.empty() ? 200U : 503U,
+                  fmt::format(R"({{"health":"{}","reason":"{}"}})", reason.empty(), reason)});
+        });
+    } else if (path == "/livez") {
+        done({200, "ok\n", "text/plain"});
+    } else if (path == "/readyz") {
+        backend_.read_revision({probe_timeout_ms}, [done](const auto& read) {
+            done({read ? 200U : 503U, read ? "ok\n" : "no quorum of replicas responds\n", "text/plain"});
         });
     } else if (path == "/metrics") {
         done({200, metrics_page(backend_, calls_, transport_report()), "text/plain; version=0.0.4"});
     } else {
         done({method(path) ? 405U : 404U,
-              "Use GET for /version, /health and /metrics, and POST for the etcd API under /v3/\n", "text/plain"});
+              "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",
+              "text/plain"});
     }
 }
 

@@ -1,7 +1,7 @@
-// EtcdRoutes maps gRPC and JSON request paths to the gateway's etcd methods, and serves /version, /health and /metrics.
+// EtcdRoutes maps gRPC and JSON request paths to the gateway's etcd methods, and serves the pages for GET requests.
 #pragma once
 
-#include "gateway/etcd/backend.h"
+#include "gateway/etcd/metrics.h"
 
 namespace loyal::gateway {
 
@@ -16,10 +16,11 @@ class EtcdRoutes final : public Routes {
     // Registers an etcd method for both gRPC and JSON clients. `name` is its gRPC name, and `posts` lists the URL
     // paths, relative to /v3/, at which it accepts JSON POST requests.
     void add(const std::string& name, std::initializer_list<const char*> posts, Method method);
+    void count_by_api_version(const Call& call, bool streams);
 
     Backend& backend_;
     std::map<std::string, Method, std::less<>> methods_;
-    std::map<std::string, std::uint64_t> calls_;  // Number of calls, by method name.
+    CallCounts calls_;
 };
 
 }  // namespace loyal::gateway

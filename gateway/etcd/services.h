@@ -19,6 +19,17 @@ namespace loyal::gateway {
 [[nodiscard]] Reply<void> serve_revoke(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request);
 [[nodiscard]] Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd::LeaseRequest& request);
 [[nodiscard]] Reply<void> serve_leases(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
+// Returns the number that a write returned, such as a lease ID.
+[[nodiscard]] client::Answer<std::uint64_t> count_in(const client::WriteResult& written);
+
+// ---- Handlers of etcd's lock and election methods (lock_service.cpp, election_service.cpp)
+[[nodiscard]] std::shared_ptr<Handler> serve_lock(Backend& backend, CallPtr call);
+[[nodiscard]] Reply<void> serve_unlock(Backend& backend, const CallPtr& call, const etcd::UnlockRequest& request);
+[[nodiscard]] std::shared_ptr<Handler> serve_campaign(Backend& backend, CallPtr call);
+[[nodiscard]] Reply<void> serve_proclaim(Backend& backend, const CallPtr& call, const etcd::LeaderKeyRequest& request);
+[[nodiscard]] Reply<void> serve_resign(Backend& backend, const CallPtr& call, const etcd::LeaderKeyRequest& request);
+[[nodiscard]] Reply<void> serve_leader(Backend& backend, const CallPtr& call, const etcd::LeaderRequest& request);
+[[nodiscard]] std::shared_ptr<Handler> serve_observe(Backend& backend, CallPtr call);
 
 // ---- Handlers of etcd's membership, maintenance, authentication and health methods (cluster_service.cpp)
 [[nodiscard]] Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
@@ -27,6 +38,9 @@ namespace loyal::gateway {
 [[nodiscard]] Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
 [[nodiscard]] Reply<void> serve_authenticate(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
 [[nodiscard]] Reply<void> serve_health(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
+
+// ---- Handler of etcd's Hash and HashKV methods (hash_service.cpp)
+[[nodiscard]] Reply<void> serve_hash(Backend& backend, const CallPtr& call, const etcd::HashRequest& request);
 
 // ---- Handlers of etcd's streaming methods: lease keep-alive and watch
 [[nodiscard]] std::shared_ptr<Handler> serve_keep_alive(Backend& backend, CallPtr call);

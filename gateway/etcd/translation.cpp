@@ -47,15 +47,20 @@ Reply<kvstore::Compare> compare_of(const etcd::Compare& given) {
                              of_revisions ? inner(number).value : static_cast<std::uint64_t>(number),
                              bytes_of(given.value()),
                              std::move(keys.end)};
-    if (number < 0 || (number == 1 && of_revisions)) {
+    if (compare.value.size() > limits::value_bytes_max) {
+        return errors::too_large;
+    }
+    const bool matches_lease = targets[target] == CompareTarget::lease &&
+                               (compare.relation == Relation::equal || compare.relation == Relation::not_equal);
+    if ((number < 0 && !matches_lease) || (number == 1 && of_revisions)) {  // A chosen lease ID may be negative.
         compare_with_gap(compare, number < 0 ? 0 : 1);
     }
     return compare;
 }
 
-Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, bool is_inner);
+Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, std::size_t depth);
 
-Reply<kvstore::TxnOperation> step_of(const etcd::RequestOp& request, bool of_inner) {
+Reply<kvstore::TxnOperation> step_of(const etcd::RequestOp& request, std::size_t depth) {
     switch (request.request_case()) {
         case etcd::RequestOp::kRequestRange: return translate(request.request_range());
         case etcd::RequestOp::kRequestPut: return translate(request.request_put());
@@ -63,13 +68,14 @@ Reply<kvstore::TxnOperation> step_of(const etcd::RequestOp& request, bool of_inn
         case etcd::RequestOp::kRequestTxn: break;
         default: return errors::no_key;
     }
-    if (of_inner) {
-        return refuse(Code::unimplemented, "LoyalKV supports only one level of nested transactions");
+    if (depth == limits::txn_depth_max) {
+        return refuse(Code::invalid_argument,
+                      fmt::format("transactions can be nested at most {} levels deep", limits::txn_depth_max));
     }
-    return txn_of(request.request_txn(), true);
+    return txn_of(request.request_txn(), depth + 1);
 }
 
-Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, bool is_inner) {
+Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, std::size_t depth) {
     if (std::max({request.compare_size(), request.success_size(), request.failure_size()}) >
         int{limits::txn_parts_max}) {
         return errors::too_many_operations;
@@ -81,7 +87,7 @@ Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, bool is_inner) {
     }
     for (const bool success : {true, false}) {
         for (const etcd::RequestOp& each : success ? request.success() : request.failure()) {
-            kvstore::TxnOperation step = TRY(step_of(each, is_inner));
+            kvstore::TxnOperation step = TRY(step_of(each, depth));
             (success ? txn.then : txn.otherwise).push_back(std::move(step));
         }
     }
@@ -206,8 +212,8 @@ Reply<kvstore::Delete> translate(const etcd::DeleteRangeRequest& request) {
 }
 
 Reply<kvstore::Txn> translate(const etcd::TxnRequest& request) {
-    kvstore::Txn txn = TRY(txn_of(request, false));
-    if (kvstore::parts_of(txn) > limits::txn_parts_max) {
+    kvstore::Txn txn = TRY(txn_of(request, 0));
+    if (!kvstore::shape_of(txn).is_within_limits()) {
         return errors::too_many_operations;
     }
     if (!kvstore::is_consistent(txn)) {
@@ -216,9 +222,13 @@ Reply<kvstore::Txn> translate(const etcd::TxnRequest& request) {
     return txn;
 }
 
+void fill(etcd::KeyValue& kv, const kvstore::Item& item) {
+    fill_version(kv, item.key, item.revision, item);
+}
+
 void fill(etcd::RangeResponse& response, const kvstore::RangeResult& result) {
     for (const kvstore::Item& item : result.items) {
-        fill_version(*response.add_kvs(), item.key, item.revision, item);
+        fill(*response.add_kvs(), item);
     }
     response.set_more(result.more);
     response.set_count(static_cast<std::int64_t>(result.total.value_or(result.count)));
@@ -226,8 +236,7 @@ void fill(etcd::RangeResponse& response, const kvstore::RangeResult& result) {
 
 void fill(etcd::PutResponse& response, const kvstore::PutDone& done) {
     if (done.previous && !done.previous->items.empty()) {
-        const kvstore::Item& item = done.previous->items.front();
-        fill_version(*response.mutable_prev_kv(), item.key, item.revision, item);
+        fill(*response.mutable_prev_kv(), done.previous->items.front());
     }
 }
 
@@ -235,7 +244,7 @@ void fill(etcd::DeleteRangeResponse& response, const kvstore::DeleteDone& done) 
     response.set_deleted(response.deleted() + static_cast<std::int64_t>(done.keys));
     if (done.previous) {
         for (const kvstore::Item& item : done.previous->items) {
-            fill_version(*response.add_prev_kvs(), item.key, item.revision, item);
+            fill(*response.add_prev_kvs(), item);
         }
     }
 }

@@ -25,6 +25,7 @@ namespace loyal::gateway {
 [[nodiscard]] Reply<kvstore::Txn> translate(const etcd::TxnRequest& request);
 
 // The fill() overloads copy a result into an etcd response. They leave the response's header unchanged.
+void fill(etcd::KeyValue& kv, const kvstore::Item& item);
 void fill(etcd::RangeResponse& response, const kvstore::RangeResult& result);
 void fill(etcd::PutResponse& response, const kvstore::PutDone& done);
 // Copies the result of a delete into an etcd response. If it is called several times on one response, the deleted keys

@@ -13,15 +13,24 @@ using kvstore::Revision;
 
 constexpr std::int64_t no_watch = -1;
 constexpr std::size_t response_bytes_target = 1U << 20U;
+// Limits on the events that one watch, and all watches together, collect for a single response while they catch up.
+constexpr std::size_t batch_bytes_max = 16U << 20U, all_batches_bytes_max = 64U << 20U;
 
 struct EtcdWatch {
     etcd::WatchCreateRequest request;
     kvstore::Range keys;
     Revision told;                          // All changes up to this revision have been sent.
-    std::optional<client::WatchId> feed{};  // Absent while paused for a caller that reads slowly.
+    std::optional<client::WatchId> feed{};  // Absent while the caller reads slowly or the replicas do not respond.
     std::uint64_t feed_number = 0;          // Identifies the current feed; earlier ones may still deliver.
     std::chrono::steady_clock::time_point last_word = std::chrono::steady_clock::now();
+    // The store's revision when the watch was created. As in etcd, the events up to it are sent together.
+    Revision created_at{};
+    std::vector<kvstore::Change> batch{};
+    std::size_t batch_bytes = 0;
+    // True if the watch starts at the compaction revision. etcd has no previous values for the events of that revision.
+    bool starts_at_compaction = false;
 
+    [[nodiscard]] bool has_started_by(Revision revision) const { return outer(revision) >= request.start_revision(); }
     [[nodiscard]] bool wants(const kvstore::Change& change) const {
         const int filter =
             change.now.version == 0 ? etcd::WatchCreateRequest::NODELETE : etcd::WatchCreateRequest::NOPUT;
@@ -56,6 +65,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         serve_requests();
     }
     void tick() override {
+        if (const auto repeat = std::exchange(repeat_, nullptr)) {
+            repeat();
+        }
+        if (!is_clogged()) {
+            drained();
+        }
+        read_for_progress();
         const auto quiet_since = std::chrono::steady_clock::now() - std::chrono::milliseconds(backend_.progress_ms);
         for (auto& [id, watch] : watches_) {
             if (watch.request.progress_notify() && watch.last_word <= quiet_since && !is_clogged()) {
@@ -83,21 +99,12 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             } else if (request.has_cancel_request()) {
                 cancel(request.cancel_request().watch_id());
             } else if (request.has_progress_request()) {
-                ask_for_progress();
+                wants_progress_ = true;
+                read_for_progress();
             }
         }
     }
-    // Wraps a callback so that further requests wait until it has run.
-    auto before_the_next(auto take) {
-        reads_ = true;
-        return [self = shared_from_this(), take = std::move(take)](const auto& result) {
-            self->reads_ = false;
-            take(result);
-            self->serve_requests();
-        };
-    }
 
-    // A read of the watched keys checks the permission and yields the current revision.
     void create(const etcd::WatchCreateRequest& request) {
         const std::string first = request.key().empty() ? std::string(1, 0) : request.key();
         kvstore::Range keys = *keys_of(first, request.range_end());
@@ -107,17 +114,48 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         if (request.watch_id() < 0 || (request.watch_id() != 0 && watches_.contains(request.watch_id()))) {
             return turn_down("mvcc: duplicate watch ID provided on the WatchStream");
         }
-        keys.limit = 1;
-        keys.keys_only = true;
-        auto done = before_the_next([this, request, keys](const client::ReadResult& read) {
-            if (read.denied) {
-                turn_down(errors::denied.value().message);
-            } else if (backend_.goes_on(*call_, client::answer_to(read))) {
-                const std::int64_t start = request.start_revision();
-                begin({request, keys, start == 0 ? read.revision : inner(start).minus(1)}, read.revision);
+        if (request.start_revision() < 0) {
+            return turn_down(errors::compacted.value().message);
+        }
+        reads_ = true;
+        read_before_start({request, keys, inner(request.start_revision()).minus(1)});
+    }
+    // Reads one of the watched keys. The response shows whether the gateway may read them, whether the revision before
+    // the watch's start is compacted, and what the current revision is.
+    void read_before_start(const EtcdWatch& watch) {
+        kvstore::Range one = watch.keys;
+        one.limit = 1;
+        one.keys_only = true;
+        if (watch.request.prev_kv() && watch.told.value != 0) {
+            one.revision = watch.told;
+        }
+        client::CallOptions options = Backend::options_of(*call_);
+        options.timeout_ms = probe_timeout_ms;
+        auto done = [weak = weak_from_this(), watch](const client::ReadResult& read) {
+            if (const auto self = weak.lock()) {
+                self->on_first_read(watch, read);
             }
-        });
-        backend_.client().read(keys, backend_.back<client::ReadResult>(std::move(done)), Backend::options_of(*call_));
+        };
+        backend_.client().read(one, backend_.back<client::ReadResult>(std::move(done)), options);
+    }
+    // Without a quorum, the other watches on the stream continue, and this one waits. Only a watch that starts at a
+    // revision that the gateway has seen needs no quorum, because f+1 replicas suffice to confirm its events.
+    void on_first_read(EtcdWatch watch, const client::ReadResult& read) {
+        const bool starts_now = watch.request.start_revision() == 0;
+        if (read.denied) {
+            turn_down(errors::denied.value().message);
+        } else if (!read.replicas.empty()) {
+            watch.told = starts_now ? read.revision : watch.told;
+            watch.starts_at_compaction = read.status == kvstore::Status::compacted;
+            begin(std::move(watch), read.revision);
+        } else if (!starts_now && !call_->needs_leader && watch.told < backend_.newest()) {
+            begin(std::move(watch), backend_.newest());
+        } else {
+            repeat_ = [this, watch] { read_before_start(watch); };
+            return;
+        }
+        reads_ = false;
+        serve_requests();
     }
     void turn_down(const std::string& why) {
         etcd::WatchResponse response = response_to(no_watch, backend_.newest());
@@ -135,6 +173,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         response.set_created(true);
         call_->send(response);
         ++backend_.watches;
+        watch.created_at = now;
         feed(id, watches_.emplace(id, std::move(watch)).first->second);
     }
 
@@ -175,7 +214,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
                                               .whole_revisions = true},
                                              told);
     }
+    std::vector<kvstore::Change> take_batch(EtcdWatch& watch) {
+        backend_.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
+        return std::exchange(watch.batch, {});
+    }
+    // Stops the watch's feed. A new feed delivers the changes that were not sent again.
     void rest(EtcdWatch& watch) {
+        take_batch(watch);
         if (const auto feed = std::exchange(watch.feed, std::nullopt)) {
             backend_.client().unwatch(*feed);
         }
@@ -194,9 +239,34 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             some_rest_ = true;
             return rest(watch);
         }
-        tell(id, watch, news.changes);
-        watch.told = std::max(watch.told, news.revision);
-        answer_progress();
+        add_to_batch(watch, news.changes);
+        const bool is_full =
+            watch.batch_bytes >= (takes_large_responses(watch) ? batch_bytes_max : response_bytes_target) ||
+            backend_.batched_event_bytes >= all_batches_bytes_max;
+        if (watch.batch.empty() || news.revision >= watch.created_at || (is_full && !news.changes.empty())) {
+            tell(id, watch, take_batch(watch));
+            watch.told = std::max(watch.told, news.revision);
+            answer_progress();
+        }
+    }
+    void add_to_batch(EtcdWatch& watch, const std::vector<kvstore::Change>& changes) {
+        for (const kvstore::Change& change : changes) {
+            if (!watch.wants(change)) {
+                continue;
+            }
+            kvstore::Change& added = watch.batch.emplace_back(change);
+            if (watch.starts_at_compaction && outer(change.now.id.revision) == watch.request.start_revision()) {
+                added.previous.reset();
+            }
+            const std::size_t bytes = sizeof(added) + added.key.size() + added.now.value.size() +
+                                      (added.previous ? added.previous->value.size() : 0);
+            watch.batch_bytes += bytes;
+            backend_.batched_event_bytes += bytes;
+        }
+    }
+    // etcd's Go client accepts messages of any size. Most other gRPC clients accept only 4 MiB by default.
+    [[nodiscard]] bool takes_large_responses(const EtcdWatch& watch) const {
+        return watch.request.fragment() || !call_->api_version.empty();
     }
     void on_end(std::int64_t id, const WatchNews& news) {
         switch (news.ending) {
@@ -204,11 +274,14 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             case WatchNews::Ending::denied: return cancel(id, errors::denied.value().message);
             case WatchNews::Ending::too_many:
             case WatchNews::Ending::invalid: return cancel(id, news.why);
-            default: return backend_.fail(*call_, errors::no_leader.value());  // Clients reconnect and resume.
+            case WatchNews::Ending::unavailable: some_rest_ = true; return rest(watches_.at(id));
+            case WatchNews::Ending::closed:
+                return backend_.fail(*call_, errors::no_leader.value());  // Clients reconnect and resume.
         }
     }
 
-    // Clients resume after the revision of the last event or header, so only fragments may split a revision.
+    // Clients resume after the revision of the last event or header, so only fragments may split a revision. As in
+    // etcd, each revision after the watch's creation has a response of its own.
     void tell(std::int64_t id, EtcdWatch& watch, const std::vector<kvstore::Change>& changes) {
         google::protobuf::RepeatedPtrField<etcd::Event> events;
         std::size_t bytes = 0;
@@ -223,15 +296,19 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             watch.last_word = std::chrono::steady_clock::now();
         };
         for (const kvstore::Change& change : changes) {
-            if (!watch.wants(change)) {
-                continue;
-            }
-            if (bytes >= response_bytes_target && (change.now.id.revision != last || watch.request.fragment())) {
-                send(change.now.id.revision == last);
+            auto event = std::make_unique<etcd::Event>();
+            fill(*event, change);
+            const std::size_t size = event->ByteSizeLong();
+            const bool starts_revision = bytes > 0 && change.now.id.revision != last;
+            const bool is_full = !takes_large_responses(watch) && bytes >= response_bytes_target;
+            if (starts_revision && (change.now.id.revision > watch.created_at || is_full)) {
+                send(false);
+            } else if (watch.request.fragment() && bytes > 0 && bytes + size > response_bytes_target) {
+                send(true);
             }
             last = change.now.id.revision;
-            fill(*events.Add(), change);
-            bytes += events.rbegin()->ByteSizeLong();
+            events.AddAllocated(event.release());
+            bytes += size;
         }
         if (!events.empty()) {
             send(false);
@@ -242,26 +319,44 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     void tell_progress(std::int64_t id, EtcdWatch& watch) {
         const Revision upto = std::min(watch.told, backend_.newest());
-        if (outer(upto) + 1 >= watch.request.start_revision()) {  // Otherwise the client would resume too early.
+        if (watch.has_started_by(upto)) {  // Otherwise the client would resume too early.
             call_->send(response_to(id, upto));
             watch.last_word = std::chrono::steady_clock::now();
         }
     }
-    void ask_for_progress() {
-        backend_.read_revision(Backend::options_of(*call_),
-                               before_the_next([this](const client::Answer<Revision>& now) {
-                                   if (backend_.goes_on(*call_, now) && (owed_.empty() || owed_.back() < *now)) {
-                                       owed_.resize(std::min<std::size_t>(owed_.size(), 1));
-                                       owed_.push_back(*now);
-                                       answer_progress();
-                                   }
-                               }));
+    // Reads the revision that a progress request must report. One read serves all requests that arrived before it.
+    void read_for_progress() {
+        if (!wants_progress_ || reads_for_progress_) {
+            return;
+        }
+        wants_progress_ = false;
+        reads_for_progress_ = true;
+        backend_.read_revision(Backend::options_of(*call_), [weak = weak_from_this()](const auto& now) {
+            if (const auto self = weak.lock()) {
+                self->on_progress_read(now);
+            }
+        });
     }
-    // One response covers all watches, unless its revision would move one of them backwards.
+    void on_progress_read(const client::Answer<Revision>& now) {
+        reads_for_progress_ = false;
+        if (!now) {
+            wants_progress_ = true;  // The next tick reads again.
+            return;
+        }
+        if (owed_.empty() || owed_.back() < *now) {
+            owed_.resize(std::min<std::size_t>(owed_.size(), 1));
+            owed_.push_back(*now);
+            answer_progress();
+        }
+        read_for_progress();
+    }
+    // One response covers all watches, unless its revision would move one of them backwards or precedes its start.
     void answer_progress() {
         const auto lags = [this](const auto& each) { return each.second.told < owed_.front(); };
+        const auto has_started = [this](const auto& each) { return each.second.has_started_by(owed_.front()); };
         for (; !owed_.empty() && std::none_of(watches_.rbegin(), watches_.rend(), lags); owed_.pop_front()) {
-            if (newest_told_ <= owed_.front()) {
+            if (!watches_.empty() && newest_told_ <= owed_.front() &&
+                std::all_of(watches_.begin(), watches_.end(), has_started)) {
                 call_->send(response_to(no_watch, owed_.front()));
                 continue;
             }
@@ -277,7 +372,10 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     std::map<std::int64_t, EtcdWatch> watches_;
     std::int64_t next_id_ = 0;
     std::uint64_t feeds_ = 0;
-    bool reads_ = false, some_rest_ = false;
+    bool reads_ = false;            // True while a create request waits for its read.
+    std::function<void()> repeat_;  // Repeats that read at the next tick, if it failed.
+    bool some_rest_ = false;        // True if some watch has no feed.
+    bool wants_progress_ = false, reads_for_progress_ = false;
     Revision newest_told_;       // The revision of the newest event sent.
     std::deque<Revision> owed_;  // Revisions owed to the oldest and the newest pending progress request.
 };

@@ -65,8 +65,9 @@ class Call {
     // True if the client set etcd's "require leader" option, so the call fails instead of waiting while there is no
     // quorum.
     bool needs_leader = false;
-    std::string url;        // The URL at which the client reached the gateway.
-    std::stop_source gone;  // Signalled when the call is over for any reason, before its handler is destroyed.
+    std::string api_version;  // The `client-api-version` metadata, which etcd's Go client sends; otherwise empty.
+    std::string url;          // The URL at which the client reached the gateway.
+    std::stop_source gone;    // Signalled when the call is over for any reason, before its handler is destroyed.
 };
 
 // Handles the requests of one call. It is destroyed when the call is over, but never from within a method of Call.

@@ -66,8 +66,8 @@ def test_bad_requests_are_named_and_change_nothing(gateway):
         ("kv/put", json.dumps({"key": b64("k"), "value": b64("v" * (3 * 2**19 + 1))}), 400, "request is too large"),
         ("kv/put", " " * 5_000_000, 429, "larger than max"),
         ("kv/txn", '{"compare":[{"key":"aw==","target":"MODIFIED"}]}', 400, "MODIFIED"),
-        ("kv/txn", '{"success":[{"request_txn":{"success":[{"request_txn":{}}]}}]}', 501, "one level"),
-        ("lease/grant", '{"ID":5,"TTL":5}', 501, "ID to 0"), ("maintenance/snapshot", "", 501, "`loyal backup`"),
+        ("kv/txn", '{"success":[{"request_txn":' * 17 + "{}" + "}]}" * 17, 400, "at most 16 levels"),
+        ("maintenance/snapshot", "", 501, "`loyal backup`"),
     ]:
         response = gateway.http(f"/v3/{path}", body)
         assert response.status == status and said in response.read().decode(), said

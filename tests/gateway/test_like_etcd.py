@@ -9,10 +9,12 @@ KEYS = ["\0", "a", "a\0", "ab", "b", "c", "c" * 480, "\xff"]
 
 
 def plain(answer):
-    """Without what names the server."""
+    """Without what names the server, and without what differs between builds of etcd: some repeat the message in
+    `error`, and a failed precondition has the HTTP status 412 or 400."""
     if isinstance(answer, dict):
         return {name: plain(value) for name, value in answer.items()
-                if name not in ("cluster_id", "member_id", "raft_term")}
+                if name not in ("cluster_id", "member_id", "raft_term", "error")
+                and (name, answer.get("code")) != ("http", 9)}
     return list(map(plain, answer)) if isinstance(answer, list) else answer
 
 
@@ -45,7 +47,7 @@ class Requests(random.Random):
 
     def put(self):
         return {"key": b64(self.choice(KEYS)), "value": b64(self.choice(["", "1", "2"])),
-                **self.some(prev_kv=True, lease=1)}
+                **self.some(prev_kv=True, lease=self.choice([1, -1]))}
 
     def delete(self):
         return {**self.keys(KEYS[1:]), **self.some(prev_kv=True)}
@@ -54,14 +56,16 @@ class Requests(random.Random):
         target, field, value = self.choice([
             ("VERSION", "version", self.randint(-1, 3)), ("CREATE", "create_revision", self.revision()),
             ("MOD", "mod_revision", self.revision()), ("VALUE", "value", b64("1")), ("LEASE", "lease", 1)])
+        if target == "LEASE":  # LoyalKV orders lease IDs as unsigned numbers.
+            return {**self.keys(), "target": target, field: self.choice([1, -1]), "result": self.choice([0, 3])}
         return {**self.keys(), "target": target, field: value, "result": self.randrange(4)}
 
-    def txn(self, is_inner=False):
+    def txn(self, depth=0):
         kinds = [("request_range", self.range), ("request_put", self.put), ("request_delete_range", self.delete)]
 
         def branch():
-            steps = self.choices(kinds, k=self.randrange(3)) + [("request_txn", lambda: self.txn(True))] * (
-                not is_inner and self.random() < 0.3)
+            steps = self.choices(kinds, k=self.randrange(3)) + [("request_txn", lambda: self.txn(depth + 1))] * (
+                depth < 4 and self.random() < 0.3)
             return [{name: make()} for name, make in self.sample(steps, len(steps))]
 
         return {"compare": [self.compare() for _ in range(self.randrange(3))], "success": branch(), "failure": branch()}
@@ -76,6 +80,8 @@ class Requests(random.Random):
 
 def test_random_requests(gateway, etcd):
     assert plain(gateway.post("lease/grant", TTL=9000)) == plain(etcd.post("lease/grant", TTL=9000, ID=1))
+    for _ in range(2):
+        same(gateway, etcd, "lease/grant", TTL=9000, ID=-1)
     watch = json.dumps({"create_request": {"key": b64("\0"), "range_end": b64("\0"), "prev_kv": True}})
     streams = [server.http("/v3/watch", watch) for server in (gateway, etcd)]
     requests = Requests(SEED)
@@ -107,7 +113,40 @@ def test_what_is_not_there(gateway, etcd):
     same(gateway, etcd, "kv/txn", compare=[{"unknown": [1]}])
     same(gateway, etcd, "kv/range", key=b64("a"), rangeEnd=b64("b"), limit=None, unknown={})
     for page in ("/version", "/health"):
-        assert json.load(gateway.http(page)).keys() == json.load(etcd.http(page)).keys()
+        assert json.load(gateway.http(page)).keys() >= json.load(etcd.http(page)).keys()
+
+
+def test_the_largest_and_the_deepest_request(gateway, etcd):
+    for size in (1_500_000, 1_600_000):
+        same(gateway, etcd, "kv/put", key=b64("large"), value=b64("v" * size), prev_kv=True)
+    txn = {"success": [{"request_put": {"key": b64("large"), "value": b64("w" * 1_500_000), "prev_kv": True}}]}
+    for _ in range(16):
+        txn = {"success": [{"request_txn": txn}, {"request_range": {"key": b64("large"), "keys_only": True}}]}
+    assert same(gateway, etcd, "kv/txn", **txn)["succeeded"]
+    watch = json.dumps({"create_request": {"key": b64("large"), "start_revision": 3, "prev_kv": True}})
+    ours, theirs = ([plain(json.loads(lines.readline())) for _ in range(2)]
+                    for lines in (gateway.http("/v3/watch", watch), etcd.http("/v3/watch", watch)))
+    assert ours == theirs
+
+
+def test_watches_around_the_compaction_revision(gateway, etcd):
+    for value in "abcd":
+        same(gateway, etcd, "kv/put", key=b64("k"), value=b64(value))
+    same(gateway, etcd, "kv/compaction", revision=4)
+    for start in (3, 4, 5):
+        watch = json.dumps({"create_request": {"key": b64("k"), "start_revision": start, "prev_kv": True}})
+        ours, theirs = ([{**json.loads(lines.readline())["result"], "header": None} for _ in range(2)]
+                        for lines in (gateway.http("/v3/watch", watch), etcd.http("/v3/watch", watch)))
+        assert ours == theirs, start
+
+
+def test_an_alarm_that_a_client_activates(gateway, etcd):
+    alarm = {"memberID": 123, "alarm": "NOSPACE"}
+    for action in ("ACTIVATE", "GET", "DEACTIVATE", "DEACTIVATE", "GET"):
+        ours, theirs = (server.post("maintenance/alarm", action=action, **alarm).get("alarms") for server in (gateway, etcd))
+        assert ours == theirs, action
+        same(gateway, etcd, "kv/put", key=b64("k"))
+        same(gateway, etcd, "kv/deleterange", key=b64("absent"))
 
 
 def test_answers_of_many_pages(gateway, etcd):

@@ -1,6 +1,7 @@
 """Watches and leases, message by message."""
 import json
 import queue
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
@@ -51,6 +52,38 @@ def test_a_compacted_start_names_one_that_works(gateway):
     assert ended["canceled"] and next(told)["created"] and next(told)["events"]
 
 
+def test_a_watch_from_the_compaction_revision_sees_its_deletion(gateway):
+    gateway.put("k")
+    deleted = gateway.post("kv/deleterange", key=b64("k"))["header"]["revision"]
+    gateway.post("kv/compaction", revision=deleted)
+    told = stream(gateway, {"create_request": {"key": b64("k"), "start_revision": deleted}})
+    assert next(told)["created"] and next(told)["events"][0]["type"] == "DELETE"
+
+
+def test_a_watch_gets_no_progress_before_its_start(gateway, at_end):
+    watches = Watches(gateway, at_end)
+    assert watches.ask(create_request={"key": b"k", "start_revision": 2, "progress_notify": True}).created
+    other = watches.ask(create_request={"key": b"other"}).watch_id
+    told = stream(gateway, {"create_request": {"key": b64("k"), "start_revision": 2}},
+                  {"create_request": {"key": b64("other")}}, {"progress_request": {}})
+    assert [next(told).get("watch_id", "0") for _ in range(3)] == ["0", "1", "1"] and other == 1
+    gateway.put("k")
+    assert next(told)["events"] and next(watches.told).events
+
+
+def test_past_events_come_together_and_later_ones_by_revision(gateway, at_end):
+    past = [gateway.put("k", "v" * 600_000) for _ in range(5)]
+    go_client, other = Watches(gateway, at_end, [("client-api-version", "3.6")]), Watches(gateway, at_end)
+    for watches in (go_client, other):
+        watches.ask(create_request={"key": b"k", "start_revision": 1})
+    assert [event.kv.mod_revision for event in next(go_client.told).events] == past
+    assert len(next(other.told).events) == 2
+    with ThreadPoolExecutor(8) as pool:
+        later = sorted(pool.map(gateway.put, ["k"] * 40))
+    assert [[event.kv.mod_revision for event in next(go_client.told).events] for _ in later] == [[each] for each in later]
+    assert gateway.metric('etcd_server_client_requests_total{client_api_version="3.6",type="stream"}') == 1
+
+
 def test_progress_comes_behind_the_events_and_is_never_0(gateway):
     quiet = stream(gateway, {"create_request": {"key": b64("quiet"), "progress_notify": True, "watch_id": 7}})
     assert next(quiet)["watch_id"] == "7" and next(quiet)["header"]["revision"] == "1"
@@ -98,12 +131,19 @@ def test_without_a_quorum(cluster, gateway, at_end):
     needy, patient = Watches(gateway, at_end, [("hasleader", "true")]), Watches(gateway, at_end)
     assert needy.ask(create_request={"key": b"k"}).created and patient.ask(create_request={"key": b"k"}).created
     hasty = cluster.gateway("--timeout=1s")
+    gateway.put("old")
     cluster.loyal("cluster down --only 2,3")
     assert hasty.post("kv/put", key=b64("maybe"))["error"] == "etcdserver: request timed out"
     assert hasty.post("kv/range", key=b64("k"), serializable=True)["error"] == "etcdserver: no leader"
     with pytest.raises(grpc.RpcError, match="etcdserver: no leader"):
         next(needy.told)
     assert gateway.http("/health").status == 503 and gateway.metric("etcd_server_has_leader") == 0
+    waiting = Watches(hasty, at_end)
+    waiting.requests.put(etcdrpc.WatchRequest(create_request={"key": b"k"}))
+    replay = patient.ask(create_request={"key": b"old", "start_revision": 1})
+    assert replay.created and next(patient.told).events[0].kv.key == b"old"
+    assert hasty.http("/health").status == 503
     cluster.loyal("cluster up")
-    assert gateway.put("k") == next(patient.told).header.revision
+    assert next(waiting.told).created
+    assert gateway.put("k") == next(patient.told).header.revision == next(waiting.told).header.revision
     soon(lambda: gateway.metric("etcd_server_has_leader") == 1)

@@ -1,0 +1,183 @@
+// Implements the methods that wait for the first place in a queue (queue_follower.h): Lock of etcd's v3lock service and
+// Campaign of its v3election service. Also implements Unlock.
+#include <fmt/format.h>
+
+#include "client/recipes/whole_txn.h"
+#include "gateway/etcd/queue_follower.h"
+#include "gateway/etcd/services.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+using kvstore::Revision;
+using JoinAnswer = client::Answer<client::WholeTxn>;
+
+// As in etcd, a request without a lease gets a new lease with this TTL, which is not renewed.
+constexpr std::uint64_t default_lease_ms = 60'000;
+
+// Removes a waiter's key. If that fails, the key stays until its lease expires.
+void leave_queue(client::Client& client, const Bytes& key, Revision created) {
+    client.write(kvstore::Txn{{created_at(key, created)}, {kvstore::Delete{key}}, {}},
+                 [](const client::WriteResult&) {});
+}
+
+class Waiter final : public QueueFollower {
+ public:
+    Waiter(Backend& backend, CallPtr call, bool campaigns)
+        : QueueFollower(backend, std::move(call)), campaigns_(campaigns) {}
+    ~Waiter() override {
+        if (waits_) {
+            leave_queue(backend().client(), key_, created_);
+        }
+    }
+
+    void take(const Message& message) override {
+        if (campaigns_) {
+            request_ = static_cast<const etcd::CampaignRequest&>(message);
+        } else {
+            request_.set_name(static_cast<const etcd::LockRequest&>(message).name());
+            request_.set_lease(static_cast<const etcd::LockRequest&>(message).lease());
+        }
+        if (!backend().goes_on(call(), backend().check_alarms())) {
+            return;
+        }
+        if (request_.lease() != 0) {
+            return join();
+        }
+        auto done = [weak = weak_self()](const client::WriteResult& written) {
+            const auto self = weak.lock();
+            const auto id = count_in(written);
+            if (self && self->backend().goes_on(self->call(), id)) {
+                self->request_.set_lease(static_cast<std::int64_t>(*id));
+                self->join();
+            }
+        };
+        backend().client().write(kvstore::LeaseGrant{default_lease_ms},
+                                 backend().back<client::WriteResult>(std::move(done)), Backend::options_of(call()));
+    }
+
+ private:
+    [[nodiscard]] std::weak_ptr<Waiter> weak_self() { return std::static_pointer_cast<Waiter>(shared_from_this()); }
+
+    // Creates the caller's key unless it exists, so a repeated request keeps its place in the queue.
+    void join() {
+        etcd::PutRequest entry;
+        entry.set_key(fmt::format("{}/{:x}", request_.name(), request_.lease()));
+        entry.set_value(request_.value());
+        entry.set_lease(request_.lease());
+        const Reply<kvstore::Put> put = translate(entry);
+        if (!backend().goes_on(call(), put)) {
+            return;
+        }
+        key_ = put->key;
+        kvstore::Range first = queue_of(request_.name(), 1);
+        first.keys_only = true;
+        const kvstore::Range own{.begin = key_, .keys_only = true};
+        const kvstore::Txn txn{{created_at(key_, Revision(0))}, {*put, own, first}, {own, first}};
+        auto done = [weak = weak_self(), &client = backend().client(), key = key_](const JoinAnswer& joined) {
+            if (const auto self = weak.lock()) {
+                self->on_joined(joined);
+            } else if (joined && joined->result.succeeded) {
+                leave_queue(client, key, joined->revision);
+            }
+        };
+        // The write outlives a canceled call, so that its key can be removed again.
+        client::CallOptions options = Backend::options_of(call());
+        options.stop = {};
+        options.timeout_ms = 0;
+        client::write_whole(backend().client(), campaigns_ ? with_new_value(txn, *put) : txn,
+                            backend().back<JoinAnswer>(std::move(done)), options);
+    }
+    // A candidate that is already in the queue updates its value.
+    static kvstore::Txn with_new_value(kvstore::Txn txn, const kvstore::Put& put) {
+        const kvstore::Compare differs{put.key, kvstore::CompareTarget::value, kvstore::Relation::not_equal, 0,
+                                       put.value};
+        txn.otherwise.insert(txn.otherwise.begin(), kvstore::Txn{{differs}, {put}, {}});
+        return txn;
+    }
+
+    void on_joined(const JoinAnswer& joined) {
+        if (!backend().goes_on(call(), joined)) {
+            return;
+        }
+        const std::vector<kvstore::TxnPart>& parts = *joined->result.parts;
+        const auto& own = std::get<kvstore::RangeResult>(parts[parts.size() - 2]).items;
+        const auto& first = std::get<kvstore::RangeResult>(parts.back()).items;
+        if (own.empty() || first.empty()) {
+            return lose_place();
+        }
+        created_ = own.front().created;
+        joined_ = joined->revision;
+        if (first.front().created == created_) {
+            return succeed(joined_);
+        }
+        waits_ = true;
+        kvstore::Range own_and_previous = queue_of(request_.name(), 2);
+        own_and_previous.keys_only = own_and_previous.reverse = true;
+        own_and_previous.selection->created.last = created_;
+        read(std::move(own_and_previous));
+    }
+
+    // One read shows both that the caller's key still exists and that no key precedes it.
+    void on_read(const client::WholeRange& found) override {
+        const std::vector<kvstore::Item>& items = found.range.items;
+        if (items.empty() || items.front().key != key_ || items.front().created != created_) {
+            return lose_place();
+        }
+        if (items.size() == 1) {
+            return succeed(campaigns_ ? joined_ : found.revision);
+        }
+        watch({items.back().key}, found.revision);
+    }
+    void on_change(const kvstore::Change& change) override {
+        if (change.now.version == 0) {
+            read_again();
+        }
+    }
+
+    void lose_place() {
+        waits_ = false;
+        backend().fail(call(), (campaigns_ ? errors::not_elected : errors::session_expired).value());
+    }
+    void succeed(Revision revision) {
+        waits_ = false;
+        if (!campaigns_) {
+            auto response = backend().response_at<etcd::LockResponse>(revision);
+            response.set_key(string_of(key_));
+            return backend().finish(call(), response);
+        }
+        auto response = backend().response_at<etcd::CampaignResponse>(revision);
+        etcd::LeaderKey& leader = *response.mutable_leader();
+        leader.set_name(request_.name());
+        leader.set_key(string_of(key_));
+        leader.set_rev(outer(created_));
+        leader.set_lease(request_.lease());
+        backend().finish(call(), response);
+    }
+
+    bool campaigns_;
+    etcd::CampaignRequest request_;
+    Bytes key_;
+    Revision created_;    // The revision that created the caller's key.
+    Revision joined_;     // The revision of the transaction with which the caller joined the queue.
+    bool waits_ = false;  // True if the caller's key must be removed should the call be canceled or fail.
+};
+
+}  // namespace
+
+std::shared_ptr<Handler> serve_lock(Backend& backend, CallPtr call) {
+    return std::make_shared<Waiter>(backend, std::move(call), false);
+}
+
+std::shared_ptr<Handler> serve_campaign(Backend& backend, CallPtr call) {
+    return std::make_shared<Waiter>(backend, std::move(call), true);
+}
+
+Reply<void> serve_unlock(Backend& backend, const CallPtr& call, const etcd::UnlockRequest& request) {
+    kvstore::Range key = TRY(keys_of(request.key(), ""));
+    backend.write(call, kvstore::Txn{{}, {kvstore::Delete{std::move(key.begin), std::move(key.end)}}, {}});
+    return {};
+}
+
+}  // namespace loyal::gateway

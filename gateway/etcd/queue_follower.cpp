@@ -1,0 +1,80 @@
+#include "gateway/etcd/queue_follower.h"
+
+namespace loyal::gateway {
+
+kvstore::Range queue_of(const std::string& name, std::uint32_t limit) {
+    kvstore::Range keys = *keys_of(name + '/', name + static_cast<char>('/' + 1));
+    keys.limit = limit;
+    keys.selection = {.order = kvstore::SortBy::created};
+    return keys;
+}
+
+kvstore::Compare created_at(const Bytes& key, kvstore::Revision revision) {
+    return {key, kvstore::CompareTarget::created, kvstore::Relation::equal, revision.value, {}};
+}
+
+void QueueFollower::tick() {
+    if (std::exchange(must_read_, false)) {
+        read_again();
+    }
+}
+
+void QueueFollower::read(kvstore::Range keys) {
+    keys_ = std::move(keys);
+    read_again();
+}
+
+void QueueFollower::read_again() {
+    using Found = client::Answer<client::WholeRange>;
+    stop_watching();
+    auto done = [weak = weak_from_this()](const Found& found) {
+        const auto self = weak.lock();
+        if (!self) {
+            return;
+        }
+        if (found) {
+            self->on_read(*found);
+        } else if (found.error().verdict == client::Verdict::refused) {
+            self->backend_.fail(*self->call_, found.error());
+        } else {
+            self->must_read_ = true;
+        }
+    };
+    client::read_whole(backend_.client(), keys_, backend_.back<Found>(std::move(done)), Backend::options_of(*call_));
+}
+
+void QueueFollower::watch(const kvstore::Range& keys, kvstore::Revision revision) {
+    stop_watching();
+    const auto told = [&backend = backend_, weak = weak_from_this(),
+                       number = watch_number_](const client::WatchNews& news) {
+        backend.hand_over([weak, number, news] {
+            if (const auto self = weak.lock()) {
+                self->on_news(number, news);
+            }
+        });
+    };
+    watch_ = backend_.client().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, told);
+    ++backend_.watches;
+}
+
+void QueueFollower::stop_watching() {
+    ++watch_number_;
+    if (const auto id = std::exchange(watch_, std::nullopt)) {
+        backend_.client().unwatch(*id);
+        --backend_.watches;
+    }
+}
+
+void QueueFollower::on_news(std::uint64_t watch_number, const client::WatchNews& news) {
+    for (const kvstore::Change& change : news.changes) {
+        if (watch_number == watch_number_) {
+            on_change(change);
+        }
+    }
+    if (watch_number == watch_number_ && news.kind == client::WatchNews::Kind::ended) {
+        stop_watching();
+        must_read_ = true;
+    }
+}
+
+}  // namespace loyal::gateway
