@@ -1,8 +1,8 @@
 // Formats the results of a sweep as a text table, CSV and JSON.
 #include <fmt/format.h>
-#include <boost/algorithm/string/replace.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/csv_cell.h"
 #include "lab/report/text.h"
 #include "lab/sweep/sweep.h"
 
@@ -18,10 +18,8 @@ std::string spread_text(const std::optional<Spread>& spread) {
     return number_text(spread->median) + (low == high ? "" : fmt::format(" ({}..{})", low, high));
 }
 
-// RFC 4180
-std::string csv_field(const std::string& text) {
-    return text.find_first_of(",\"\r\n") == std::string::npos ? text
-                                                              : '"' + boost::replace_all_copy(text, "\"", "\"\"") + '"';
+std::string csv_field(const std::string& label) {
+    return csv_label(readable(label, label.size()));
 }
 
 }  // namespace
