@@ -12,6 +12,7 @@
 #include <set>
 #include <utility>
 
+#include "base/nesting.h"
 #include "config/problem.h"
 #include "crypto/identity.h"
 
@@ -42,6 +43,10 @@ class Problems {
 
     // Parses TOML text. On a syntax error, records it and returns nullopt, because the rest of the text cannot be read.
     [[nodiscard]] std::optional<toml::table> parse(std::string_view text) {
+        if (const auto line = line_of_deep_toml_key(text)) {
+            add({*line, fmt::format("not TOML, or a key has more than {} dotted parts", toml_key_parts_max)});
+            return std::nullopt;
+        }
         try {
             return toml::parse(text);
         } catch (const toml::parse_error& error) {

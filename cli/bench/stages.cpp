@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
+
 namespace loyal::cli {
 
 namespace {
@@ -29,7 +31,7 @@ StageSum sum_of(const Json& said, const char* stage) {
 }
 
 Json said_by(const client::ReplicaStatus& answer) {
-    return answer.reachable ? Json::parse(answer.json, nullptr, false) : Json();
+    return answer.reachable ? Json::parse(bounded_json(answer.json), nullptr, false) : Json();
 }
 
 }  // namespace

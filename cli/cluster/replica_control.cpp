@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/fatal.h"
+#include "base/nesting.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/processes.h"
 #include "crypto/identity.h"
@@ -146,7 +147,7 @@ void Starting::ask_status(client::Client& client) {
         if (answer == answers.end() || replica.dead || !answer->reachable) {
             continue;
         }
-        const nlohmann::json said = nlohmann::json::parse(answer->json, nullptr, false);
+        const nlohmann::json said = nlohmann::json::parse(bounded_json(answer->json), nullptr, false);
         replica.role = said.is_object() && said.contains("role") && said["role"].is_string()
                            ? said["role"].get<std::string>()
                            : "answering";

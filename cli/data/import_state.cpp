@@ -14,6 +14,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/files.h"
+#include "base/nesting.h"
 #include "cli/terminal/bytes_argument.h"
 
 namespace loyal::cli {
@@ -65,7 +66,7 @@ std::string encode(const ImportState& state) {
 }
 
 Answer<ImportState> decode_import_state(std::string_view text, const std::string& path) {
-    const Json document = Json::parse(text.begin(), text.end(), nullptr, false);
+    const Json document = Json::parse(bounded_json(text), nullptr, false);
     if (!document.is_object() || !document.contains("loyal_import_state")) {
         return refuse_state(path, "its format is not recognized");
     }

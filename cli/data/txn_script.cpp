@@ -241,7 +241,12 @@ Answer<kvstore::TxnOperation> range_or_delete_of(const Request& request, bool de
 Answer<RequestWords> words_of_request(std::string_view line) {
     Cursor cursor(line);
     RequestWords words;
+    constexpr std::size_t words_max = 64;  // more than a request with all its options
     while (!cursor.at_end()) {
+        if (words.all.size() == words_max) {
+            return refuse_input(fmt::format(
+                "the request has more than {} words; put quotes around a value that contains spaces", words_max));
+        }
         const bool quoted = cursor.at_quote();
         std::string word = TRY(cursor.word(" \t"));
         if (!cursor.at_end() && !is_space(cursor.rest().front())) {

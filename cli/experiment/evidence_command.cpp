@@ -11,6 +11,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "cli/command.h"
 #include "cli/experiment/evidence_file.h"
 #include "crypto/identity.h"
@@ -77,7 +78,7 @@ Json evidence_json(const Charge& charge) {
 
 void take_answer(const consensus::Membership& members, std::uint16_t replica, const std::string& text, Collected& all) {
     Said& said = all.said[replica];
-    const Json document = Json::parse(text, nullptr, false);
+    const Json document = Json::parse(bounded_json(text), nullptr, false);
     if (document.is_discarded() || !document.is_object() || !document.contains("evidence") ||
         !document["evidence"].is_array()) {
         said.failure = Failure{Exit::integrity, "bad_answer", "the response is not a list of evidence"};

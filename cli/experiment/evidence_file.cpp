@@ -5,6 +5,7 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/nesting.h"
 #include "cli/terminal/bytes_argument.h"
 #include "consensus/evidence_parts.h"
 #include "crypto/identity.h"
@@ -19,6 +20,7 @@ namespace {
 
 // Large enough for evidence in hexadecimal plus thousands of epoch-change certificates.
 constexpr std::uintmax_t file_bytes_max = 2 * limits::evidence_bytes_max + (std::uintmax_t{48} << 20U);
+constexpr JsonBounds evidence_bounds{.depth = 8, .members = 64, .values = 256};  // The file is one flat object.
 constexpr std::uint8_t evidence_kinds = 7;
 
 tl::unexpected<Failure> altered(std::string message) {
@@ -172,7 +174,8 @@ Answer<Charge> read_evidence_file(const std::filesystem::path& path, const conse
     if (!size) {
         return tl::unexpected<Failure>(input_failure_of(size.error()));
     }
-    const Json document = Json::parse(text_of(ByteView(buffer).first(*size)), nullptr, false);
+    const Json document =
+        Json::parse(bounded_json(text_of(ByteView(buffer).first(*size)), evidence_bounds), nullptr, false);
     if (document.is_discarded() || !document.is_object() || !document.contains("format")) {
         return refuse_input(fmt::format("{}: not an evidence file; `loyal evidence save` writes one", path.string()));
     }

@@ -215,7 +215,13 @@ Answer<Exit> list_scenarios(const Globals& globals) {
     return Exit::done;
 }
 
-Answer<std::string> read_text(const fs::path& path) {
+Answer<std::string> read_text(const fs::path& path, std::uintmax_t bytes_max) {
+    std::error_code error;
+    if (const std::uintmax_t size = fs::file_size(path, error); error || size > bytes_max) {
+        return refuse_input(
+            fmt::format("cannot read {}: {}; give the output directory of `loyal lab run`", path.string(),
+                        error ? error.message() : fmt::format("it is larger than {} bytes", bytes_max)));
+    }
     std::ifstream file(path, std::ios::binary);
     std::string text((std::istreambuf_iterator<char>(file)), std::istreambuf_iterator<char>());
     if (!file) {
@@ -226,7 +232,8 @@ Answer<std::string> read_text(const fs::path& path) {
 
 // Evaluates a saved run again and regenerates its report.
 Answer<Exit> report_again(const fs::path& folder) {
-    std::string text = TRY(read_text(folder / "scenario.toml"));
+    constexpr std::uintmax_t scenario_bytes_max = 1U << 20U, record_bytes_max = 1U << 30U;
+    std::string text = TRY(read_text(folder / "scenario.toml", scenario_bytes_max));
     const Result<lab::Scenario> scenario = lab::parse_scenario(text, (folder / "scenario.toml").string());
     if (!scenario) {
         return tl::unexpected<Failure>(input_failure_of(scenario.error()));
@@ -235,7 +242,7 @@ Answer<Exit> report_again(const fs::path& folder) {
     const std::vector<lab::Scenario> variants = scenario->runs();
     for (std::size_t i = 0; i < variants.size(); ++i) {
         const fs::path path = file_of(folder, "record", "json", i);
-        const std::string stored = TRY(read_text(path));
+        const std::string stored = TRY(read_text(path, record_bytes_max));
         Result<lab::Record> record = lab::record_from_json(stored);
         if (!record) {
             return refuse_input(fmt::format("{}: {}", path.string(), record.error().message));

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "cli/command.h"
 #include "cli/experiment/net_words.h"
 
@@ -117,7 +118,7 @@ Answer<Exit> show(const Globals& globals) {
             rows.push_back({fmt::format("{} -> all", question.replica), "unreachable"});
             continue;
         }
-        const auto said = nlohmann::json::parse(told->front().answer, nullptr, false);
+        const auto said = nlohmann::json::parse(bounded_json(told->front().answer), nullptr, false);
         const auto faults = faults_of_answer(question.replica, told->front().answer);
         // Client requests get a row only while a fault applies to them.
         const NetLink heard{question.replica, std::nullopt, true};

@@ -9,6 +9,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
+
 namespace loyal::cli {
 
 namespace {
@@ -144,7 +146,7 @@ std::vector<Order> orders_for(const NetFaults& all) {
 }
 
 std::optional<NetFaults> faults_of_answer(std::uint16_t from, const std::string& json) {
-    const nlohmann::json said = nlohmann::json::parse(json, nullptr, false);
+    const nlohmann::json said = nlohmann::json::parse(bounded_json(json), nullptr, false);
     if (!said.is_object() || !said.contains("links") || !said["links"].is_array()) {
         return std::nullopt;
     }

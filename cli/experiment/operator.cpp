@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "faults/control.h"
 
 namespace loyal::cli {
@@ -177,7 +178,7 @@ std::map<std::uint16_t, std::string> Operator::faults_in_force() {
     std::map<std::uint16_t, std::string> faults;
     for (const client::ReplicaStatus& status :
          connection_.client->status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
-        const nlohmann::json said = nlohmann::json::parse(status.json, nullptr, false);
+        const nlohmann::json said = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
         if (status.reachable && said.is_object() && said.contains("fault") && said["fault"].is_string()) {
             faults[status.replica.value] = said["fault"].get<std::string>();
         }

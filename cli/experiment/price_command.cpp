@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "cli/bench/engine.h"
 #include "cli/terminal/interrupt.h"
 #include "cli/terminal/progress.h"
@@ -113,7 +114,7 @@ Answer<void> Measurement::await_level(Clock::duration limit) {
         }
         std::vector<std::uint64_t> heights;
         for (const client::ReplicaStatus& status : client_->status_sync(500)) {
-            const nlohmann::json said = nlohmann::json::parse(status.json, nullptr, false);
+            const nlohmann::json said = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
             if (!said.is_object() || !said.contains("role") || !said.contains("executed")) {
                 continue;
             }

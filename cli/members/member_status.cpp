@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "cli/members/change_request.h"
 #include "cli/terminal/output.h"
 
@@ -25,7 +26,7 @@ std::optional<std::uint64_t> whole_number_of(const Json& said, const char* field
 }  // namespace
 
 MemberStatus member_status_of(const client::ReplicaStatus& answer) {
-    const Json said = Json::parse(answer.json, nullptr, false);
+    const Json said = Json::parse(bounded_json(answer.json), nullptr, false);
     MemberStatus status;
     status.number = answer.replica.value;
     status.reachable = answer.reachable && said.is_object();

@@ -139,9 +139,14 @@ bool needs_no_quotes(char c) {
 }  // namespace
 
 Answer<std::vector<std::string>> split_words(std::string_view line) {
+    constexpr std::size_t words_max = 4096;
     std::vector<std::string> words;
     Splitter splitter(line);
     while (splitter.begin_word()) {
+        if (words.size() == words_max) {
+            return refuse_input(fmt::format(
+                "the command has more than {} words; put quotes around a value that contains spaces", words_max));
+        }
         splitter.read_word();
         if (!splitter.why_not().empty()) {
             return refuse_input(splitter.why_not());

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/bytes.h"
+#include "base/nesting.h"
 #include "crypto/identity.h"
 
 namespace loyal::lab {
@@ -349,6 +350,10 @@ std::string record_to_json(const Record& record) {
 }
 
 Result<Record> record_from_json(std::string_view text) {
+    // The number of values grows with the length of the run, so only the depth has a limit.
+    if (bounded_json(text, {.members = SIZE_MAX, .values = SIZE_MAX}).size() != text.size()) {
+        return fail(Errc::invalid_argument, "not a valid record of a lab run: it is nested too deeply");
+    }
     try {
         return read(Json::parse(text));
     } catch (const Json::exception& error) {

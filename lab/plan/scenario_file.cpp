@@ -12,6 +12,7 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/nesting.h"
 #include "config/timers.h"
 #include "lab/plan/lesson_table.h"
 #include "lab/plan/steps.h"
@@ -488,6 +489,10 @@ std::string expectation_in_words(const Scenario& scenario) {
 }
 
 Result<Scenario> parse_table(std::string_view text, const std::string& name) {
+    if (const auto line = line_of_deep_toml_key(text)) {
+        return fail(Errc::invalid_argument, fmt::format("line {}: invalid TOML, or a key has more than {} dotted parts",
+                                                        *line, toml_key_parts_max));
+    }
     try {
         const toml::table root = toml::parse(text);
         Result<Scenario> scenario = ScenarioParser().parse(root, name);

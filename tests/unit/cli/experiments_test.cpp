@@ -4,6 +4,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -63,6 +64,20 @@ class ExperimentCommands : public ::testing::Test {
     }
     fs::path folder_;
 };
+
+TEST_F(ExperimentCommands, deeply_nested_files_are_refused_before_they_are_parsed) {
+    std::string key;
+    for (int part = 0; part < 100'000; ++part) {
+        key += "a.";
+    }
+    const std::string toml = (folder_ / "deep.toml").string();
+    const std::string json = (folder_ / "deep.json").string();
+    std::ofstream(toml) << key << "a = 1\n";
+    std::ofstream(json) << R"({"format":)" << std::string(300'000, '[') << std::string(300'000, ']') << R"(,"kind":1})";
+    EXPECT_THAT(loyal({"lab", "run", toml}).error, HasSubstr("dotted parts"));
+    EXPECT_THAT(loyal({"--cluster", toml, "get", "k"}).error, HasSubstr("dotted parts"));
+    EXPECT_THAT(told({"evidence", "verify", json}).error, HasSubstr("not an evidence file"));
+}
 
 TEST_F(ExperimentCommands, what_is_right_is_understood_and_fails_only_because_nobody_answers) {
     for (const Words& words : {Words{"fault", "set", "0", "none"},

@@ -161,5 +161,13 @@ TEST(TxnScript, keys_and_values_may_be_hexadecimal) {
     EXPECT_EQ(std::get<kvstore::Put>(script.txn().then.front()).key, bytes_of("k"));
 }
 
+TEST(TxnScriptLimits, a_request_with_too_many_words_is_refused_before_it_is_parsed) {
+    std::string request = "put key";
+    for (int word = 0; word < 100; ++word) {
+        request += " word";
+    }
+    EXPECT_THAT(refusal("\n" + request), HasSubstr("more than 64 words"));
+}
+
 }  // namespace
 }  // namespace loyal::cli

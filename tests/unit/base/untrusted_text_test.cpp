@@ -1,0 +1,43 @@
+// Tests of the checks that precede JSON and TOML parsers, and of CSV cells for spreadsheets.
+#include <gtest/gtest.h>
+
+#include "base/csv_cell.h"
+#include "base/nesting.h"
+
+namespace loyal {
+namespace {
+
+TEST(Nesting, json_is_bounded_in_depth_width_and_size) {
+    const JsonBounds bounds{.depth = 2, .members = 2, .values = 6};
+    for (const std::string_view text : {R"({"a":[1,2],"b":{"c":1}})", R"(["[[[,,,,,,\"[[[:::"])", "]]]"}) {
+        EXPECT_EQ(bounded_json(text, bounds), text);
+    }
+    for (const char* text : {"[[[]]]", R"({"a":1,"b":2,"c":3})", "[1,2,3,4,5,6,7]", R"(["\\",[[]]])"}) {
+        EXPECT_EQ(bounded_json(text, bounds), "") << text;
+    }
+}
+
+TEST(Nesting, only_the_dots_of_one_toml_key_count) {
+    const std::string deep = "a.b.c.d.e.f.g.h.i";
+    for (const std::string& line : {"x = \"\\\"" + deep + "\"", "x = '\\' # " + deep + " '", "x = '''" + deep + "''''",
+                                    "x = \"\"\"" + deep + "\"\"\"\"", std::string("x = \"\""),
+                                    std::string("a.b = [0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9]")}) {
+        EXPECT_EQ(line_of_deep_toml_key(line), std::nullopt) << line;
+        EXPECT_EQ(line_of_deep_toml_key(line + "\n[" + deep + "]"), 2U) << line;
+    }
+    EXPECT_EQ(line_of_deep_toml_key(R"(x = {"".'' . a.a.a.a.a.a.a = 1})"), 1U);
+}
+
+TEST(CsvCell, labels_are_no_formulas_and_numbers_stay_numbers) {
+    for (const std::string formula : {"=1+1", "+A1", "-1+1", "@SUM(A1)", " =1", "-", "-1e", "-5ms", "＝1"}) {
+        EXPECT_EQ(csv_label(formula), "'" + formula);
+    }
+    for (const std::string plain : {"", "a=1", "-5", "+0.5", "-.5", "-1.5e-3", "10ms"}) {
+        EXPECT_EQ(csv_label(plain), plain);
+    }
+    EXPECT_EQ(csv_label("=\"a\",b"), "\"'=\"\"a\"\",b\"");
+    EXPECT_EQ(csv_label("a;=1"), "\"a;=1\"");
+}
+
+}  // namespace
+}  // namespace loyal
