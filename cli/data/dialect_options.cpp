@@ -31,7 +31,8 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
                                                              {"csv", FileFormat::csv},
                                                              {"jsonl", FileFormat::jsonl},
                                                              {"json", FileFormat::json},
-                                                             {"etcdctl", FileFormat::etcdctl}}));
+                                                             {"etcdctl", FileFormat::etcdctl},
+                                                             {"env", FileFormat::env}}));
     command->add_flag("--exact", dialect.exact,
                       "Read the input as TSV written by `loyal export`, byte for byte, without format detection");
     command
@@ -67,6 +68,15 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
     add_switch("--trim,!--no-trim", dialect.trim,
                "Whether to remove spaces around fields (default: keep them, but reject a table in which they look "
                "unintended)");
+    add_switch("--comments,!--no-comments", dialect.comments,
+               "Whether to skip lines of a table that start with #, and \" #\" comments after values in a .env file "
+               "(default: detected)");
+    add_switch(
+        "--apostrophes,!--no-apostrophes", dialect.apostrophes,
+        "Whether to decode cells such as '=1+1 and 'base64:..., which `loyal export` writes in CSV (default: yes "
+        "for CSV with the columns key and value)");
+    command->add_flag("--empty-values", dialect.empty_values,
+                      "Import etcdctl output even if no key has a value (default: reject it as a --keys-only listing)");
 }
 
 Answer<void> check_dialect(const Dialect& dialect) {

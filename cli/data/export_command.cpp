@@ -12,7 +12,9 @@
 #include "cli/command.h"
 #include "cli/data/export_file.h"
 #include "cli/data/transfer_progress.h"
-#include "cli/records/record_format.h"
+#include "cli/records/csv_record.h"
+#include "cli/records/export_format.h"
+#include "cli/records/file_names.h"
 #include "cli/records/tsv_survey.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/choice.h"
@@ -30,14 +32,14 @@ struct ExportOptions {
     std::string path;  // empty: standard output
     bool resume = false;
     std::string prefix;
-    std::optional<RecordFormat> format;
+    std::optional<FileFormat> format;
     TextForm form = TextForm::plain;  // how `prefix` is encoded on the command line
 };
 
 // The destination of the exported records: a file or standard output.
 class Sink {
  public:
-    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, RecordFormat format, const Bytes& prefix) {
+    [[nodiscard]] static Answer<Sink> open(const ExportOptions& options, FileFormat format, const Bytes& prefix) {
         Sink sink;
         if (options.path.empty()) {
             return sink;
@@ -58,6 +60,7 @@ class Sink {
     [[nodiscard]] Answer<void> sync() { return file_ ? file_->sync() : Answer<void>(); }
     [[nodiscard]] std::uint64_t records_before() const { return file_ ? file_->records_before() : 0; }
     [[nodiscard]] std::optional<Bytes> last_key() const { return file_ ? file_->last_key() : std::nullopt; }
+    [[nodiscard]] bool began_empty() const { return !file_ || file_->began_empty(); }
     [[nodiscard]] bool is_file() const { return file_.has_value(); }
 
  private:
@@ -69,13 +72,14 @@ struct Exported {
     std::uint64_t bytes = 0;
     std::optional<kvstore::Revision> first;
     kvstore::Revision last;
+    std::uint64_t marked = 0;  // records with a CSV cell that differs from the stored bytes
     TsvSurvey survey;
 };
 
 // Reads a key range page by page and writes it to the sink, until the range is exhausted or an error occurs.
 class Exporter {
  public:
-    Exporter(client::Client& client, Sink& sink, RecordFormat format) : client_(client), sink_(sink), format_(format) {
+    Exporter(client::Client& client, Sink& sink, FileFormat format) : client_(client), sink_(sink), format_(format) {
         if (sink_.is_file()) {  // On standard output, Ctrl-C simply terminates the process, as with any Unix filter.
             stop_ = &catch_interrupt(SecondInterrupt::ends_program);
         } else if (output_is_terminal()) {
@@ -102,7 +106,8 @@ class Exporter {
                 progress_.show(transfer_text(progress_of(exported)));
             }
         }
-        if (const Answer<void> synced = sink_.sync(); !synced) {
+        const std::string closing(export_closing(format_, sink_.records_before() + exported.records == 0));
+        if (const Answer<void> synced = sink_.append(closing).and_then([this] { return sink_.sync(); }); !synced) {
             return incomplete(synced.error(), exported);
         }
         return exported;
@@ -124,13 +129,17 @@ class Exporter {
 
     [[nodiscard]] Answer<void> take(const client::ReadResult& page, Exported& exported) {
         std::string text;
+        if (!exported.first && sink_.began_empty() && !export_opening(format_).empty()) {
+            text.append(export_opening(format_)).push_back('\n');
+        }
         for (const kvstore::Item& item : page.range.items) {
-            const std::string line = write_record(item.key, item.value, format_);
-            if (format_ == RecordFormat::tsv) {
-                exported.survey.take(line, ++lines_);
+            const std::string entry = export_entry(item.key, item.value, format_, sink_.records_before() + lines_ == 0);
+            ++lines_;
+            if (format_ == FileFormat::tsv) {
+                exported.survey.take(std::string_view(entry).substr(0, entry.size() - 1), lines_);
             }
-            text += line;
-            text += '\n';
+            exported.marked += format_ == FileFormat::csv && (needs_mark(item.key) || needs_mark(item.value)) ? 1 : 0;
+            text += entry;
         }
         exported.first = exported.first.value_or(page.revision);
         exported.last = page.revision;
@@ -168,7 +177,7 @@ class Exporter {
 
     client::Client& client_;
     Sink& sink_;
-    RecordFormat format_;
+    FileFormat format_;
     std::uint64_t lines_ = 0;
     const std::atomic<bool>* stop_ = nullptr;
     std::optional<std::uint64_t> all_;
@@ -189,14 +198,29 @@ void note_moments(const Exported& exported, std::uint64_t records_before) {
     }
 }
 
+void note_reading(const Exported& exported, const std::string& path, FileFormat format) {
+    if (!exported.survey.reads_back()) {
+        print_error("note: format detection could misread these records; import them with `loyal import --exact`\n");
+    }
+    if (exported.marked > 0) {
+        print_error(fmt::format(
+            "note: in {} records, a cell that is binary or looks like a formula starts with an added apostrophe; "
+            "`loyal import` restores the original, and JSON needs no such marks\n",
+            exported.marked));
+    }
+    if (format_of_name(path).value_or(format) != format || unsupported_extension(path)) {
+        print_error("note: the file's name suggests another format; give the same --format to `loyal import`\n");
+    }
+}
+
 Answer<Exit> export_records(const Globals& globals, const ExportOptions& options) {
     if (options.resume && options.path.empty()) {
         return refuse_input("--resume requires the name of the export file to continue");
     }
     const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
     const bool prints_json = options.path.empty() && globals.format == OutputFormat::json;
-    const RecordFormat format =
-        options.format.value_or(prints_json ? RecordFormat::jsonl : detect_format(options.path, ""));
+    const std::optional<FileFormat> chosen = options.format || !prints_json ? options.format : FileFormat::jsonl;
+    const FileFormat format = TRY(chosen ? Answer<FileFormat>(*chosen) : export_format_of(options.path));
     // Load the cluster file and client key first, so that an error there leaves no output file behind.
     Connection connection =
         TRY(connect(globals, {.fallback_key = "default", .timeout_ms = page_timeout_ms, .fail_fast = true}));
@@ -212,9 +236,7 @@ Answer<Exit> export_records(const Globals& globals, const ExportOptions& options
     }
     const Exported exported = TRY(Exporter(*connection.client, sink, format).run(range));
     note_moments(exported, sink.records_before());
-    if (!exported.survey.reads_back()) {
-        print_error("note: format detection could misread these records; import them with `loyal import --exact`\n");
-    }
+    note_reading(exported, options.path, format);
     if (sink.is_file() && globals.format == OutputFormat::json) {
         print_json(Json{{"file", options.path},
                         {"records", sink.records_before() + exported.records},
@@ -233,7 +255,7 @@ void add_export_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =
         add_command(app, "export", "Export keys and values in key order, in a format that `loyal import` reads",
                     "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
-                    "  loyal export all.jsonl\n  loyal export all.jsonl --resume");
+                    "  loyal export all.csv\n  loyal export all.jsonl --resume");
     command->add_option("file", options->path,
                         "Output file, which must not exist unless --resume is given (default: standard output)");
     command->add_flag("--resume", options->resume,
@@ -241,11 +263,13 @@ void add_export_command(CLI::App& app, CommandContext& context) {
     command->add_option("--prefix", options->prefix, "Export only the keys with this prefix (default: all keys)");
     command
         ->add_option("--format", options->format,
-                     "Output format (default: jsonl for a .jsonl, .ndjson or .json file and for standard output with "
-                     "-w json; otherwise tsv)")
+                     "Output format (default: the file's extension; jsonl for standard output with -w json; "
+                     "otherwise tsv)")
         ->type_name("FORMAT")
-        ->transform(
-            choice(std::map<std::string, RecordFormat>{{"tsv", RecordFormat::tsv}, {"jsonl", RecordFormat::jsonl}}));
+        ->transform(choice(std::map<std::string, FileFormat>{{"tsv", FileFormat::tsv},
+                                                             {"csv", FileFormat::csv},
+                                                             {"jsonl", FileFormat::jsonl},
+                                                             {"json", FileFormat::json}}));
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return export_records(context.globals, *options); });
 }

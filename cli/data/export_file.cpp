@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/records/export_format.h"
 #include "cli/records/line_reader.h"
 
 namespace loyal::cli {
@@ -17,6 +18,27 @@ namespace loyal::cli {
 namespace {
 
 constexpr mode_t export_mode = 0600;  // owner only, because the file holds all data unencrypted
+
+// Returns the next line, or the next row of CSV, in which a quoted field may span lines. Returns nullopt at the end.
+Answer<std::optional<std::string>> next_entry(LineReader& lines, FileFormat format) {
+    std::optional<std::string> entry;
+    for (bool in_quotes = false; !entry || in_quotes;) {
+        const std::optional<std::string_view> line = TRY(lines.next());
+        if (!line) {
+            break;
+        }
+        (entry ? entry->append("\n") : entry.emplace()).append(*line);
+        if (entry->size() > line_bytes_max) {
+            return refuse_in_line(lines.number(), "a quote is not closed");
+        }
+        in_quotes = format == FileFormat::csv && in_quotes != (std::count(line->begin(), line->end(), '"') % 2 == 1);
+    }
+    return entry;
+}
+
+bool is_cut_short(const std::string& entry, const LineReader& lines, FileFormat format) {
+    return !lines.terminated() || (format == FileFormat::csv && std::count(entry.begin(), entry.end(), '"') % 2 == 1);
+}
 
 }  // namespace
 
@@ -39,7 +61,7 @@ Answer<ExportFile> ExportFile::create(const std::filesystem::path& path) {
     return ExportFile(path, std::move(file));
 }
 
-Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, RecordFormat format, ByteView prefix) {
+Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, FileFormat format, ByteView prefix) {
     FileHandle file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, export_mode));
     struct stat status {};
     if (!file.valid() || ::fstat(file.get(), &status) != 0) {
@@ -53,41 +75,69 @@ Answer<ExportFile> ExportFile::resume(const std::filesystem::path& path, RecordF
     return opened;
 }
 
-Answer<void> ExportFile::check(RecordFormat format, ByteView prefix) {
+Answer<void> ExportFile::check_record(std::string_view text, FileFormat format, ByteView prefix) {
+    Record record = TRY(read_export_entry(text, format));
+    if (last_key_ && record.key <= *last_key_) {
+        return refuse_input("the key does not sort after the previous key");
+    }
+    if (record.key.size() < prefix.size() || !std::equal(prefix.begin(), prefix.end(), record.key.begin())) {
+        return refuse_input("the key does not begin with the prefix given by --prefix");
+    }
+    last_key_ = std::move(record.key);
+    ++records_;
+    return {};
+}
+
+Answer<void> ExportFile::check(FileFormat format, ByteView prefix) {
     LineReader lines(file_.get());
     const auto wrong = [&](const std::string& why) {
         return refuse_input(
             fmt::format("{}: line {}: {}; cannot resume this export from that file, which was left unchanged",
                         path_.string(), lines.number(), why));
     };
-    for (;;) {
-        const Answer<std::optional<std::string_view>> line = lines.next();
-        if (!line) {
+    const std::string_view opening = export_opening(format);
+    for (bool closed = false;;) {
+        const Answer<std::optional<std::string>> next = next_entry(lines, format);
+        if (!next) {
             return refuse_input(
-                fmt::format("{}: {}; the file was left unchanged", path_.string(), line.error().message));
+                fmt::format("{}: {}; the file was left unchanged", path_.string(), next.error().message));
         }
-        if (!*line) {
+        if (!*next) {
             break;
         }
-        if (!lines.terminated()) {
-            if (records_ == 0) {  // without one complete record, this may be an unrelated file
+        std::string_view entry = **next;
+        if (closed) {
+            return wrong("unexpected text after the end of the array");
+        }
+        if (bytes_ == 0 && !opening.empty() && entry != opening) {
+            return wrong(
+                fmt::format("expected the line {} (if the export was begun in another format, give --format {})",
+                            opening, format == FileFormat::csv ? "tsv" : "jsonl"));
+        }
+        if (is_cut_short(**next, lines, format)) {
+            if (bytes_ == 0) {  // without one complete line, this may be an unrelated file
                 return wrong("the file contains no complete record (delete it to start over)");
             }
             break;
         }
-        Answer<Record> record = read_record(**line, format);
-        if (!record) {
-            return wrong(record.error().message);
+        if (bytes_ == 0 && !opening.empty()) {
+            bytes_ = lines.offset();
+            continue;
         }
-        if (last_key_ && record->key <= *last_key_) {
-            return wrong("the key does not sort after the previous key");
+        closed = format == FileFormat::json && entry == "]";
+        if (closed) {
+            continue;
         }
-        if (record->key.size() < prefix.size() || !std::equal(prefix.begin(), prefix.end(), record->key.begin())) {
-            return wrong("the key does not begin with the prefix given by --prefix");
+        // In a JSON array, the comma and newline after a record are written with the next record.
+        std::size_t separator = 0;
+        if (format == FileFormat::json) {
+            separator = entry.ends_with(',') ? 2 : 1;
+            entry.remove_suffix(separator - 1);
         }
-        last_key_ = std::move(record->key);
-        bytes_ = lines.offset();
-        ++records_;
+        if (const Answer<void> checked = check_record(entry, format, prefix); !checked) {
+            return wrong(checked.error().message);
+        }
+        bytes_ = lines.offset() - separator;
     }
     const auto end = static_cast<off_t>(bytes_);
     if (::ftruncate(file_.get(), end) != 0 || ::lseek(file_.get(), end, SEEK_SET) != end) {

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/files.h"
-#include "cli/records/record_format.h"
+#include "cli/records/record.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {
@@ -23,12 +23,15 @@ class ExportFile {
     // The existing lines are validated first: each must be a record in `format`, and the keys must start with `prefix`
     // and be in ascending order. An invalid line fails with exit code 2 and its line number, and the file is left
     // unchanged.
-    [[nodiscard]] static Answer<ExportFile> resume(const std::filesystem::path& path, RecordFormat format,
+    [[nodiscard]] static Answer<ExportFile> resume(const std::filesystem::path& path, FileFormat format,
                                                    ByteView prefix);
 
     // Returns the number of records that the file already held when this export was resumed.
     [[nodiscard]] std::uint64_t records_before() const { return records_; }
     [[nodiscard]] const std::optional<Bytes>& last_key() const { return last_key_; }
+
+    // Returns true if the file had no content to keep when it was opened.
+    [[nodiscard]] bool began_empty() const { return bytes_ == 0; }
 
     // Appends `text` to the file. On a write error it fails with exit code 7 and keeps the data written so far.
     [[nodiscard]] Answer<void> append(std::string_view text);
@@ -37,7 +40,8 @@ class ExportFile {
 
  private:
     ExportFile(std::filesystem::path path, FileHandle file) : path_(std::move(path)), file_(std::move(file)) {}
-    [[nodiscard]] Answer<void> check(RecordFormat format, ByteView prefix);
+    [[nodiscard]] Answer<void> check(FileFormat format, ByteView prefix);
+    [[nodiscard]] Answer<void> check_record(std::string_view text, FileFormat format, ByteView prefix);
     [[nodiscard]] tl::unexpected<Failure> failed(int error) const;
 
     std::filesystem::path path_;

@@ -435,14 +435,15 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
 
 void add_import_command(CLI::App& app, CommandContext& context) {
     auto options = std::make_shared<ImportOptions>();
-    CLI::App* command = add_command(
-        app, "import", "Import keys and values from TSV, CSV, JSON, or the output of `loyal get` or `etcdctl get`",
-        "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
-        "  loyal import cities.csv --columns city,population --dry-run\n"
-        "  etcdctl get --prefix app/ -w json | loyal import -\n"
-        "  loyal import large.jsonl --resume large.state\n\n"
-        "Format options that are not given are detected from the input. If the input is ambiguous, the\n"
-        "import fails and names the option to give.");
+    CLI::App* command =
+        add_command(app, "import", "Import keys and values from TSV, CSV, JSON or .env files, or from etcd or Consul",
+                    "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
+                    "  loyal import cities.csv --columns city,population --dry-run\n"
+                    "  etcdctl get --prefix app/ -w json | loyal import -\n"
+                    "  consul kv export app/ | loyal import -\n"
+                    "  loyal import large.jsonl --resume large.state\n\n"
+                    "Format options that are not given are detected from the input. If the input is ambiguous, the\n"
+                    "import fails and names the option to give.");
     command->add_option("file", options->path, "File to import, or - for standard input")->required();
     command->add_flag("--dry-run", options->dry_run,
                       "Validate the whole input and show its first 10 records, without contacting the cluster");

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "cli/records/record.h"
 #include "cli/records/text_file.h"
 
 namespace loyal::cli {
@@ -17,7 +18,9 @@ inline constexpr std::string_view utf8_mark = "\xEF\xBB\xBF";
 // if the file is a spreadsheet workbook, an archive or compressed.
 [[nodiscard]] Answer<std::string> encoding_of(std::string_view head);
 // Converts `text` from `encoding` to UTF-8 and returns a temporary file with the result, without a byte order mark.
-[[nodiscard]] Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding);
+// A name such as shift_jis or latin1 stands for the Windows code page that is saved under that name. If that changes
+// the result, or if the text suggests another encoding, a warning is added to `reading`.
+[[nodiscard]] Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading);
 
 [[nodiscard]] bool is_valid_utf8(std::string_view text);
 // Returns the error message for a line or field that is not valid UTF-8. The message suggests using --encoding.

@@ -8,7 +8,8 @@
 
 namespace loyal::cli {
 
-[[nodiscard]] Answer<Reading> read_etcdctl_lines(const TextFile& text, const OnRecord& on_record);
+[[nodiscard]] Answer<Reading> read_etcdctl_lines(const TextFile& text, const Dialect& dialect,
+                                                 const OnRecord& on_record);
 // Returns true if the file is probably the output of `etcdctl get`, with keys and values on alternating lines. All of
 // these must hold:
 // - The file parses in that format.

@@ -14,6 +14,12 @@ namespace {
 
 constexpr std::size_t column_name_bytes_max = 60;
 constexpr std::array usual_column_names{"key", "keys", "name", "id", "value", "values", "val"};
+// Each of these alone is also a plausible key or value.
+constexpr std::array frequent_column_names{"setting", "settings", "parameter",   "param",   "property", "variable",
+                                           "option",  "field",    "attribute",   "item",    "label",    "code",
+                                           "path",    "config",   "description", "content", "data",     "text",
+                                           "default", "comment",  "schlüssel",   "wert",    "clé",      "nom",
+                                           "valeur",  "clave",    "nombre",      "valor",   "chiave",   "valore"};
 
 bool is_words(std::string_view field) {
     return !field.empty() && field.size() <= column_name_bytes_max &&
@@ -29,7 +35,20 @@ bool is_usual_name(std::string_view field) {
                        [&](const char* name) { return is_named(field, name); });
 }
 
+bool is_frequent_name(std::string_view field) {
+    return std::any_of(frequent_column_names.begin(), frequent_column_names.end(),
+                       [&](const char* name) { return is_named(field, name); });
+}
+
+bool has_letter(std::string_view field) {
+    return std::any_of(field.begin(), field.end(), [](unsigned char c) { return c >= 0x80 || std::isalpha(c) != 0; });
+}
+
 }  // namespace
+
+bool is_padded(std::string_view field) {
+    return field.starts_with(' ') || field.ends_with(' ');
+}
 
 bool is_named(std::string_view field, std::string_view name) {
     field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
@@ -50,13 +69,25 @@ void HeaderSigns::take(std::string_view key, std::string_view value) {
     }
     words_among_keys_ = words_among_keys_ || is_words(key);
     words_among_values_ = words_among_values_ || is_words(value);
+    values_are_numbers_ = values_are_numbers_ && !has_letter(value);
 }
 
 bool HeaderSigns::may_be_header() const {
     const bool stands_out =
         is_words(first_key_) && is_words(first_value_) && !(words_among_keys_ && words_among_values_);
     const bool is_title = first_value_.empty() && first_key_.find(' ') != std::string::npos;
-    return rows_ > 1 && (is_title || stands_out || is_usual_name(first_key_) || is_usual_name(first_value_));
+    const bool names_columns = is_usual_name(first_key_) || is_usual_name(first_value_) ||
+                               (is_frequent_name(first_key_) && is_frequent_name(first_value_));
+    return rows_ > 1 && (is_title || stands_out || names_columns);
+}
+
+bool HeaderSigns::resembles_header() const {
+    if (rows_ < 2) {
+        return (is_usual_name(first_key_) || is_frequent_name(first_key_)) &&
+               (is_usual_name(first_value_) || is_frequent_name(first_value_));
+    }
+    return (is_words(first_key_) && is_words(first_value_)) ||
+           (rows_ > 2 && values_are_numbers_ && has_letter(first_value_));
 }
 
 std::string HeaderSigns::question() const {

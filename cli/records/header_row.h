@@ -11,6 +11,8 @@ namespace loyal::cli {
 // Returns true if `field` equals `name`, ignoring case and any spaces around `field`.
 [[nodiscard]] bool is_named(std::string_view field, std::string_view name);
 [[nodiscard]] bool is_header_row(std::string_view key, std::string_view value);
+// Returns true if `field` starts or ends with a space.
+[[nodiscard]] bool is_padded(std::string_view field);
 
 class HeaderSigns {
  public:
@@ -21,7 +23,11 @@ class HeaderSigns {
     // - The first row contains a common column name such as "id".
     // - The first row is all words, but one column has no words in later rows (only numbers, for example).
     // - The first row looks like a title: a phrase in the key column and no value.
+    // - Both fields of the first row are words that often name columns, such as "Setting" and "Description".
     [[nodiscard]] bool may_be_header() const;
+    // Returns true on weaker signs, which justify only a warning: the first row is all words, or it has text above a
+    // column of numbers.
+    [[nodiscard]] bool resembles_header() const;
     [[nodiscard]] std::string question() const;
 
  private:
@@ -31,6 +37,7 @@ class HeaderSigns {
     // True if the key in some row after the first looks like a column name: short text without digits.
     bool words_among_keys_ = false;
     bool words_among_values_ = false;
+    bool values_are_numbers_ = true;  // in all rows after the first
 };
 
 }  // namespace loyal::cli

@@ -1,6 +1,6 @@
 // Reads key-value records from JSON for `loyal import`. The input may be a sequence or array of objects with "key" and
-// "value" fields, a single object that maps keys to values, or the output of `loyal get -w json` or `etcdctl get -w
-// json`.
+// "value" fields, a single object that maps keys to values, or the output of `loyal get -w json`, `etcdctl get -w
+// json` or `consul kv export`.
 #pragma once
 
 #include <string_view>
@@ -15,6 +15,7 @@ namespace loyal::cli {
 [[nodiscard]] Answer<Record> read_json_line(std::string_view line);
 // Parses a JSON file and calls `on_record` for each record. If `format` is jsonl, a lone top-level object is read as
 // one record rather than as a map of keys to values. On error, the caller must discard the records received so far.
-[[nodiscard]] Answer<Reading> read_json(const TextFile& text, FileFormat format, const OnRecord& on_record);
+[[nodiscard]] Answer<Reading> read_json(const TextFile& text, FileFormat format, const Dialect& dialect,
+                                        const OnRecord& on_record);
 
 }  // namespace loyal::cli

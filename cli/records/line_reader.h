@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/limits.h"
 #include "cli/terminal/failure.h"
 
 namespace loyal::cli {
@@ -19,7 +20,7 @@ namespace loyal::cli {
 
 // The maximum length of an input line. The largest valid key-value record fits, even if each of its bytes is written as
 // a 6-byte JSON escape.
-inline constexpr std::size_t line_bytes_max = 8U << 20U;
+inline constexpr std::size_t line_bytes_max = 6 * limits::value_bytes_max + (64U << 10U);
 
 // Reads lines from a file or pipe and returns each one as soon as it has arrived. A line longer than line_bytes_max is
 // rejected without being loaded into memory in full.

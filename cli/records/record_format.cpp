@@ -65,6 +65,11 @@ bool is_blank_line(std::string_view line) {
            line.find_first_not_of('\t') == std::string_view::npos;
 }
 
+bool starts_as_comment(std::string_view line) {
+    const std::size_t first = line.find_first_not_of(' ');
+    return first != std::string_view::npos && line[first] == '#';
+}
+
 std::string write_record(ByteView key, ByteView value, RecordFormat format) {
     if (format == RecordFormat::jsonl) {
         return Json{{"key", json_of(key)}, {"value", json_of(value)}}.dump();

@@ -25,6 +25,8 @@ enum class RecordFormat : std::uint8_t { tsv, jsonl };
 [[nodiscard]] Answer<Bytes> unescape(std::string_view text, std::string_view what);
 // Returns true if the line is empty, or consists only of spaces or only of tabs. Such a line is not a record.
 [[nodiscard]] bool is_blank_line(std::string_view line);
+// Returns true if the first character of the line, after any spaces, is #.
+[[nodiscard]] bool starts_as_comment(std::string_view line);
 
 // Determines the record format from the file extension (.tsv, .jsonl, .ndjson or .json), or else from the first line.
 [[nodiscard]] RecordFormat detect_format(std::string_view path, std::string_view first_line);

@@ -3,12 +3,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <filesystem>
-
 #include <fmt/format.h>
 
 #include "cli/records/encoding.h"
+#include "cli/records/env_lines.h"
 #include "cli/records/etcdctl_lines.h"
+#include "cli/records/format_detection.h"
 #include "cli/records/json_records.h"
 #include "cli/records/table_records.h"
 
@@ -26,49 +26,6 @@ void go_on_with(RecordInput& input, FileHandle copy) {
     input.copy = std::move(copy);
     input.text = {input.copy.get()};
     input.size = size_of_file(input.copy.get());
-}
-
-// Returns the first line that is not blank, or an empty string if there is none or the line is too long.
-std::string first_line_in(LineReader lines) {
-    for (auto line = lines.next(); line && *line; line = lines.next()) {
-        if (!is_blank_line(**line)) {
-            return std::string(**line);
-        }
-    }
-    return "";
-}
-
-bool is_json(FileFormat format) {
-    return format == FileFormat::json || format == FileFormat::jsonl;
-}
-
-// Returns the format indicated by the options, the file name or the first line, or nullopt if none of them decides it.
-std::optional<FileFormat> format_by(const std::string& name, std::string_view line, const Dialect& told) {
-    if (told.delimiter && told.format.value_or(FileFormat::tsv) == FileFormat::tsv) {
-        return *told.delimiter == '\t' ? FileFormat::tsv : FileFormat::csv;
-    }
-    if (told.format) {
-        return told.format;
-    }
-    const std::string extension = std::filesystem::path(name).extension().string();
-    if (is_named(extension, ".jsonl") || is_named(extension, ".ndjson")) {
-        return FileFormat::jsonl;
-    }
-    const auto has = [](std::string_view text, std::string_view part) {
-        return text.find(part) != std::string_view::npos;
-    };
-    const bool named_csv = is_named(extension, ".csv");
-    const bool opens = line.find_first_of("{[") == line.find_first_not_of(' ') && !line.empty();
-    if (is_named(extension, ".json") ||
-        (opens && !named_csv && (!has(line, "\t") || detect_format(name, line) == RecordFormat::jsonl))) {
-        return FileFormat::json;
-    }
-    const std::string_view before_tab = line.substr(0, line.find('\t'));
-    const bool tab_in_quotes = named_csv && (has(before_tab, ",\"") || has(before_tab, ";\""));
-    if (line.empty() || (has(line, "\t") && !tab_in_quotes)) {
-        return FileFormat::tsv;
-    }
-    return named_csv || has(line, ",") || has(line, ";") ? std::optional(FileFormat::csv) : std::nullopt;
 }
 
 Answer<TsvVerdict> survey_all(LineReader lines, const Dialect& told) {
@@ -105,7 +62,7 @@ Answer<void> decode_input(RecordInput& input, Dialect& dialect) {
     const std::string marked = TRY(chunks.next().and_then(encoding_of));
     dialect.encoding = marked.empty() ? dialect.encoding : marked;
     if (!dialect.encoding.empty()) {
-        FileHandle decoded = TRY(decoded_copy(input.text, dialect.encoding));
+        FileHandle decoded = TRY(decoded_copy(input.text, dialect.encoding, input.reading));
         go_on_with(input, std::move(decoded));
     }
     return {};
@@ -134,25 +91,25 @@ Answer<void> heed_sep_line(TextFile& text, Dialect& dialect) {
     return skip_lines(text, 1);
 }
 
-Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name, const Dialect& dialect) {
-    Chunks chunks(text);
-    const std::string head(TRY(chunks.next()));
-    std::optional<FileFormat> format = format_by(name, first_line_in(LineReader(-1, head)), dialect);
-    if (!format && looks_like_etcdctl_lines(text)) {
-        format = FileFormat::etcdctl;
+Answer<Reading> read_as_format(const TextFile& text, FileFormat format, const Dialect& dialect, const OnRecord& keep) {
+    switch (format) {
+        case FileFormat::json:
+        case FileFormat::jsonl: return read_json(text, format, dialect, keep);
+        case FileFormat::etcdctl: return read_etcdctl_lines(text, dialect, keep);
+        case FileFormat::env: return read_env_lines(text, dialect, keep);
+        case FileFormat::tsv:
+        case FileFormat::csv: break;
     }
-    if (!format) {
-        return refuse_in_line(
-            text.lines_before + 1,
-            "no tab, comma or semicolon between key and value; give --delimiter for another delimiter, --skip N to "
-            "skip title lines, or --format etcdctl if keys and values are on separate lines");
+    return read_table(text, dialect, keep);
+}
+
+// Rejects an endless line, such as /dev/zero, before it is copied to disk. Only JSON may have longer lines.
+Answer<void> check_head_of_pipe(std::string_view head) {
+    if (head.size() > line_bytes_max && head.find_first_of("\r\n") == std::string_view::npos &&
+        head.substr(0, 64).find_first_of("{[") == std::string_view::npos) {
+        return refuse_in_line(1, fmt::format("the line is longer than the maximum of {} bytes", line_bytes_max));
     }
-    if (dialect.speaks_of_table() && (is_json(*format) || *format == FileFormat::etcdctl)) {
-        return refuse_input(
-            "the input is read as JSON or etcdctl output, so table options such as --columns do not apply; remove "
-            "them, or give --format csv");
-    }
-    return *format;
+    return {};
 }
 
 Answer<void> convert_input(RecordInput& input, FileFormat format, const Dialect& dialect) {
@@ -160,14 +117,9 @@ Answer<void> convert_input(RecordInput& input, FileFormat format, const Dialect&
     const OnRecord keep = [&](const Record& record) {
         return records.append(write_record(record.key, record.value, RecordFormat::tsv) + "\n");
     };
-    const Reading reading = TRY(is_json(format)                 ? read_json(input.text, format, keep)
-                                : format == FileFormat::etcdctl ? read_etcdctl_lines(input.text, keep)
-                                                                : read_table(input.text, dialect, keep));
-    input.reading.as = reading.as;
+    const Reading reading = TRY(read_as_format(input.text, format, dialect, keep));
+    input.reading.as.insert(input.reading.as.begin(), reading.as.begin(), reading.as.end());
     input.reading.warnings.insert(input.reading.warnings.end(), reading.warnings.begin(), reading.warnings.end());
-    if (!dialect.encoding.empty()) {
-        input.reading.as.push_back("encoded as " + dialect.encoding);
-    }
     input.converted = true;
     FileHandle converted = TRY(records.finish());
     go_on_with(input, std::move(converted));
@@ -183,11 +135,11 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
     TRY(decode_input(input, dialect));
     TRY(skip_lines(input.text, dialect.skip));
     TRY(heed_sep_line(input.text, dialect));
-    const FileFormat format = TRY(format_of_file(input.text, name, dialect));
+    const FileFormat format = TRY(format_of_file(input.text, name, dialect, input.reading));
     LineReader lines = TRY(input.text.lines());
     if (format == FileFormat::tsv) {
         const TsvVerdict verdict = TRY(survey_all(std::move(lines), dialect));
-        input.reading.warnings = verdict.warnings;
+        input.reading.warnings.insert(input.reading.warnings.end(), verdict.warnings.begin(), verdict.warnings.end());
         if (verdict.plain) {
             take_as_it_is(input, RecordFormat::tsv);
             return {};
@@ -217,6 +169,7 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
     }
     if (!input.size) {
         input.head = TRY(head_of_pipe(descriptor));
+        TRY(check_head_of_pipe(input.head));
         if (const std::optional<RecordFormat> format = streamed_format(input.head, name, told)) {
             take_as_it_is(input, *format);
             return input;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/records/csv_record.h"
 #include "cli/records/encoding.h"
 #include "cli/records/header_row.h"
 #include "cli/records/record_format.h"
@@ -17,10 +18,11 @@ namespace {
 // the one that parses more rows, so that the user sees the more relevant error.
 Answer<char> delimiter_of(const TextFile& text, RowSyntax syntax) {
     std::uint64_t first_line = 0;
+    syntax.comments = syntax.comments.value_or(true);
     const auto reach_of = [&](char delimiter) {
         std::uint64_t rows = 0;
         syntax.delimiter = delimiter;
-        const Answer<void> read = read_rows(text, syntax, [&](const TableRow& row) {
+        const Answer<LineTally> read = read_rows(text, syntax, [&](const TableRow& row) {
             first_line = ++rows == 1 ? row.line : first_line;
             return Answer<void>();
         });
@@ -46,13 +48,10 @@ Answer<std::size_t> column_named(const TableRow& header, const std::string& name
                                     header.fields.begin());
 }
 
-bool is_padded(const std::string& field) {
-    return field.starts_with(' ') || field.ends_with(' ');
-}
-
 class TableRecords {
  public:
-    TableRecords(const Dialect& dialect, const OnRecord& on_record) : dialect_(dialect), on_record_(on_record) {}
+    TableRecords(const Dialect& dialect, const RowSyntax& syntax, const OnRecord& on_record)
+        : dialect_(dialect), syntax_(syntax), on_record_(on_record) {}
 
     [[nodiscard]] Answer<void> take(const TableRow& row) {
         if (first_line_ == 0) {
@@ -65,34 +64,72 @@ class TableRecords {
         const std::string& key = row.fields[key_];
         const std::string& value = row.fields[value_];
         TRY(check_other_columns(row));
-        TRY(check_fields(key, value, row.line));
+        // With other columns before the key, the row's first quote says nothing about the key.
+        const bool deliberate = row.deliberate && key_ == 0;
+        TRY(deliberate ? Answer<void>() : check_fields(key, value, row.line));
         header_signs_.take(key, value);
         ++records_;
-        if (is_padded(value) && ++padded_ == 1) {
-            first_padded_line_ = row.line;
+        if (is_padded(value) && !deliberate) {
+            padded_.see(row.line);
+        }
+        if (is_marked_cell(key) || is_marked_cell(value)) {
+            marked_.see(row.line);
+        }
+        if ((key == "#" || key.starts_with("# ")) && (!deliberate || value.empty())) {
+            hash_keys_.see(row.line);
         }
         Bytes key_bytes = TRY(bytes_in(key, "key"));
         Bytes value_bytes = TRY(bytes_in(value, "value"));
         return checked_record(std::move(key_bytes), std::move(value_bytes)).and_then(on_record_);
     }
 
-    [[nodiscard]] Answer<Reading> finish(const RowSyntax& syntax) {
+    [[nodiscard]] Answer<Reading> finish(const LineTally& comments) {
         if (!dialect_.header && !has_header_ && header_signs_.may_be_header()) {
             return refuse_in_line(first_line_, header_signs_.question());
         }
-        if (!dialect_.trim && 2 * padded_ > records_) {
+        if (!dialect_.trim && 2 * padded_.count > records_) {
             return refuse_in_line(
-                first_padded_line_,
+                padded_.first_line,
                 "most values have leading or trailing spaces; give --trim to remove them, or --no-trim to keep them");
         }
-        reading_.as = {fmt::format("a table with a {} between columns", delimiter_name(syntax.delimiter)),
-                       has_header_ ? "a header row" : "no header row", syntax.quotes ? "quotes removed" : "quotes kept",
+        reading_.as = {fmt::format("a table with a {} between columns", delimiter_name(syntax_.delimiter)),
+                       has_header_ ? "a header row" : "no header row",
+                       syntax_.quotes ? "quotes removed" : "quotes kept",
                        dialect_.escapes.value_or(false) ? "backslash escapes decoded" : "backslashes kept"};
+        warn_of_guesses(comments);
         return reading_;
     }
 
  private:
+    void warn_of_guesses(const LineTally& comments) {
+        if (!dialect_.header && !has_header_ && header_signs_.resembles_header()) {
+            reading_.warn({1, first_line_}, "this line is imported as a record, although " + header_signs_.question());
+        }
+        if (!dialect_.comments) {
+            reading_.warn(comments, fmt::format("lines that start with # are skipped as comments ({} in all); give "
+                                                "--no-comments to import them",
+                                                comments.count));
+            reading_.warn(hash_keys_, "the key starts with # but is imported; remove the row if it is a comment");
+        }
+        if (!dialect_.apostrophes) {
+            reading_.warn(marked_, unmarks() ? "cells such as '=1+1 and 'base64:... are decoded, as `loyal export` "
+                                               "writes them; give --no-apostrophes to import them unchanged"
+                                             : "the apostrophe of a cell such as '=1+1 is imported as data; give "
+                                               "--apostrophes to remove it");
+        }
+    }
+
+    // An export keeps its header row when a spreadsheet saves it again, but its delimiter may become a semicolon.
+    [[nodiscard]] bool unmarks() const {
+        return dialect_.apostrophes.value_or(has_header_ && named_ && dialect_.columns.empty() &&
+                                             syntax_.delimiter != '\t');
+    }
+
     [[nodiscard]] Answer<Bytes> bytes_in(const std::string& field, std::string_view what) const {
+        if (is_marked_cell(field) && unmarks()) {
+            Bytes bytes = TRY(unmarked_cell(field));
+            return dialect_.escapes.value_or(false) ? unescape(text_of(bytes), what) : std::move(bytes);
+        }
         return dialect_.escapes.value_or(false) ? unescape(field, what) : bytes_of(field);
     }
 
@@ -160,15 +197,16 @@ class TableRecords {
     }
 
     const Dialect& dialect_;
+    const RowSyntax& syntax_;
     const OnRecord& on_record_;
     std::size_t key_ = 0;  // key_ and value_ are column indexes
     std::size_t value_ = 1;
     bool named_ = false;  // true if the columns were selected by their names in the first row
     bool has_header_ = false;
     std::uint64_t records_ = 0;
-    std::uint64_t padded_ = 0;  // number of values with leading or trailing spaces
     std::uint64_t first_line_ = 0;
-    std::uint64_t first_padded_line_ = 0;
+    LineTally padded_;  // values with leading or trailing spaces
+    LineTally marked_, hash_keys_;
     HeaderSigns header_signs_;
     Reading reading_;
 };
@@ -176,13 +214,14 @@ class TableRecords {
 }  // namespace
 
 Answer<Reading> read_table(const TextFile& text, const Dialect& dialect, const OnRecord& on_record) {
-    RowSyntax syntax{dialect.delimiter.value_or(','), dialect.quotes.value_or(true), dialect.trim.value_or(false)};
+    RowSyntax syntax{dialect.delimiter.value_or(','), dialect.quotes.value_or(true), dialect.trim.value_or(false),
+                     dialect.comments, dialect.header.value_or(false)};
     if (!dialect.delimiter) {
         syntax.delimiter = TRY(delimiter_of(text, syntax));
     }
-    TableRecords records(dialect, on_record);
-    TRY(read_rows(text, syntax, [&](const TableRow& row) { return records.take(row); }));
-    return records.finish(syntax);
+    TableRecords records(dialect, syntax, on_record);
+    const LineTally comments = TRY(read_rows(text, syntax, [&](const TableRow& row) { return records.take(row); }));
+    return records.finish(comments);
 }
 
 }  // namespace loyal::cli

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "cli/records/encoding.h"
+#include "cli/records/record_format.h"
 
 namespace loyal::cli {
 
@@ -14,6 +15,7 @@ namespace {
 
 // libcsv always needs a quote character. This byte never occurs in UTF-8, so it disables quoting.
 constexpr char unused_quote = '\xFF';
+constexpr std::size_t table_columns_max = 16'384;  // as in a spreadsheet
 
 class RowParser {
  public:
@@ -31,10 +33,19 @@ class RowParser {
     RowParser(const RowParser&) = delete;
     RowParser& operator=(const RowParser&) = delete;
 
-    // Parses the next piece of input. The piece must not be empty, and only its last byte may be a line ending.
+    // Parses the next line, including its CR or LF. The LF of a CRLF is a piece of its own.
     [[nodiscard]] Answer<void> take(std::string_view piece) {
         if (row_bytes_ == 0) {
             row_.line = line_;
+            const bool quoted = syntax_.quotes && piece.front() == '"';
+            first_row_quoted_ = width_ == 0 ? quoted : first_row_quoted_;
+            row_.deliberate = quoted && !first_row_quoted_;
+            const bool skipped = TRY(is_comment(piece));
+            if (skipped && piece.size() <= line_bytes_max) {
+                comments_.see(line_);
+                count_line(piece);
+                return {};
+            }
         }
         row_bytes_ += piece.size();
         if (row_bytes_ > line_bytes_max) {
@@ -49,9 +60,7 @@ class RowParser {
                 "a quote is misplaced or not closed; enclose the field in quotes and double any quotes inside it, give "
                 "--no-quotes to keep quotes as data, or give --trim if spaces surround the quotes");
         }
-        const bool ends_crlf = after_return_ && piece == "\n";
-        after_return_ = piece.back() == '\r';
-        line_ += after_return_ || (piece.back() == '\n' && !ends_crlf) ? 1 : 0;
+        count_line(piece);
         return row_bytes_ == 0 ? hand_over() : Answer<void>();
     }
 
@@ -63,16 +72,52 @@ class RowParser {
     }
 
     [[nodiscard]] std::uint64_t row_line() const { return row_.line; }
+    [[nodiscard]] const LineTally& comments() const { return comments_; }
 
  private:
+    void count_line(std::string_view piece) {
+        const bool ends_crlf = after_return_ && piece == "\n";
+        after_return_ = piece.back() == '\r';
+        line_ += after_return_ || (piece.back() == '\n' && !ends_crlf) ? 1 : 0;
+    }
+
+    [[nodiscard]] Answer<bool> is_comment(std::string_view line) const {
+        if (!starts_as_comment(line) || syntax_.delimiter == '#') {
+            return false;
+        }
+        if (syntax_.comments) {
+            return *syntax_.comments;
+        }
+        const std::string_view text = line.substr(line.find('#') + 1);
+        const std::string delimiters = syntax_.delimiter == '\t' ? "\t" : std::string{syntax_.delimiter, ',', ';'};
+        if (text.find_first_of(delimiters) == std::string_view::npos) {
+            return true;
+        }
+        if (text.front() == syntax_.delimiter) {  // a column named #, as for row numbers
+            return false;
+        }
+        if ((text.front() == ' ' || text.front() == '#') && !(syntax_.expects_header && width_ == 0)) {
+            return true;
+        }
+        return refuse_input(
+            "this line could be a comment or a row that starts with #; give --comments to skip such lines, or "
+            "--no-comments to read them as rows");
+    }
+
     static void add_field(void* bytes, std::size_t size, void* self) {
-        static_cast<RowParser*>(self)->row_.fields.emplace_back(static_cast<const char*>(bytes), size);
+        std::vector<std::string>& fields = static_cast<RowParser*>(self)->row_.fields;
+        if (fields.size() <= table_columns_max) {
+            fields.emplace_back(static_cast<const char*>(bytes), size);
+        }
     }
     static void end_row(int /*terminator*/, void* self) { static_cast<RowParser*>(self)->row_bytes_ = 0; }
 
     [[nodiscard]] Answer<void> hand_over() {
-        const auto has_text = [](const std::string& field) {
-            return field.find_first_not_of(" \t") != std::string::npos;
+        if (row_.fields.size() > table_columns_max) {
+            return refuse_input(fmt::format("the row has more than the maximum of {} columns", table_columns_max));
+        }
+        const auto has_text = [this](const std::string& field) {
+            return field.find_first_not_of(row_.deliberate ? "" : " \t") != std::string::npos;
         };
         if (std::any_of(row_.fields.begin(), row_.fields.end(), has_text)) {
             TRY(check_row());
@@ -110,29 +155,38 @@ class RowParser {
     std::size_t width_ = 0;
     std::uint64_t line_;
     bool after_return_ = false;
+    bool first_row_quoted_ = false;
+    LineTally comments_;
 };
 
 Answer<void> feed_rows(RowParser& parser, Chunks chunks) {
+    std::string line;
     for (;;) {
         std::string_view chunk = TRY(chunks.next());
         if (chunk.empty()) {
+            TRY(line.empty() ? Answer<void>() : parser.take(line));
             return parser.finish();
         }
         while (!chunk.empty()) {
             const std::size_t size = std::min(chunk.find_first_of("\r\n"), chunk.size() - 1) + 1;
-            TRY(parser.take(chunk.substr(0, size)));
+            line += chunk.substr(0, size);
             chunk.remove_prefix(size);
+            if (line.back() == '\r' || line.back() == '\n' || line.size() > line_bytes_max) {
+                TRY(parser.take(line));
+                line.clear();
+            }
         }
     }
 }
 
 }  // namespace
 
-Answer<void> read_rows(const TextFile& text, const RowSyntax& syntax, const OnRow& on_row) {
+Answer<LineTally> read_rows(const TextFile& text, const RowSyntax& syntax, const OnRow& on_row) {
     RowParser parser(syntax, text.lines_before + 1, on_row);
-    return feed_rows(parser, Chunks(text)).map_error([&](const Failure& failure) {
-        return in_line(parser.row_line(), failure);
-    });
+    if (const Answer<void> fed = feed_rows(parser, Chunks(text)); !fed) {
+        return tl::unexpected(in_line(parser.row_line(), fed.error()));
+    }
+    return parser.comments();
 }
 
 std::string delimiter_name(char delimiter) {

@@ -52,7 +52,7 @@ class ScratchFile {
 };
 
 // Reads and returns the first bytes of a pipe, for format detection. It waits for the first line, and then keeps
-// reading for 250 ms or until it has about 8 MiB, whichever comes first.
+// reading for 250 ms or until it has line_bytes_max bytes, whichever comes first.
 [[nodiscard]] Answer<std::string> head_of_pipe(int descriptor);
 // Copies a pipe into a temporary file and returns that file. `head` holds the bytes that were already read from the
 // pipe.

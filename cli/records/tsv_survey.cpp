@@ -53,9 +53,7 @@ void warn_of(TsvVerdict& verdict, std::uint64_t line, std::string_view what) {
 }  // namespace
 
 void TsvSurvey::see(Sign& sign) const {
-    if (++sign.count == 1) {
-        sign.first_line = number_;
-    }
+    sign.see(number_);
 }
 
 void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminated) {
@@ -63,6 +61,13 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
         return;
     }
     number_ = number;
+    if (!in_quotes_ && starts_as_comment(line)) {
+        if (line.find('\t') == nowhere) {
+            see(comment_);
+            return;
+        }
+        see(hash_key_);
+    }
     if (head_.size() < Chunks::bytes_max) {
         head_.append(line).push_back('\n');
     }
@@ -234,7 +239,13 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& told) const {
     if (is_text && !told.escapes) {
         TRY(judge_backslashes(verdict, saved));
     }
-    verdict.plain = !saved && !verdict.quotes && verdict.escapes && told.columns.empty() && !told.trim.value_or(false);
+    verdict.plain = !saved && !verdict.quotes && verdict.escapes && told.columns.empty() &&
+                    !told.trim.value_or(false) && !comment_ && !told.comments.value_or(false) &&
+                    !told.apostrophes.value_or(false);
+    if (verdict.plain && hash_key_ && !told.comments) {
+        warn_of(verdict, hash_key_.first_line,
+                "a line that starts with # and contains a tab is imported as a record; give --comments to skip it");
+    }
     if (verdict.plain && is_text) {
         TRY(judge_bytes(verdict));
     }
@@ -242,7 +253,8 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& told) const {
         warn_of(verdict, header_.first_line,
                 "this line is imported as a record, although it may be a header row; give --skip N to skip the first N "
                 "lines");
-    } else if (verdict.plain && !told.header && header_signs_.may_be_header()) {
+    } else if (verdict.plain && !told.header &&
+               (header_signs_.may_be_header() || (unsorted_ && header_signs_.resembles_header()))) {
         warn_of(verdict, rows_.first_line, "this line is imported as a record, although " + header_signs_.question());
     }
     return verdict;

@@ -37,11 +37,7 @@ class TsvSurvey {
     [[nodiscard]] bool reads_back() const;
 
  private:
-    struct Sign {
-        std::uint64_t count = 0;
-        std::uint64_t first_line = 0;
-        explicit operator bool() const { return count > 0; }
-    };
+    using Sign = LineTally;
     void see(Sign& sign) const;
     void look_at_bytes(std::string_view field);
     void look_at_quotes(std::string_view field, bool is_key);
@@ -62,6 +58,8 @@ class TsvSurvey {
     Sign rows_, unsorted_, header_;
     // Counters for the rows with fewer than two columns (`narrow_`) and with more than two (`wide_`).
     Sign narrow_, wide_;
+    // Counters for the lines that start with #: those without a tab (`comment_`) and the others (`hash_key_`).
+    Sign comment_, hash_key_;
     Sign lf_, crlf_, cr_;
     Sign control_, utf8_, legacy_;
     Sign quoted_, quoted_key_, doubled_quote_, needless_quotes_, bare_quote_;

@@ -63,8 +63,8 @@ TEST(BadInput, a_word_that_is_no_choice_is_named_with_those_that_are) {
         EXPECT_EQ(ran.exit, 2);
         EXPECT_THAT(ran.error, ::testing::HasSubstr(remedy));
     };
-    refused({"export", "--format", "xml"}, "invalid value \"xml\"; expected jsonl or tsv");
-    refused({"import", "-", "--format", "xml"}, "expected csv or etcdctl or json or jsonl or tsv");
+    refused({"export", "--format", "xml"}, "invalid value \"xml\"; expected csv or json or jsonl or tsv");
+    refused({"import", "-", "--format", "xml"}, "expected csv or env or etcdctl or json or jsonl or tsv");
     refused({"get", "k", "--consistency", "some"}, "expected linearizable or stale");
     refused({"get", "k", "-w", "xml"}, "expected json or simple or table");
     refused({"cluster", "init", cluster.path("c"), "--fault-model", "gullible"}, "expected byzantine or crash");

@@ -55,6 +55,20 @@ TEST_F(FilesTest, an_export_that_looks_like_a_file_from_windows_says_so) {
     EXPECT_THAT(exported.error, HasSubstr("--exact"));
 }
 
+TEST_F(FilesTest, an_export_has_the_format_of_its_name_and_is_imported_unchanged) {
+    const std::string text = "a\t=1+1\nb\t-5\nc\t\xFF\n";
+    ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
+    EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na,'=1+1\nb,-5\nc,'base64:/w==\n");
+    EXPECT_EQ(json::parse(cluster_.loyal({"export", "--format", "json"}).out).size(), 3U);
+    EXPECT_EQ(cluster_.loyal({"export", cluster_.path("all.xlsx")}).exit, 2);
+    for (const char* name : {"all.csv", "all.json"}) {
+        ASSERT_EQ(cluster_.loyal({"export", cluster_.path(name)}).exit, 0);
+        ASSERT_EQ(cluster_.loyal({"import", "-"}, "a\t\nb\t\nc\t\n").exit, 0);
+        EXPECT_THAT(cluster_.loyal({"import", cluster_.path(name)}).error, ::testing::Not(HasSubstr("TSV")));
+        EXPECT_EQ(cluster_.loyal({"export"}).out, text);
+    }
+}
+
 TEST_F(FilesTest, lines_of_one_key_share_blocks_and_become_its_versions_in_order) {
     constexpr std::size_t count = 3'000;
     std::string text;

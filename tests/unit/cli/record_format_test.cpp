@@ -121,7 +121,8 @@ TEST_F(RecordFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_EQ(why_not(key + "\t" + value, RecordFormat::tsv), "");
     EXPECT_THAT(why_not(key + "k\tv", RecordFormat::tsv), ::testing::HasSubstr("481 bytes"));
-    EXPECT_THAT(why_not("k\t" + value + "v", RecordFormat::tsv), ::testing::HasSubstr("1048577 bytes"));
+    EXPECT_THAT(why_not("k\t" + value + "v", RecordFormat::tsv),
+                ::testing::HasSubstr(std::to_string(limits::value_bytes_max + 1) + " bytes"));
     // The longest line a record within the limits can have still fits a line.
     const std::string worst(limits::value_bytes_max, '\x01');
     EXPECT_LT(write_record(view_of(key), view_of(worst), RecordFormat::jsonl).size(), line_bytes_max);

@@ -1,85 +1,15 @@
 // Files as people have them: what is read from each, and what is asked.
 #include "cli/records/record_input.h"
 
-#include <fcntl.h>
-
 #include <map>
 
 #include <gmock/gmock.h>
 #include <rapidcheck/gtest.h>
 
-#include "tests/unit/cli/memory_file.h"
+#include "tests/unit/cli/import_outcome.h"
 
 namespace loyal::cli::record_input_test {
 namespace {
-
-using ::testing::AllOf;
-using ::testing::HasSubstr;
-using ::testing::StartsWith;
-
-std::string shown(std::string_view key, std::string_view value) {
-    return "<" + std::string(key) + "|" + std::string(value) + ">";
-}
-
-Answer<std::string> read_to_end(RecordInput& input, const Dialect& told) {
-    RecordReader reader = TRY(RecordReader::open(input));
-    std::string text;
-    for (;;) {
-        const std::optional<Record> record = TRY(reader.next());
-        if (!record) {
-            break;
-        }
-        text += shown(text_of(record->key), text_of(record->value));
-    }
-    reader.add_warnings(input.reading, told);
-    for (const std::string& warning : input.reading.warnings) {
-        text += " warning: " + warning;
-    }
-    return text;
-}
-
-std::string outcome_of(int descriptor, const std::string& name, const Dialect& told) {
-    Answer<RecordInput> input = open_records(descriptor, name, told);
-    const Answer<std::string> read = input ? read_to_end(*input, told) : tl::unexpected(input.error());
-    EXPECT_TRUE(read || read.error().exit == Exit::usage);
-    return read ? *read : read.error().message;
-}
-
-struct Pipe {
-    explicit Pipe(std::string_view text) {
-        int ends[2] = {-1, -1};
-        EXPECT_EQ(::pipe2(ends, O_CLOEXEC), 0);
-        out = FileHandle(ends[0]);
-        in = FileHandle(ends[1]);
-        EXPECT_EQ(write_all(in.get(), view_of(text)), 0);
-    }
-    FileHandle out;
-    FileHandle in;
-};
-
-std::string from_file(std::string_view text, const Dialect& told = {}, const std::string& name = "file") {
-    return outcome_of(MemoryFile(text).descriptor(), name, told);
-}
-
-// "<key|value>" for each record and the warnings, or the refusal; the same from a file and from a pipe.
-std::string read(std::string_view text, const Dialect& told = {}, const std::string& name = "file") {
-    Pipe pipe(text);
-    pipe.in = FileHandle();
-    std::string outcome = from_file(text, told, name);
-    EXPECT_EQ(outcome_of(pipe.out.get(), name, told), outcome);
-    return outcome;
-}
-
-template <class Field, class Value>
-Dialect with(Field Dialect::*field, Value value) {
-    Dialect dialect;
-    dialect.*field = std::move(value);
-    return dialect;
-}
-
-auto asks(int line, const char* remedy) {
-    return AllOf(StartsWith("line " + std::to_string(line) + ": "), HasSubstr(remedy));
-}
 
 std::string utf16(std::u16string_view text, bool big_endian = false) {
     std::string bytes;
@@ -218,7 +148,7 @@ TEST(RecordInput, a_table_that_is_unclear_or_broken_is_refused_at_its_line) {
     EXPECT_THAT(read("a, 1\nb, 2\nc,\"3,5\"\n"), asks(1, "--trim"));
     EXPECT_EQ(read("a , 1\nb, \" 2\"\n", with(&Dialect::trim, true)), "<a|1><b| 2>");
     EXPECT_EQ(read("a,b\t1\n", {}, "exported.csv"), "<a,b|1>");
-    EXPECT_EQ(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), "<a|b\t1>");
+    EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), StartsWith("<a|b\t1> warning: the file is read as CSV"));
 }
 
 TEST(RecordInput, json_keeps_its_digits_and_drops_nothing) {
@@ -253,41 +183,6 @@ TEST(RecordInput, a_pipe_is_read_before_it_ends_and_what_comes_late_is_told) {
     ASSERT_EQ(write_all(pipe.in.get(), view_of("a/2\t2\r\n")), 0);
     pipe.in = FileHandle();
     EXPECT_THAT(read_to_end(*input, {}).value(), AllOf(StartsWith("<a/1|1><a/2|2\r> warning:"), HasSubstr("CRLF")));
-}
-
-std::string made_of(const std::vector<std::string>& pieces, std::size_t least, std::size_t most) {
-    std::string text;
-    for (auto count = *rc::gen::inRange(least, most + 1); count > 0; --count) {
-        text += *rc::gen::elementOf(pieces);
-    }
-    return text;
-}
-
-std::string misleading_text(std::size_t least, std::size_t most) {
-    return made_of({"a",
-                    "key",
-                    "value",
-                    "\t",
-                    "\n",
-                    "\r",
-                    "\"",
-                    "\\",
-                    "C:",
-                    "emp",
-                    ",",
-                    ";",
-                    " ",
-                    "{",
-                    "}",
-                    "[",
-                    ":",
-                    "sep=",
-                    "\xFC",
-                    "ü",
-                    "\xFF\xFE",
-                    "\xEF\xBB\xBF",
-                    std::string(1, '\0')},
-                   least, most);
 }
 
 RC_GTEST_PROP(RecordInput, an_export_reads_back_by_itself_unless_it_says_that_it_needs_exact, ()) {

@@ -12,6 +12,7 @@
 #include "cli/data/export_file.h"
 #include "cli/data/import_state.h"
 #include "cli/data/transfer_progress.h"
+#include "cli/records/export_format.h"
 #include "cli/records/line_reader.h"
 #include "crypto/identity.h"
 
@@ -43,7 +44,7 @@ class ResumeTest : public ::testing::Test {
         return text.str();
     }
     [[nodiscard]] Answer<ExportFile> continued(const std::string& text, const std::string& prefix = "") const {
-        return ExportFile::resume(file(text), RecordFormat::tsv, view_of(prefix));
+        return ExportFile::resume(file(text), FileFormat::tsv, view_of(prefix));
     }
 
     fs::path folder_;
@@ -137,7 +138,7 @@ TEST_F(ResumeTest, an_export_goes_on_behind_the_last_complete_record) {
     ASSERT_TRUE(opened->append("c\t3 and more\n").has_value());
     ASSERT_TRUE(opened->sync().has_value());
     EXPECT_EQ(content(), "a\t1\nb\t2\nc\t3 and more\n");
-    const Answer<ExportFile> fresh = ExportFile::resume(folder_ / "fresh", RecordFormat::tsv, {});
+    const Answer<ExportFile> fresh = ExportFile::resume(folder_ / "fresh", FileFormat::tsv, {});
     ASSERT_TRUE(fresh.has_value());
     EXPECT_EQ(fresh->records_before(), 0U);
 }
@@ -155,6 +156,28 @@ TEST_F(ResumeTest, a_file_that_is_no_beginning_of_the_export_is_left_as_it_is) {
     refused("a\t1\na\t2\n", "", "line 2: the key does not sort after");
     refused("users/1\tx\nz\ty\n", "users/", "line 2: the key does not begin with the prefix");
     refused("Dear diary", "", "no complete record");
+}
+
+TEST_F(ResumeTest, csv_and_json_exports_resume_from_any_byte_after_their_first_line) {
+    const std::vector<Record> records = {
+        {bytes_of("a"), bytes_of("1\n\"2\",\r\n")}, {bytes_of("b"), bytes_of("=1")}, {bytes_of("c"), bytes_of("\xFF")}};
+    for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
+        const auto from = [&](std::size_t first) {
+            std::string text;
+            for (std::size_t i = first; i < records.size(); ++i) {
+                text += export_entry(records[i].key, records[i].value, format, i == 0);
+            }
+            return text + std::string(export_closing(format, false));
+        };
+        const std::string whole = std::string(export_opening(format)) + "\n" + from(0);
+        for (std::size_t cut = whole.find('\n') + 1; cut <= whole.size(); ++cut) {
+            Answer<ExportFile> opened = ExportFile::resume(file(whole.substr(0, cut)), format, {});
+            ASSERT_TRUE(opened.has_value()) << opened.error().message;
+            EXPECT_FALSE(opened->began_empty());
+            EXPECT_EQ(content() + from(opened->records_before()), whole) << cut;
+        }
+    }
+    EXPECT_THAT(ExportFile::resume(file("a\t1\n"), FileFormat::csv, {}).error().message, HasSubstr("--format tsv"));
 }
 
 TEST_F(ResumeTest, an_export_replaces_no_file_unasked) {

@@ -1,0 +1,167 @@
+// Tests of files that other programs write, of oversized input, and of the round trip through each export format.
+#include <map>
+
+#include "base/limits.h"
+#include "cli/records/export_format.h"
+#include "tests/unit/cli/import_outcome.h"
+
+namespace loyal::cli::record_input_test {
+namespace {
+
+auto warns(const std::string& records, const char* about) {
+    return AllOf(StartsWith(records + " warning: "), HasSubstr(about));
+}
+
+std::string repeated(std::string_view piece, std::size_t count) {
+    std::string text;
+    while (count-- > 0) {
+        text += piece;
+    }
+    return text;
+}
+
+TEST(ForeignFiles, a_header_row_is_never_imported_silently) {
+    EXPECT_THAT(read("Setting,Description\ncolour,red\nport,8080\n"), asks(1, "--header"));
+    EXPECT_THAT(read("Stadt;Land\nBonn;NRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
+    EXPECT_THAT(read("Stadt\tLand\nBonn\tNRW\n"), warns("<Stadt|Land><Bonn|NRW>", "--header"));
+    EXPECT_THAT(read("sku,Price [$]\na1,1.5\na2,2\n"), warns("<sku|Price [$]><a1|1.5><a2|2>", "--header"));
+    EXPECT_EQ(read("Stadt;Land\nBonn;NRW\n", with(&Dialect::header, false)), "<Stadt|Land><Bonn|NRW>");
+}
+
+TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
+    for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two, three\r\n#\r\na;1\r\n",
+                             "#title\na\t1\n", "key\tvalue\n# b\t2\na\t1\n", "a,1\n  ## end"}) {
+        EXPECT_THAT(read(text), warns("<a|1>", "--no-comments")) << text;
+    }
+    const char* doubtful = "a;1\n#ff0000;2\n";
+    EXPECT_THAT(read(doubtful), asks(2, "--comments"));
+    EXPECT_EQ(read(doubtful, with(&Dialect::comments, true)), "<a|1>");
+    EXPECT_EQ(read(doubtful, with(&Dialect::comments, false)), "<a|1><#ff0000|2>");
+    EXPECT_EQ(read("\"#a\",\"1\n# 2\"\n"), "<#a|1\n# 2>");
+    EXPECT_THAT(read("# key,value\na,1\n", with(&Dialect::header, true)), asks(1, "--no-comments"));
+    EXPECT_THAT(read("#,key,value\n1,a,1\n"), StartsWith("<a|1>"));
+    EXPECT_THAT(read("# a\t1\nb\t2\n"), warns("<# a|1><b|2>", "--comments")) << "it may be an export";
+}
+
+TEST(ForeignFiles, env_files) {
+    const Dialect env = with(&Dialect::format, FileFormat::env);
+    EXPECT_THAT(read("HOSTS=a,b\nPORTS=1,2\n"), warns("<HOSTS|a,b><PORTS|1,2>", "--format env"));
+    EXPECT_THAT(read("# c\nhosts=a,b\n", {}, "app/.env.local"), warns("<hosts|a,b>", "--format env"));
+    EXPECT_THAT(read("cn=admin,secret\n"), asks(1, "--format env or --format csv"));
+    EXPECT_THAT(read("hosts: a,b\n", {}, "app.yaml"), HasSubstr(".yaml files are not supported"));
+    EXPECT_EQ(read("export A = 1\r\n\r\nB=\r\nC='x\r\n$y\\n' # c\r\nD=a#b=c\r\nE=\"C:\\Users\"", env),
+              "<A|1><B|><C|x\n$y\\n><D|a#b=c><E|C:\\Users>");
+    EXPECT_THAT(read("A=\"1\\n\\\"\"\n", env), warns("<A|1\n\">", "--no-escapes"));
+    EXPECT_THAT(read("A=1 # c\n", env), warns("<A|1>", "--no-comments"));
+    EXPECT_THAT(read("A=${B}\n", env), warns("<A|${B}>", "not expanded"));
+    EXPECT_THAT(read("A=1\nB=\"2\n", env), asks(2, "not closed"));
+    EXPECT_THAT(read("A=1\nB\n", env), asks(2, "NAME=VALUE"));
+    EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
+}
+
+TEST(ForeignFiles, a_list_of_etcd_keys_does_not_erase_values) {
+    const char* keys = R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2}],"count":1})";
+    EXPECT_THAT(read(keys), asks(1, "--keys-only"));
+    EXPECT_EQ(read(keys, with(&Dialect::empty_values, true)), "<a|>");
+    EXPECT_THAT(read("a\n\nb\n\n", with(&Dialect::format, FileFormat::etcdctl)), asks(1, "--empty-values"));
+    EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), warns("", "--count-only"));
+}
+
+TEST(ForeignFiles, consul_exports) {
+    EXPECT_EQ(read(R"([{"key":"a","flags":0,"value":"b25l"},{"key":"d/","flags":0,"value":null}])"), "<a|one><d/|>");
+    EXPECT_THAT(read(R"([{"LockIndex":0,"Key":"a","Flags":42,"Value":"b25l","CreateIndex":1,"ModifyIndex":1}])"),
+                warns("<a|one>", "flags are not imported"));
+    EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":"one"}])"), asks(1, "base64"));
+    EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":"b25l","ttl":1}])"), asks(1, "base64"));
+    EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":""},{"key":"b","value":"b25l"}])"), asks(1, "only some"));
+    EXPECT_THAT(read(R"([{"key":"a","flags":0,"value":"","namespace":"x"},{"key":"a","flags":0,"value":""}])"),
+                asks(1, "namespaces"));
+}
+
+TEST(ForeignFiles, the_name_of_a_standard_means_its_windows_code_page) {
+    const auto as = [](const char* encoding, const std::string& value) {
+        return read("k," + value + "\n", with(&Dialect::encoding, encoding));
+    };
+    EXPECT_THAT(read("k,\x81\xA0\n"), HasSubstr("cp932"));
+    EXPECT_THAT(as("Shift_JIS", "C:\\dir~\x81\xA0"), warns("<k|C:\\dir~□>", "cp932"));
+    EXPECT_THAT(as("latin1", "5 \x80"), warns("<k|5 €>", "windows-1252"));
+    EXPECT_THAT(as("gb2312", "\x81\x40"), warns("<k|丂>", "gb18030"));
+    EXPECT_THAT(as("euc-kr", "\x81\x41"), warns("<k|갂>", "cp949"));
+    EXPECT_EQ(as("latin1", "\xFC"), "<k|ü>");
+    EXPECT_EQ(as("big5", "\\~\xB3\x5C"), "<k|\\~許>");
+    EXPECT_EQ(as("utf8", "ü"), "<k|ü>");
+    EXPECT_THAT(as("shift_jis//", "\\"), warns("<k|¥>", "cp932"));
+    EXPECT_THAT(as("iso-8859-2", "\x80"), HasSubstr("control characters"));
+    EXPECT_THAT(as("windows-1252", "ü"), HasSubstr("looks like UTF-8"));
+}
+
+TEST(ForeignFiles, limits_apply_before_the_input_ends) {
+    const std::string limit = std::to_string(limits::value_bytes_max);
+    const std::string element = '"' + std::string(10'000, 'x') + "\",";
+    EXPECT_THAT(from_file(R"([{"key":"a","value":[)" + repeated(element, 250)), asks(1, limit.c_str()));
+    EXPECT_THAT(from_file("a,1\n" + std::string(20'000, ',')), asks(2, "16384 columns"));
+    EXPECT_THAT(from_file("A='" + repeated(element + "\n", 200)), asks(1, limit.c_str()));
+}
+
+TEST(ForeignFiles, wide_json_keeps_its_content) {
+    const std::string value = "[" + repeated(R"({"a":[[1.0,{"b":" \n "}],[]]},)", 100) + "{}]";
+    EXPECT_EQ(read(R"([{"key":"k","value":)" + value + "}]"), "<k|" + value + ">");
+    std::string members;
+    std::string expected;
+    for (int i = 0; i < 100; ++i) {
+        members += "\"k" + std::to_string(i) + "\":  {\"base64\":\"b25l\"},\n\n";
+        expected += shown("k" + std::to_string(i), "one");
+    }
+    EXPECT_EQ(read("{" + members + R"("z":1})"), expected + "<z|1>");
+    EXPECT_THAT(read("{" + members + R"("k7":1})"), asks(201, "appears twice"));
+    EXPECT_THAT(read("{" + members + R"("key":1})"), asks(201, "exactly the fields"));
+}
+
+TEST(ExportFormats, follow_the_name_or_are_refused) {
+    EXPECT_EQ(export_format_of("ALL.CSV").value(), FileFormat::csv);
+    EXPECT_EQ(export_format_of("all.json").value(), FileFormat::json);
+    EXPECT_EQ(export_format_of("all.ndjson").value(), FileFormat::jsonl);
+    EXPECT_EQ(export_format_of("x.csv/all.2026").value(), FileFormat::tsv);
+    for (const char* name : {"all.xlsx", "all.tsv.gz", "all.yaml", ".env"}) {
+        EXPECT_FALSE(export_format_of(name).has_value()) << name;
+    }
+}
+
+TEST(ExportFormats, tsv_of_earlier_releases_is_read_whole_under_any_name) {
+    for (const char* name : {"all.csv", "all.env", "all.yaml", "all"}) {
+        EXPECT_THAT(read("#a\t1\nb\t'=2\n", {}, name), StartsWith("<#a|1><b|'=2>")) << name;
+        EXPECT_THAT(read("A=1,2\t1\nb\t2\n", {}, name), StartsWith("<A=1,2|1><b|2>")) << name;
+        EXPECT_THAT(read("a,\"b\t1\nc\t2\n", {}, name), StartsWith("<a,\"b|1><c|2>")) << name;
+    }
+}
+
+TEST(ExportFormats, apostrophes_are_removed_only_where_an_export_has_them) {
+    EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
+    EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
+    EXPECT_THAT(read("a,'=1\n"), warns("<a|'=1>", "--apostrophes"));
+}
+
+RC_GTEST_PROP(ExportFormats, csv_and_json_are_imported_unchanged, ()) {
+    const auto text = [](std::size_t least) {
+        return made_of({"'", "=", "-", "1", "#", " ", "base64:"}, 0, 3) + misleading_text(least, 2);
+    };
+    std::map<std::string, std::string> store;
+    for (int count = *rc::gen::inRange(0, 8); count > 0; --count) {
+        store[text(1)] = text(0);
+    }
+    for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
+        std::string file = std::string(export_opening(format)) + "\n";
+        std::string expected;
+        for (const auto& [key, value] : store) {
+            file += export_entry(view_of(key), view_of(value), format, expected.empty());
+            expected += shown(key, value);
+        }
+        file += export_closing(format, store.empty());
+        RC_LOG(file);
+        const std::string outcome = read(file);
+        RC_ASSERT(outcome.substr(0, outcome.find(" warning: ")) == expected);
+    }
+}
+
+}  // namespace
+}  // namespace loyal::cli::record_input_test
