@@ -183,6 +183,7 @@ struct LinkHandshake::State {
         if (has_aes && offers_aes(theirs)) {
             derived->use_aes();
         }
+        derived->limit = options.key_limit;
         keys = std::move(derived);
         return {};
     }

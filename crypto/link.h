@@ -10,6 +10,10 @@
 // Later frames are encrypted with counter nonces and one key per direction, derived by crypto_kx. The cipher is
 // AES-256-GCM if both sides have AES instructions, which is four times faster for short frames, and ChaCha20-Poly1305
 // (IETF) otherwise. Frame authentication is in addition to message signatures. The objects are not thread-safe.
+//
+// Each direction replaces its key after a fixed amount of traffic (KeyUseLimit). Both sides count the same frames, so
+// they switch at the same one without a message. Releases up to 0.2.0 never switch: a connection with one fails at that
+// frame, and reconnecting gives it new keys.
 #pragma once
 
 #include <functional>
@@ -47,6 +51,13 @@ struct HandshakeRefusal {
     LinkPeer claimed = {};
 };
 
+// A key is replaced after the frame with which it reaches either limit. libsodium advises at most about 350 GB for one
+// AES-GCM key. The defaults are part of the protocol; only tests use other values.
+struct KeyUseLimit {
+    std::uint64_t bytes = std::uint64_t{64} << 30U;  // Bytes of plaintext.
+    std::uint64_t frames = std::uint64_t{1} << 30U;
+};
+
 // Encrypts and decrypts the frames of an established connection.
 class LinkCipher {
  public:
@@ -63,7 +74,8 @@ class LinkCipher {
     // Like seal(), but encrypts the bytes of `frame` from offset `from` in place, and appends the authentication tag.
     void seal_in_place(Bytes& frame, std::size_t from);
     // Authenticates and decrypts one frame. Returns Errc::unauthentic if it was modified, replayed, reordered or
-    // truncated; the caller must then close the connection.
+    // truncated, and Errc::unavailable if that happens to the first frame of a replaced key, which is how an older
+    // release appears. The caller must then close the connection.
     [[nodiscard]] Result<Bytes> open(ByteView sealed);
 
  private:
@@ -83,6 +95,7 @@ struct LinkOptions {
     const SignatureVerifier* verifier = nullptr;
     // If false, this side uses ChaCha20-Poly1305 even on a CPU with AES instructions, as release 0.1.0 does.
     bool aes = true;
+    KeyUseLimit key_limit = {};
 };
 
 class LinkHandshake {

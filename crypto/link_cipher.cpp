@@ -31,6 +31,25 @@ auto* state_in(Bytes512& schedule) {
     return reinterpret_cast<crypto_aead_aes256gcm_state*>(schedule.data());
 }
 
+// Counts a frame of `bytes` against `key`, which is one of the two in `keys`, and replaces the key once it is used up.
+// The next key is a one-way function of the current one.
+void count_use(LinkCipher::Keys& keys, std::array<std::uint8_t, 32>& key, LinkCipher::Keys::Use& use,
+               std::size_t bytes) {
+    use.bytes += bytes;
+    ++use.frames;
+    if (use.bytes < keys.limit.bytes && use.frames < keys.limit.frames) {
+        return;
+    }
+    std::array<std::uint8_t, crypto_kdf_KEYBYTES> next{};
+    crypto_kdf_derive_from_key(next.data(), next.size(), 0, "LKVrekey", key.data());
+    key = next;
+    sodium_memzero(next.data(), next.size());
+    use = {};
+    if (keys.aes) {
+        keys.use_aes();
+    }
+}
+
 }  // namespace
 
 bool has_fast_aes() {
@@ -38,7 +57,9 @@ bool has_fast_aes() {
 }
 
 void LinkCipher::Keys::use_aes() {
-    aes = std::make_unique<Schedules>();
+    if (!aes) {
+        aes = std::make_unique<Schedules>();
+    }
     crypto_aead_aes256gcm_beforenm(state_in(aes->receive), receive.data());
     crypto_aead_aes256gcm_beforenm(state_in(aes->send), send.data());
 }
@@ -73,6 +94,7 @@ void LinkCipher::seal_in_place(Bytes& frame, std::size_t from) {
         crypto_aead_chacha20poly1305_ietf_encrypt(text, nullptr, text, size, nullptr, 0, nullptr, nonce.data(),
                                                   keys_->send.data());
     }
+    count_use(*keys_, keys_->send, keys_->send_use, size);
 }
 
 Bytes LinkCipher::seal(ByteView plain) {
@@ -104,11 +126,17 @@ Result<Bytes> LinkCipher::open(ByteView sealed) {
                                                     nullptr, 0, nonce.data(), state_in(keys_->aes->receive))
             : crypto_aead_chacha20poly1305_ietf_decrypt(plain.data(), nullptr, nullptr, sealed.data(), sealed.size(),
                                                         nullptr, 0, nonce.data(), keys_->receive.data());
+    if (refused != 0 && keys_->received_frames > 0 && keys_->receive_use.frames == 0) {
+        return fail(Errc::unavailable,
+                    "the session key is used up and the other side did not replace it, as is normal up to release "
+                    "0.2.0; reconnecting");
+    }
     if (refused != 0) {
         return fail(Errc::unauthentic,
                     "a frame failed authentication: it was modified, replayed, reordered or truncated");
     }
     ++keys_->received_frames;
+    count_use(*keys_, keys_->receive, keys_->receive_use, plain.size());
     keys_->broken = false;
     return plain;
 }

@@ -16,6 +16,13 @@ struct LinkCipher::Keys {
     std::uint64_t sent_frames = 0;
     bool broken = false;  // True once a frame has failed authentication. All later frames are then rejected.
 
+    // The traffic that the current key of one direction has protected.
+    struct Use {
+        std::uint64_t bytes = 0, frames = 0;
+    };
+    Use receive_use, send_use;
+    KeyUseLimit limit;
+
     // The expanded AES-256-GCM key schedules for both directions. They are computed once, because that takes longer
     // than encrypting a short frame.
     struct Schedules {

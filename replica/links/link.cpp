@@ -162,8 +162,8 @@ void Link::tell_growth() {
 void Link::refuse(const Error& error) {
     const Bytes refusal = channel_.take_refusal();
     if (refusal.empty()) {
-        const bool refused_by_them = error.code == Errc::permission;
-        close(error.message, !refused_by_them);
+        // A correct peer may refuse our key, or run a release that does not replace session keys.
+        close(error.message, error.code != Errc::permission && error.code != Errc::unavailable);
         return;
     }
     handshake_out_.insert(handshake_out_.end(), refusal.begin(), refusal.end());

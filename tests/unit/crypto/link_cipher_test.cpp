@@ -133,6 +133,50 @@ TEST(LinkCipher, a_used_up_counter_ends_the_link) {
     EXPECT_NE(plain.error().message.find("counter"), std::string::npos);
 }
 
+// Returns one end of a connection whose two directions start with the same key.
+LinkCipher end_with(KeyUseLimit limit, bool aes) {
+    initialize();
+    auto keys = std::make_unique<LinkCipher::Keys>();
+    keys->limit = limit;
+    if (aes && has_fast_aes()) {
+        keys->use_aes();
+    }
+    return LinkCipher(std::move(keys));
+}
+
+TEST(LinkCipher, each_direction_replaces_its_key_at_the_limit) {
+    for (const bool aes : {true, false}) {
+        for (const KeyUseLimit limit : {KeyUseLimit{.bytes = 25}, KeyUseLimit{.frames = 3}}) {
+            LinkCipher a = end_with(limit, aes), b = end_with(limit, aes), first_key = end_with({}, aes);
+            const Bytes plain(10, 7);
+            for (int i = 0; i < 20; ++i) {
+                const Bytes sealed = a.seal(plain);
+                EXPECT_EQ(sealed == first_key.seal(plain), i < 3) << i;
+                EXPECT_EQ(b.open(sealed), plain);
+                EXPECT_EQ(a.open(b.seal(view_of("x"))), bytes_of("x"));
+            }
+        }
+    }
+}
+
+TEST(LinkCipher, no_key_comes_back) {
+    LinkCipher every_frame = end_with({.frames = 1}, true), every_other = end_with({.frames = 2}, true);
+    for (int i = 0; i < 20; ++i) {
+        EXPECT_EQ(every_frame.seal(view_of("x")) == every_other.seal(view_of("x")), i == 0) << i;
+    }
+}
+
+// The end with the default limit behaves like release 0.2.0, which keeps its keys.
+TEST(LinkCipher, a_connection_with_an_older_release_fails_at_the_limit_in_both_directions) {
+    LinkCipher current = end_with({.frames = 1}, true), older = end_with({}, true);
+    EXPECT_TRUE(older.open(current.seal(view_of("x"))));
+    EXPECT_TRUE(current.open(older.seal(view_of("x"))));
+    EXPECT_FALSE(older.open(current.seal(view_of("x"))));
+    const auto plain = current.open(older.seal(view_of("x")));
+    ASSERT_FALSE(plain);
+    EXPECT_EQ(plain.error().code, Errc::unavailable) << "the peer is not at fault";
+}
+
 // The whole counter is in the nonce, not only its low bits.
 TEST(LinkCipher, a_frame_of_a_far_counter_does_not_open_at_a_near_one) {
     for (const unsigned shift : {8U, 16U, 32U, 40U, 56U}) {

@@ -70,6 +70,25 @@ TEST_F(SecureChannelTest, both_ends_know_each_other_and_talk) {
     EXPECT_EQ(text_of(back->frames.at(0)), "welcome");
 }
 
+TEST_F(SecureChannelTest, keys_are_replaced_without_a_gap_unless_the_other_side_keeps_its_own) {
+    for (const bool both : {true, false}) {
+        crypto::LinkOptions of_client = options(client_, crypto::LinkRole::client);
+        crypto::LinkOptions of_replica = options(replica_, crypto::LinkRole::replica);
+        of_client.key_limit.bytes = 100;
+        of_replica.key_limit = both ? of_client.key_limit : crypto::KeyUseLimit();
+        auto client = SecureChannel::initiator(of_client, {crypto::LinkRole::replica, replica_.public_key()});
+        auto replica = SecureChannel::responder(of_replica, [](const crypto::LinkPeer&) { return true; });
+        establish(client, replica);
+        Bytes up, down;
+        for (int i = 0; i < 50; ++i) {
+            client.seal_frame(Bytes(30, 1), up);
+            replica.seal_frame(Bytes(70, 2), down);
+        }
+        EXPECT_EQ(replica.receive(up).has_value(), both);
+        EXPECT_EQ(client.receive(down).has_value(), both);
+    }
+}
+
 TEST_F(SecureChannelTest, the_stream_may_be_split_anywhere_and_the_first_frames_may_come_with_the_proof) {
     rc::check([this] {
         SecureChannel client = caller();
