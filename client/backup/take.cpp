@@ -38,6 +38,8 @@ using consensus::StateRequest;
 
 constexpr std::uint64_t checkpoint_wait_ms = 3'000;
 constexpr std::uint64_t checkpoint_again_ms = 500;
+// How long a poll for a snapshot waits for the remaining replicas after a quorum has responded.
+constexpr std::uint64_t straggler_wait_ms = 250;
 // Limits outstanding responses to half of what a replica buffers for a slow client.
 constexpr std::size_t answers_bytes_max = limits::client_outbound_bytes_max / 2;
 constexpr std::uint32_t handovers_a_section = section_bytes_max / (limits::handover_bytes_max + 4);
@@ -140,9 +142,10 @@ class Taking {
     };
     [[nodiscard]] Result<Proved> prove_state();
     // Sends a request to every replica and passes each response to `take`, until `take` returns true, all replicas have
-    // responded, or a short timeout expires. Returns false if the membership changed meanwhile.
+    // responded, or a short timeout expires. Once a quorum has responded, it waits at most `rest_ms` for the others.
+    // Returns false if the membership changed meanwhile.
     template <class Ask, class Take>
-    [[nodiscard]] bool ask_all(const Ask& ask, const Take& take);
+    [[nodiscard]] bool ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms = checkpoint_wait_ms);
     [[nodiscard]] Result<Proved> newest_checkpoint();
     // Fails if too few replicas make progress for `patience_ms`.
     [[nodiscard]] Result<Proved> snapshot_from(consensus::Height height, std::uint64_t patience_ms);
@@ -193,7 +196,7 @@ bool Taking::follow_members() {
 }
 
 template <class Ask, class Take>
-bool Taking::ask_all(const Ask& ask, const Take& take) {
+bool Taking::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms) {
     (void)mailbox_->answers_within(std::chrono::milliseconds(0));
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
@@ -201,8 +204,8 @@ bool Taking::ask_all(const Ask& ask, const Take& take) {
             mailbox->put(ReplicaId(id), answer);
         });
     }
-    std::size_t answered = 0;
-    const std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
+    std::size_t answered = 0, succeeded = 0;
+    std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
     while (answered < replicas() && (monotonic_ms() < until_ms)) {
         auto answers = mailbox_->answers_within(pause);
         if (follow_members()) {
@@ -214,6 +217,9 @@ bool Taking::ask_all(const Ask& ask, const Take& take) {
                 last_error_ = answer.error();
                 denials_ += answer.error().code == Errc::permission ? 1U : 0U;
                 continue;
+            }
+            if (++succeeded == membership_.quorum().q) {
+                until_ms = std::min(until_ms, monotonic_ms() + rest_ms);
             }
             executed_max_ = std::max(executed_max_, answer->executed);
             if (take(from, *answer)) {
@@ -295,7 +301,7 @@ Result<Taking::Proved> Taking::snapshot_from(consensus::Height height, std::uint
         const auto ask = [&](ReplicaId id, Source::OnCheckpoint done) {
             source_.snapshot(id, height, std::move(done));
         };
-        if (!ask_all(ask, take)) {
+        if (!ask_all(ask, take, straggler_wait_ms)) {
             // The replicas that retained that snapshot may have been removed.
             return prove_state();
         }
