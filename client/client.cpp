@@ -1,5 +1,6 @@
 #include "client/client.h"
 
+#include <cstdlib>
 #include <system_error>
 
 #include "base/assert.h"
@@ -35,7 +36,11 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
     if (options.operations_max == 0) {
         return fail(Errc::invalid_argument, "ClientOptions::operations_max is 0; it must be at least 1");
     }
-    auto state = std::make_unique<State>(std::move(options));
+    auto overrides = config::AddressOverrides::parse(options.connect_to);
+    if (!overrides) {
+        return fail(Errc::invalid_argument, "ClientOptions::connect_to: " + overrides.error().message);
+    }
+    auto state = std::make_unique<State>(std::move(options), std::move(*overrides));
     State* running = state.get();
     try {
         state->thread = std::thread([running] {
@@ -57,7 +62,14 @@ Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem
     if (file->kind != "client") {
         return fail(Errc::invalid_argument, key.string() + " is the key of a " + file->kind + ", not of a client");
     }
-    return ClientOptions{std::move(cluster), std::make_shared<crypto::Identity>(std::move(file->identity))};
+    ClientOptions options{std::move(cluster), std::make_shared<crypto::Identity>(std::move(file->identity))};
+    if (const char* overrides = ::secure_getenv("LOYAL_CONNECT_TO")) {
+        options.connect_to.emplace_back(overrides);
+        if (const auto parsed = config::AddressOverrides::parse(options.connect_to); !parsed) {
+            return fail(Errc::invalid_argument, "LOYAL_CONNECT_TO: " + parsed.error().message);
+        }
+    }
+    return options;
 }
 
 Result<std::unique_ptr<Client>> Client::open(const std::filesystem::path& cluster, const std::string& name) {

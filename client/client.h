@@ -53,10 +53,14 @@ struct ClientOptions {
     // replica, and then gives up. If false, the operation waits for its timeout, which a long-running program may
     // prefer.
     bool fail_fast = true;
+    // Addresses to connect to instead of the advertised ones, for replicas that have moved or are behind NAT. Each is
+    // "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]", for example "2@10.0.0.3=10.0.1.3" (docs/operate/addresses.md).
+    std::vector<std::string> connect_to = {};
 };
 
 // Returns default options for `cluster`, with the private key loaded from the file `key`. Fails if the file cannot be
-// read, and with Errc::invalid_argument if it does not hold a client key.
+// read, and with Errc::invalid_argument if it does not hold a client key. `connect_to` is taken from the environment
+// variable LOYAL_CONNECT_TO, and a malformed value is also Errc::invalid_argument.
 [[nodiscard]] Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem::path& key);
 
 // One replica's response to a status request, or the reason why it did not respond.

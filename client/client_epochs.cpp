@@ -14,7 +14,8 @@ void Client::State::make_links() {
     far_ends = std::vector<FarEnd>(cluster.replicas.size());
     for (const config::ReplicaEntry& replica : cluster.replicas) {
         ReplicaLinkOptions link;
-        link.replica = replica;
+        link.key = replica.public_key;
+        link.address = overrides.client_address(replica);
         link.place = static_cast<std::uint16_t>(links.size());
         link.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, options.identity.get(), &verifier};
         link.connect_timeout_ms = options.connect_timeout_ms;
@@ -72,7 +73,7 @@ bool Client::State::hears_of_later_epoch() const {
 }
 
 void Client::State::scout(std::uint16_t replica, std::function<void(const Result<config::EpochAnswer>&)> stays) {
-    const config::ReplicaEntry& entry = cluster.replicas[replica];
+    const config::HostPort where = overrides.client_address(cluster.replicas[replica]);
     const auto done = [this, stays = std::move(stays)](const Result<config::EpochAnswer>& answer) {
         consensus::Membership later = membership;
         if (answer) {
@@ -88,7 +89,7 @@ void Client::State::scout(std::uint16_t replica, std::function<void(const Result
         }
         settle();
     };
-    far_ends[replica].scout.ask(io, entry.advertise, entry.client_port, {cluster.cluster_id, membership.epoch()},
+    far_ends[replica].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
                                 options.connect_timeout_ms, done);
 }
 

@@ -68,8 +68,9 @@ SessionOptions session_options(const ClientOptions& options) {
 
 }  // namespace
 
-Client::State::State(ClientOptions chosen)
+Client::State::State(ClientOptions chosen, config::AddressOverrides connect_to)
     : options(std::move(chosen)),
+      overrides(std::move(connect_to)),
       membership(options.cluster.membership()),
       cluster(options.cluster),
       session(membership, membership.fault_model == consensus::FaultModel::crash ? nullptr : options.identity.get(),

@@ -57,7 +57,7 @@ struct FarEnd {
 };
 
 struct Client::State final : LinkObserver {
-    explicit State(ClientOptions chosen);
+    State(ClientOptions chosen, config::AddressOverrides connect_to);
 
     // ---- The methods in this section may be called from any thread.
     // Queues `task` to run on the client's thread. Returns false if the client is closed.
@@ -152,6 +152,7 @@ struct Client::State final : LinkObserver {
     }
 
     const ClientOptions options;
+    const config::AddressOverrides overrides;
     consensus::Membership membership;
     const crypto::Ed25519Verifier verifier;
     const std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();

@@ -1,9 +1,10 @@
 #include "client/replica_link.h"
 
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
-#include <boost/asio/connect.hpp>
-#include <boost/asio/ip/address.hpp>
 #include <boost/asio/write.hpp>
 #include <memory>
 #include <utility>
@@ -24,9 +25,16 @@ constexpr std::uint64_t backoff_first_ms = 20;
 // A connection that breaks sooner than this after it was established counts as another consecutive failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
-std::string host_of(const std::string& advertise) {
-    const bool bracketed = advertise.size() > 2 && advertise.front() == '[' && advertise.back() == ']';
-    return bracketed ? advertise.substr(1, advertise.size() - 2) : advertise;
+// Makes the kernel close the connection if the replica's host vanishes or changes its address. Otherwise the client
+// would keep using the dead connection for a quarter of an hour, or forever while it only watches.
+void detect_vanished_host(tcp::socket& socket) {
+    constexpr int idle_s = 10, interval_s = 2;
+    constexpr unsigned silence_ms = 20'000;
+    error_code ignored;
+    socket.set_option(asio::socket_base::keep_alive(true), ignored);
+    ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+    ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+    ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof silence_ms);
 }
 
 }  // namespace
@@ -34,13 +42,9 @@ std::string host_of(const std::string& advertise) {
 // One connection, from the attempt until it closes. Handlers of a finished attempt see that it is not current.
 struct ReplicaLink::Attempt {
     Attempt(asio::io_context& io, wire::SecureChannel secure)
-        : socket(io),
-          resolver(io),
-          channel(std::move(secure)),
-          buffer(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)) {}
+        : socket(io), channel(std::move(secure)), buffer(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)) {}
 
     tcp::socket socket;
-    tcp::resolver resolver;
     wire::SecureChannel channel;
     std::unique_ptr<std::uint8_t[]> buffer;  // Has read_bytes. Not zeroed, so most of its pages stay untouched.
     Bytes queued;                            // Bytes to write next.
@@ -52,13 +56,10 @@ ReplicaLink::ReplicaLink(asio::io_context& io, ReplicaLinkOptions options, LinkO
       options_(std::move(options)),
       observer_(observer),
       timer_(io),
+      dialer_(io),
       jitter_(static_cast<std::minstd_rand::result_type>(options_.jitter_seed % 0x7FFFFFFFU)) {}
 
 ReplicaLink::~ReplicaLink() = default;
-
-std::string ReplicaLink::address() const {
-    return options_.replica.advertise + ":" + std::to_string(options_.replica.client_port);
-}
 
 void ReplicaLink::start() {
     begin_attempt();
@@ -75,8 +76,8 @@ void ReplicaLink::stop() {
     if (const AttemptPtr attempt = std::exchange(attempt_, nullptr)) {
         error_code ignored;
         attempt->socket.close(ignored);
-        attempt->resolver.cancel();
     }
+    dialer_.cancel();
     up_ = pausing_ = false;
     timer_.cancel();
 }
@@ -91,62 +92,38 @@ void ReplicaLink::hurry() {
 void ReplicaLink::begin_attempt() {
     pausing_ = false;
     attempt_ = std::make_shared<Attempt>(
-        io_, wire::SecureChannel::initiator(options_.link, {crypto::LinkRole::replica, options_.replica.public_key}));
+        io_, wire::SecureChannel::initiator(options_.link, {crypto::LinkRole::replica, options_.key}));
     timer_.expires_after(std::chrono::milliseconds(options_.connect_timeout_ms));
     timer_.async_wait([this, attempt = attempt_](const error_code& error) {
         if (!error && is_current(attempt) && !up_) {
             lose(attempt,
-                 "no response from " + address() + " within " + std::to_string(options_.connect_timeout_ms) + " ms",
+                 dialer_.awaits_lookup() ? config::silent_lookup_text(options_.address.host)
+                                         : "no response from " + address() + " within " +
+                                               std::to_string(options_.connect_timeout_ms) + " ms",
                  false);
             observer_.link_idle();
         }
     });
-    resolve(attempt_);
+    dialer_.dial(options_.address, failed_attempts_,
+                 [this, attempt = attempt_](Result<tcp::socket> socket) { dialed(attempt, std::move(socket)); });
 }
 
-// A literal address needs no resolver (and its thread).
-void ReplicaLink::resolve(const AttemptPtr& attempt) {
-    const std::string host = host_of(options_.replica.advertise);
-    error_code error;
-    const asio::ip::address literal = asio::ip::make_address(host, error);
-    if (!error) {
-        const tcp::endpoint endpoint(literal, options_.replica.client_port);
-        connect(attempt, tcp::resolver::results_type::create(endpoint, host, std::to_string(endpoint.port())));
-        return;
+void ReplicaLink::dialed(const AttemptPtr& attempt, Result<tcp::socket> socket) {
+    if (socket) {
+        attempt->socket = std::move(*socket);
+        return connected(attempt);
     }
-    attempt->resolver.async_resolve(
-        host, std::to_string(options_.replica.client_port), tcp::resolver::numeric_service,
-        [this, attempt](const error_code& failed, tcp::resolver::results_type endpoints) {
-            if (!is_current(attempt)) {
-                return;
-            }
-            if (failed) {
-                lose(attempt, "cannot resolve " + options_.replica.advertise + ": " + failed.message(), false);
-                observer_.link_idle();
-                return;
-            }
-            connect(attempt, std::move(endpoints));
-        });
-}
-
-void ReplicaLink::connect(const AttemptPtr& attempt, tcp::resolver::results_type endpoints) {
-    asio::async_connect(attempt->socket, endpoints, [this, attempt](const error_code& error, const tcp::endpoint&) {
-        if (!is_current(attempt)) {
-            return;
-        }
-        if (error) {
-            lose(attempt, "cannot connect to " + address() + ": " + error.message(), false);
-            observer_.link_idle();
-            return;
-        }
-        connected(attempt);
-    });
+    const Error& error = socket.error();
+    lose(attempt, (error.code == Errc::not_found ? "" : "cannot connect to " + address() + ": ") + error.message,
+         false);
+    observer_.link_idle();
 }
 
 void ReplicaLink::connected(const AttemptPtr& attempt) {
     error_code ignored;
     attempt->socket.set_option(tcp::no_delay(true), ignored);
     attempt->socket.non_blocking(true, ignored);
+    detect_vanished_host(attempt->socket);
     attempt->queued = attempt->channel.start();
     write(attempt);
     read(attempt);
@@ -242,13 +219,14 @@ void ReplicaLink::write(const AttemptPtr& attempt) {
 void ReplicaLink::lose(const AttemptPtr& attempt, const std::string& why, bool denied) {
     error_code ignored;
     attempt->socket.close(ignored);
-    attempt->resolver.cancel();
+    dialer_.cancel();
     attempt_.reset();
     last_error_ = why;
     const bool was_up = std::exchange(up_, false);
     if (was_up && std::chrono::steady_clock::now() - up_since_ >= stable_after) {
         failures_ = 0;
     }
+    failed_attempts_ += was_up ? 0U : 1U;
     pause();
     if (was_up) {
         observer_.link_down(options_.place, why);

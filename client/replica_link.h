@@ -15,7 +15,7 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "config/cluster.h"
+#include "config/dialer.h"
 #include "crypto/link.h"
 
 namespace loyal::client {
@@ -33,7 +33,8 @@ class LinkObserver {
 };
 
 struct ReplicaLinkOptions {
-    config::ReplicaEntry replica;
+    crypto::PublicKey key;  // The replica's key.
+    config::HostPort address;
     std::uint16_t place = 0;  // The replica's index, which is passed to the observer's callbacks.
     crypto::LinkOptions link;
     std::uint64_t connect_timeout_ms = 2'000;
@@ -68,15 +69,14 @@ class ReplicaLink {
     using AttemptPtr = std::shared_ptr<Attempt>;
 
     void begin_attempt();
-    void resolve(const AttemptPtr& attempt);
-    void connect(const AttemptPtr& attempt, boost::asio::ip::tcp::resolver::results_type endpoints);
+    void dialed(const AttemptPtr& attempt, Result<config::Dialer::Socket> socket);
     void connected(const AttemptPtr& attempt);
     void read(const AttemptPtr& attempt);
     void received(const AttemptPtr& attempt, std::size_t size);
     void write(const AttemptPtr& attempt);
     void lose(const AttemptPtr& attempt, const std::string& why, bool denied);
     void pause();
-    [[nodiscard]] std::string address() const;
+    [[nodiscard]] std::string address() const { return options_.address.text(); }
     [[nodiscard]] bool is_current(const AttemptPtr& attempt) const { return attempt_ == attempt; }
 
     boost::asio::io_context& io_;
@@ -84,6 +84,8 @@ class ReplicaLink {
     LinkObserver& observer_;
     // Timer for the connect timeout and, after a failure, for the delay before the next attempt.
     boost::asio::steady_timer timer_;
+    config::Dialer dialer_;
+    std::size_t failed_attempts_ = 0;  // Never reset. It rotates the addresses of a name.
     AttemptPtr attempt_;
     bool up_ = false;
     bool pausing_ = false;

@@ -2,11 +2,12 @@
 loyal_library(loyal_config
     SOURCES birth.cpp cluster.cpp cluster_id.cpp epochs.cpp init.cpp log_quota.cpp parse.cpp ports.cpp validate.cpp write.cpp
         description.cpp assemble.cpp data_directory.cpp
+        address_overrides.cpp resolver.cpp
     PUBLIC loyal_consensus loyal_crypto
-    PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
+    PRIVATE tomlplusplus::tomlplusplus fmt::fmt Threads::Threads)
 
-# loyal_scout: fetches epoch-change certificates from a replica. Both replicas and clients use it.
-loyal_library(loyal_scout SOURCES epoch_fetcher.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
+# loyal_scout: connects to a replica, and fetches epoch-change certificates from it. Both replicas and clients use it.
+loyal_library(loyal_scout SOURCES dialer.cpp epoch_fetcher.cpp PUBLIC loyal_config PRIVATE Boost::headers Threads::Threads)
 
 # loyal_processes: starts and stops replica processes on the local machine.
 loyal_library(loyal_processes SOURCES processes.cpp cluster_folder.cpp PUBLIC loyal_config PRIVATE fmt::fmt)

@@ -1,7 +1,6 @@
 #include "config/epoch_fetcher.h"
 
 #include <algorithm>
-#include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
@@ -9,6 +8,7 @@
 #include <boost/asio/write.hpp>
 #include <utility>
 
+#include "config/dialer.h"
 #include "crypto/canonical.h"
 
 namespace loyal::config {
@@ -62,7 +62,7 @@ Bytes answer_epoch_question(const EpochQuestion& question, const consensus::Memb
 }
 
 struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
-    explicit Request(asio::io_context& loop) : resolver(loop), socket(loop), timer(loop) {}
+    explicit Request(asio::io_context& loop) : dialer(loop), socket(loop), timer(loop) {}
 
     // Returns a handler that continues with `next` if the step succeeded and the request is still pending.
     template <class Value>
@@ -75,10 +75,13 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
             }
         };
     }
-    void connect(const tcp::resolver::results_type& where) {
-        asio::async_connect(socket, where, then(&Request::write));
+    void write(Result<tcp::socket> connected) {
+        if (!connected) {
+            return finish(fail(Errc::unavailable, connected.error().message));
+        }
+        socket = std::move(*connected);
+        asio::async_write(socket, asio::buffer(question), then(&Request::read));
     }
-    void write(const tcp::endpoint&) { asio::async_write(socket, asio::buffer(question), then(&Request::read)); }
     // The other side closes the connection after its response.
     void read(std::size_t) {
         asio::async_read(socket, asio::dynamic_buffer(answer, epoch_answer_bytes_max), then(&Request::decode));
@@ -87,7 +90,7 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
 
     void finish(const Result<EpochAnswer>& result) {
         error_code ignored;
-        resolver.cancel();
+        dialer.cancel();
         socket.close(ignored);
         timer.cancel();
         if (const Done tell = std::exchange(done, nullptr)) {
@@ -95,7 +98,7 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
         }
     }
 
-    tcp::resolver resolver;
+    Dialer dialer;
     tcp::socket socket;
     asio::steady_timer timer;
     Bytes question, answer;
@@ -108,20 +111,20 @@ void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uin
     const auto request = std::make_shared<Request>(loop);
     request_ = request;
     request->question = question_frame(question);
-    request->done = std::move(done);
+    request->done = [this, done = std::move(done)](const Result<EpochAnswer>& answer) {
+        failures_ += answer ? 0U : 1U;
+        done(answer);
+    };
     request->timer.expires_after(std::chrono::milliseconds(timeout_ms));
-    request->timer.async_wait([request](const error_code& cancelled) {
+    request->timer.async_wait([request, host](const error_code& cancelled) {
         if (!cancelled) {
-            request->finish(fail(Errc::unavailable, "the request timed out"));
+            request->finish(fail(Errc::unavailable,
+                                 request->dialer.awaits_lookup() ? silent_lookup_text(host) : "the request timed out"));
         }
     });
-    error_code is_name;
-    const asio::ip::address address = asio::ip::make_address(host, is_name);
-    if (is_name) {
-        request->resolver.async_resolve(host, std::to_string(port), request->then(&Request::connect));
-    } else {
-        request->connect(tcp::resolver::results_type::create({address, port}, host, ""));
-    }
+    // The timer's handler keeps the request alive, and the request owns the dialer.
+    request->dialer.dial({host, port}, failures_,
+                         [self = request.get()](Result<tcp::socket> connected) { self->write(std::move(connected)); });
 }
 
 void EpochFetcher::cancel() {

@@ -64,6 +64,7 @@ class EpochFetcher {
  private:
     struct Request;
     std::weak_ptr<Request> request_;
+    std::size_t failures_ = 0;  // Number of failed requests, which rotates the addresses of a name.
 };
 
 }  // namespace loyal::config

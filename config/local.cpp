@@ -18,11 +18,12 @@ class LocalParser {
 
     [[nodiscard]] ExaminedLocal parse(std::string_view text) {
         if (const auto root = problems_.parse(text)) {
-            const Fields known(*root, "the file", problems_, {"log", "audit", "http", "key"});
+            const Fields known(*root, "the file", problems_, {"log", "audit", "http", "key", "peers"});
             read_log(problems_.section(*root, "log"));
             read_audit(problems_.section(*root, "audit"));
             read_http(problems_.section(*root, "http"));
             read_key(problems_.section(*root, "key"));
+            read_peers(problems_.section(*root, "peers"));
         }
         return {problems_.by_line(), std::move(settings_)};
     }
@@ -81,6 +82,15 @@ class LocalParser {
             settings_.key_max_age_ms = *ms;
         } else {
             fields.refuse("max_age", "expected a duration such as \"365d\"");
+        }
+    }
+
+    void read_peers(const toml::table& table) {
+        Fields fields(table, "[peers]", problems_, {"connect_to"});
+        if (auto parsed = AddressOverrides::parse(fields.texts("connect_to", AddressOverrides::count_max))) {
+            settings_.connect_to = std::move(*parsed);
+        } else {
+            fields.refuse("connect_to", parsed.error().message);
         }
     }
 

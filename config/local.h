@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "config/address_overrides.h"
 #include "config/problem.h"
 
 namespace loyal::config {
@@ -25,6 +26,7 @@ struct LocalSettings {
     std::uint32_t http_listen_line = 0;
     NamedFile certificate_file, key_file, client_ca_file, token_file;
     std::optional<std::uint64_t> key_max_age_ms;
+    AddressOverrides connect_to;
 };
 
 struct ExaminedLocal {

@@ -140,6 +140,21 @@ Result<std::vector<std::uint16_t>> find_free_ports(const std::vector<std::string
     return ports;
 }
 
+int try_to_bind(const std::string& address, std::uint16_t port) {
+    const AddressList list = resolve(address == "::" && !has_ipv6() ? "0.0.0.0" : address);
+    if (list == nullptr) {
+        return EADDRNOTAVAIL;
+    }
+    sockaddr_storage wanted{};
+    std::memcpy(&wanted, list->ai_addr, list->ai_addrlen);
+    set_port(wanted, port);
+    const FileHandle socket(::socket(wanted.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const int yes = 1;
+    const bool bound = socket.valid() && ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+                       ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&wanted), list->ai_addrlen) == 0;
+    return bound ? 0 : errno;
+}
+
 bool is_address(const std::string& host) {
     return resolve(host) != nullptr;
 }

@@ -19,6 +19,10 @@ inline constexpr std::uint16_t http_port_offset = 200;
 // can take them in the meantime.
 [[nodiscard]] Result<std::vector<std::uint16_t>> find_free_ports(const std::vector<std::string>& addresses);
 
+// Returns 0 if this machine can bind the IP address and port, or else errno. Port 0 means any free port. The socket
+// never listens, so it does not block the port.
+[[nodiscard]] int try_to_bind(const std::string& address, std::uint16_t port);
+
 // Returns true if `host` is an IPv4 or IPv6 address rather than a host name.
 [[nodiscard]] bool is_address(const std::string& host);
 // Returns true if `host` is "localhost", in 127.0.0.0/8, or ::1.

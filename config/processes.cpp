@@ -1,12 +1,10 @@
 #include "config/processes.h"
 
 #include <fcntl.h>
-#include <netdb.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,6 +21,8 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
+#include "config/ports.h"
+#include "config/resolver.h"
 
 namespace loyal::config {
 
@@ -320,22 +320,10 @@ std::vector<std::string> last_lines(const fs::path& file, std::size_t count) {
 }
 
 bool is_local(const ReplicaEntry& replica) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(replica.advertise.c_str(), nullptr, &hints, &found) != 0) {
-        return false;
-    }
-    bool local = false;
-    for (const addrinfo* entry = found; entry != nullptr && !local; entry = entry->ai_next) {
-        const int fd = ::socket(entry->ai_family, entry->ai_socktype | SOCK_CLOEXEC, entry->ai_protocol);
-        if (fd >= 0) {
-            local = ::bind(fd, entry->ai_addr, entry->ai_addrlen) == 0;  // with port 0: any free one
-            ::close(fd);
-        }
-    }
-    ::freeaddrinfo(found);
-    return local;
+    constexpr std::chrono::seconds lookup_timeout{3};
+    const auto found = Resolver::shared().wait_for(replica.advertise, lookup_timeout);
+    return found &&
+           std::ranges::any_of(*found, [](const std::string& address) { return try_to_bind(address, 0) == 0; });
 }
 
 }  // namespace loyal::config

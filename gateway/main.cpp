@@ -9,6 +9,7 @@
 #include "base/daemon.h"
 #include "base/duration.h"
 #include "base/help_format.h"
+#include "config/address_overrides.h"
 #include "crypto/identity.h"
 #include "gateway/etcd/routes.h"
 #include "gateway/transport/server.h"
@@ -20,6 +21,7 @@ struct Arguments {
     std::string cluster = "./loyal-cluster";
     std::string as = "default";
     std::string key;
+    std::string connect_to;
     ServerOptions server;
     std::string url_file;
     std::string timeout = "60s";
@@ -46,6 +48,10 @@ void define(CLI::App& app, Arguments& arguments) {
         "--as", arguments.as,
         "Name of the LoyalKV client that signs all requests; its key is read from keys/ in the cluster directory");
     app.add_option("--key", arguments.key, "Client key file to sign all requests with, instead of --as")->excludes(as);
+    app.add_option("--connect-to", arguments.connect_to,
+                   "Comma-separated addresses at which to reach replicas that have moved or are behind NAT, each as "
+                   "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]")
+        ->envname("LOYAL_CONNECT_TO");
     app.add_option("--listen", arguments.server.listen,
                    "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires --trusted-ca-file. "
                    "Port 0 picks a free port");
@@ -96,7 +102,9 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
     const std::string key = arguments.key.empty() ? cluster.client_key_path(arguments.as).string() : arguments.key;
+    or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
     client::ClientOptions options = or_end(client::options_for(cluster, key), FatalCode::key);
+    options.connect_to = {arguments.connect_to};
     options.timeout_ms = duration_ms("--timeout", arguments.timeout);
     const auto client = or_end(client::Client::open(std::move(options)), FatalCode::system);
 

@@ -1,8 +1,6 @@
 #include "replica/check.h"
 
 #include <fmt/format.h>
-#include <netdb.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
@@ -11,6 +9,8 @@
 
 #include "config/epoch_fetcher.h"
 #include "config/epochs.h"
+#include "config/ports.h"
+#include "config/resolver.h"
 #include "config/validate.h"
 #include "replica/disk/data_folder.h"
 #include "replica/disk/fatal_of.h"
@@ -21,28 +21,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::uint64_t peer_answer_ms = 3'000;
-
-// Returns 0 if the address can be bound, or else errno. The socket never listens, so it does not block the port.
-int try_to_bind(const std::string& host, std::uint16_t port) {
-    addrinfo hints{};
-    hints.ai_flags = AI_PASSIVE;
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) {
-        return EADDRNOTAVAIL;
-    }
-    const FileHandle socket(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const int yes = 1;
-    const bool bound = socket.valid() && ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
-                       ::bind(socket.get(), found->ai_addr, found->ai_addrlen) == 0;
-    const int error = bound ? 0 : errno;
-    ::freeaddrinfo(found);
-    return error == EAFNOSUPPORT && host == "::" ? try_to_bind("0.0.0.0", port) : error;
-}
-
-std::string host_and_port(const std::string& host, std::uint16_t port) {
-    return fmt::format("{}:{}", host.find(':') == std::string::npos ? host : "[" + host + "]", port);
-}
 
 class StartCheck {
  public:
@@ -170,6 +148,12 @@ class StartCheck {
             http_host_ = http_host_of(*own_, setup.settings.http_listen);
         }
         judge_key(setup, key_);
+        overrides_ = setup.settings.connect_to;
+        for (const config::AddressOverride& each : overrides_.all) {
+            if (!each.applies_to(cluster_)) {
+                warning(config::unused_override_text(each, cluster_));
+            }
+        }
         for (const StartError& each : setup.errors) {
             error(each);
         }
@@ -190,8 +174,9 @@ class StartCheck {
         for (std::size_t i = 0; i < n; ++i) {
             const config::ReplicaEntry& replica = cluster_.replicas[i];
             if (config::is_valid_host(replica.advertise) && replica.peer_port != 0) {
-                scouts[i].ask(loop, replica.advertise, replica.peer_port,
-                              {cluster_.cluster_id, cluster_.membership().epoch(), 0}, peer_answer_ms,
+                const config::HostPort where = overrides_.peer_address(replica);
+                scouts[i].ask(loop, where.host, where.port, {cluster_.cluster_id, cluster_.membership().epoch(), 0},
+                              peer_answer_ms,
                               [&answers, i](const Result<config::EpochAnswer>& answer) { answers[i] = answer; });
             }
         }
@@ -215,14 +200,17 @@ class StartCheck {
             if (!config::is_valid_host(host) || port == 0) {
                 continue;
             }
-            const std::string where = fmt::format("{} on {}", what, host_and_port(host, port));
-            if (const int why = try_to_bind(host, port); why == 0) {
+            const std::string where = fmt::format("{} on {}", what, config::HostPort{host, port}.text());
+            if (const Result<std::string> address = config::address_to_bind(host); !address) {
+                error({FatalCode::port_in_use, "cannot listen for " + where + ": " + address.error().message});
+            } else if (const int why = config::try_to_bind(*address, port); why == 0) {
                 ok("can listen for " + where);
             } else if (why == EADDRINUSE && may_run) {
                 ok("the port for " + where + " is in use, probably by this replica");
             } else {
-                const char* remedy = why == EADDRINUSE ? "stop the process that uses the port"
-                                                       : "check this replica's listen address and ports";
+                const char* remedy = why == EADDRINUSE      ? "stop the process that uses the port"
+                                     : why == EADDRNOTAVAIL ? config::foreign_address_remedy
+                                                            : "check this replica's listen address and ports";
                 error(
                     {FatalCode::port_in_use, "cannot listen for " + where + ": " + std::strerror(why) + "; " + remedy});
             }
@@ -239,7 +227,7 @@ class StartCheck {
                 continue;
             }
             const std::string who =
-                fmt::format("replica {} at {}", replica.id, host_and_port(replica.advertise, replica.peer_port));
+                fmt::format("replica {} at {}", replica.id, overrides_.peer_address(replica).text());
             if (!answer && answer.error().code == Errc::conflict) {
                 warning(who +
                         " accepts connections but sends no response; it either runs release 0.1.0 or belongs to "
@@ -267,6 +255,7 @@ class StartCheck {
     std::optional<config::DataDirIdentity> birth_;
     fs::path key_, data_;
     std::string http_host_;
+    config::AddressOverrides overrides_;
     std::size_t errors_ = 0, warnings_ = 0;
     int code_ = 0;
 };

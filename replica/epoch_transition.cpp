@@ -11,10 +11,6 @@
 namespace loyal::replica {
 namespace {
 
-EpochWatch::Address peers_address(const config::ReplicaEntry& entry) {
-    return {entry.advertise, entry.peer_port};
-}
-
 bool is_every_address(const std::string& listen) {
     return listen == "::" || listen == "0.0.0.0";
 }
@@ -37,7 +33,30 @@ EpochTransition::EpochTransition(boost::asio::io_context& loop, Host& host, cons
       membership_(node.standing().membership),
       own_(host.entry()),
       epochs_(loop, membership_, host.key().public_key(), own_.peer_port,
-              [this](ByteView handovers) { take_handovers(handovers); }) {}
+              [this](ByteView handovers) { take_handovers(handovers); }) {
+    follow_overrides();
+}
+
+// Runs at the start of each epoch, so that the log reports an override that a membership change has made obsolete.
+void EpochTransition::follow_overrides() {
+    const auto overrides = services_.address_overrides();
+    if (*overrides == peers_.overrides()) {
+        return;
+    }
+    peers_.set_overrides(*overrides);
+    for (const config::AddressOverride& each : overrides->all) {
+        if (each.applies_to(cluster_)) {
+            spdlog::info("event=address_override peer={} override={}", each.replica, each.text());
+        } else {
+            spdlog::warn("event=address_override_unused text=\"{}\"", config::unused_override_text(each, cluster_));
+        }
+    }
+}
+
+EpochWatch::Address EpochTransition::peers_address(const config::ReplicaEntry& entry) const {
+    config::HostPort where = peers_.overrides().peer_address(entry);
+    return {std::move(where.host), where.port};
+}
 
 void EpochTransition::stop() {
     stopped_ = true;
@@ -87,6 +106,7 @@ void EpochTransition::poll() {
     if (node_.may_retire()) {
         return events_.retired();
     }
+    follow_overrides();
     const consensus::Proposal* change = node_.standing().change();
     if (const crypto::Digest id = change != nullptr ? change->roster.id() : crypto::Digest(); id != change_.id) {
         change_ = {id};
@@ -135,7 +155,7 @@ void EpochTransition::prepare_links(const consensus::Proposal* change) {
     for (const consensus::Member& member : change->roster.members) {
         const config::ReplicaEntry entry = config::entry_of(cluster_, member);
         const config::ReplicaEntry* now = cluster_.replica(member.number);
-        if (now != nullptr && peers_address(*now) != peers_address(entry)) {
+        if (now != nullptr && (now->advertise != entry.advertise || now->peer_port != entry.peer_port)) {
             change_.elsewhere.push_back(entry);
         }
     }

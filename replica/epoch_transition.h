@@ -73,6 +73,9 @@ class EpochTransition {
         std::chrono::steady_clock::time_point next_look = {};
     };
 
+    // Passes the address overrides of the per-host settings file to the peer connections, if they have changed.
+    void follow_overrides();
+    [[nodiscard]] EpochWatch::Address peers_address(const config::ReplicaEntry& entry) const;
     void take_handovers(ByteView handovers);
     void prepare_links(const consensus::Proposal* change);
     [[nodiscard]] Result<void> listen_as(const config::ReplicaEntry& next);

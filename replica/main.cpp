@@ -17,6 +17,7 @@
 #include "base/fast_paths.h"
 #include "base/help_format.h"
 #include "config/data_directory.h"
+#include "config/resolver.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
@@ -64,9 +65,10 @@ void define(CLI::App& app, Arguments& arguments) {
     app.add_option("--listen", arguments.host.listen,
                    "Address to bind for the peer and client ports (default: `listen` in cluster.toml; if that is not "
                    "set, the replica's advertised IP address, or all addresses if it advertises a host name)");
-    app.add_option("--local", arguments.local.file,
-                   "Per-host settings file for the log, the audit log and HTTP; reloaded on SIGHUP (default: "
-                   "NAME.local.toml next to cluster.toml, if the key file is NAME.key)");
+    app.add_option(
+        "--local", arguments.local.file,
+        "Per-host settings file for the log, the audit log, HTTP and peer addresses; reloaded on SIGHUP (default: "
+        "NAME.local.toml next to cluster.toml, if the key file is NAME.key)");
     CLI::Option* init = app.add_flag("--init", arguments.init,
                                      "Create the data directory and exit. Use it only for a replica that has never "
                                      "run; a replica that lost its data must start without --init")
@@ -191,6 +193,12 @@ void stay_down(const Arguments& arguments) {
 // Runs one Replica per epoch until the process is stopped.
 void serve(const Arguments& arguments, Host& host, HostServices& services, loyal::replica::OpenedData& data) {
     auto [fault, source] = choose_fault(arguments, host);
+    // Resolves the names to listen on while SIGTERM still ends the process, because a lookup can take seconds.
+    for (const std::string& listen : {host.entry().listen, services.http_host(host.entry())}) {
+        if (const auto found = loyal::config::address_to_bind(listen); !found) {
+            end(host, services, FatalCode::port_in_use, "cannot listen on " + listen + ": " + found.error().message);
+        }
+    }
     loyal::replica::hold_signals(true);
     for (;;) {
         if (host.is_long_gone()) {

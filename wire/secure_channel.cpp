@@ -162,6 +162,10 @@ const crypto::HandshakeRefusal& SecureChannel::handshake_refusal() const {
     return state_->handshake.refusal();
 }
 
+bool SecureChannel::initiates() const {
+    return state_->initiates;
+}
+
 bool SecureChannel::established() const {
     return state_->cipher.has_value();
 }

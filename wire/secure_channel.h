@@ -62,6 +62,7 @@ class SecureChannel {
     // - Errc::permission: one side does not accept the other's key. If the peer refused, its reason is unauthenticated.
     // - Errc::conflict: the peer is in another cluster or epoch, or refused the handshake for another reason.
     // - Errc::unauthentic: a signature or an authentication tag is invalid.
+    // - Errc::unavailable: the peer kept using a key that was due for replacement (crypto::LinkCipher::open).
     // - Errc::invalid_argument: the input is malformed.
     [[nodiscard]] Result<Received> receive(ByteView bytes);
     // Returns a frame that informs the peer why its handshake was rejected, or no bytes if there is nothing to send.
@@ -70,6 +71,7 @@ class SecureChannel {
     // Returns the reason why this side rejected the handshake, if it did.
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const;
 
+    [[nodiscard]] bool initiates() const;
     [[nodiscard]] bool established() const;
     // Returns the number of buffered bytes that belong to an incomplete frame.
     [[nodiscard]] std::size_t buffered_bytes() const;

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 
 #include <fmt/format.h>
 #include <boost/asio/io_context.hpp>
 
 #include "cli/members/change_text.h"
+#include "config/address_overrides.h"
 #include "config/epoch_fetcher.h"
 #include "config/epochs.h"
 
@@ -17,17 +19,23 @@ constexpr std::uint64_t member_look_ms = 2'000, members_glance_ms = 3'000;
 // Maximum timeout of a single request. --timeout applies to a whole membership change, which may take days.
 constexpr std::uint64_t members_step_ms = 15'000;
 
-Result<config::EpochAnswer> scout_at(const config::ReplicaEntry& entry, const config::Cluster& cluster) {
+// Asks `replicas` in parallel for epoch-change certificates, and passes each response to `take` until it returns true.
+void scout_at(const std::vector<config::ReplicaEntry>& replicas, const config::Cluster& cluster,
+              const client::ClientOptions& options, const std::function<bool(const config::EpochAnswer&)>& take) {
+    // Client::open has already rejected malformed overrides.
+    const auto overrides = config::AddressOverrides::parse(options.connect_to).value_or(config::AddressOverrides());
     boost::asio::io_context loop;
-    config::EpochFetcher scout;
-    Result<config::EpochAnswer> result = fail(Errc::unavailable, "no response");
-    scout.ask(loop, entry.advertise, entry.client_port, {cluster.cluster_id, cluster.membership().epoch()},
-              member_look_ms, [&](const Result<config::EpochAnswer>& answer) {
-                  result = answer;
-                  loop.stop();
-              });
+    std::vector<config::EpochFetcher> scouts(replicas.size());
+    for (std::size_t i = 0; i < replicas.size(); ++i) {
+        const config::HostPort where = overrides.client_address(replicas[i]);
+        scouts[i].ask(loop, where.host, where.port, {cluster.cluster_id, cluster.membership().epoch()}, member_look_ms,
+                      [&](const Result<config::EpochAnswer>& answer) {
+                          if (answer && take(*answer)) {
+                              loop.stop();
+                          }
+                      });
+    }
     loop.run();
-    return result;
 }
 
 }  // namespace
@@ -157,25 +165,32 @@ MemberStatus ApproverClient::ask_stranger(const config::ReplicaEntry& entry) con
 }
 
 std::optional<crypto::PublicKey> ApproverClient::key_at(const config::ReplicaEntry& entry) const {
-    const auto answer = scout_at(entry, client_->cluster());
-    return answer ? std::optional(answer->key) : std::nullopt;
+    std::optional<crypto::PublicKey> key;
+    scout_at({entry}, client_->cluster(), options_, [&key](const config::EpochAnswer& answer) {
+        key = answer.key;
+        return true;
+    });
+    return key;
 }
 
 void ApproverClient::vouch_for(const consensus::Roster& next) {
     const config::Cluster known = client_->cluster();
+    std::vector<config::ReplicaEntry> members;
     for (const consensus::Member& member : next.members) {
-        const auto later = scout_at(config::entry_of(known, member), known).and_then([&](const auto& answer) {
-            return config::with_handovers(known, answer.handovers, {.roster = next.id()});
-        });
-        if (later && later->membership().epoch() >= next.epoch) {
-            client_->close();
-            options_.cluster = *later;
-            if (auto opened = client::Client::open(options_)) {
-                client_ = std::move(*opened);
-            }
-            return;
-        }
+        members.push_back(config::entry_of(known, member));
     }
+    scout_at(members, known, options_, [&](const config::EpochAnswer& answer) {
+        const auto later = config::with_handovers(known, answer.handovers, {.roster = next.id()});
+        if (!later || later->membership().epoch() < next.epoch) {
+            return false;
+        }
+        client_->close();
+        options_.cluster = *later;
+        if (auto opened = client::Client::open(options_)) {
+            client_ = std::move(*opened);
+        }
+        return true;
+    });
 }
 
 tl::unexpected<Failure> refuse_older_releases(const ReplicaNumbers& numbers) {

@@ -25,6 +25,8 @@ target_link_libraries(loyalkv_static INTERFACE "$<INSTALL_INTERFACE:${needed}>")
 # The SOVERSION includes the minor version, because public types may change size between minor versions.
 set_target_properties(loyalkv PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
     LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/interface.map)
+# A name lookup can outlive the client that started it (config/resolver.h), so dlclose() must not unload its code.
+target_link_options(loyalkv PRIVATE LINKER:-z,nodelete)
 target_link_options(loyalkv PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/interface.map LINKER:--gc-sections)
 
 if(NOT PROJECT_IS_TOP_LEVEL)

@@ -83,6 +83,7 @@ class Link : public std::enable_shared_from_this<Link> {
     void pause(bool paused);
 
     [[nodiscard]] std::uint64_t id() const { return id_; }
+    [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
     // Returns the remote side's authenticated key. Valid only after the handshake.
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }

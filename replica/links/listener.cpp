@@ -7,6 +7,8 @@
 #include <boost/asio/ip/v6_only.hpp>
 #include <utility>
 
+#include "config/resolver.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -56,16 +58,12 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
         }
         kept->erase({address, port});
     }
-    tcp::resolver resolver(loop);
-    const auto found = resolver.resolve(address, std::to_string(port), tcp::resolver::passive, error);
+    const Result<std::string> found = config::address_to_bind(address);
     const std::string where = what + " on " + address + " port " + std::to_string(port);
-    if (error || found.empty()) {
-        return fail(
-            Errc::conflict,
-            "cannot listen for " + where + ": " + error.message() +
-                "; the listen address (--listen, or `listen` in cluster.toml) must be an address of this machine");
+    if (!found) {
+        return fail(Errc::conflict, "cannot listen for " + where + ": " + found.error().message);
     }
-    tcp::endpoint endpoint = found.begin()->endpoint();
+    tcp::endpoint endpoint(asio::ip::make_address(*found, error), port);
     tcp::acceptor& acceptor = listener->acceptor_;
     open_for(acceptor, endpoint, error);
     if (!error) {
@@ -81,7 +79,8 @@ Result<std::shared_ptr<Listener>> Listener::open(asio::io_context& loop, const s
         const char* remedy =
             error == asio::error::address_in_use
                 ? "stop the process that uses the port, or give this replica a different port in cluster.toml"
-                : "check this replica's listen address and ports";
+            : error == boost::system::errc::address_not_available ? config::foreign_address_remedy
+                                                                  : "check this replica's listen address and ports";
         return fail(Errc::conflict, "cannot listen for " + where + ": " + error.message() + "; " + remedy);
     }
     if (kept != nullptr) {

@@ -1,7 +1,6 @@
 #include "replica/links/peer_transport.h"
 
 #include <algorithm>
-#include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
 #include <utility>
 
@@ -12,7 +11,6 @@ namespace loyal::replica {
 namespace {
 
 namespace asio = boost::asio;
-using asio::ip::tcp;
 using consensus::ReplicaId;
 
 constexpr std::size_t peer_handshakes_max = 64;
@@ -79,6 +77,10 @@ bool PeerTransport::dials(ReplicaId from, ReplicaId to) const {
     return is_member(from) ? from < to && !has_left(to) : has_left(from) && is_member(to);
 }
 
+bool PeerTransport::dials_in_reverse(ReplicaId from, ReplicaId to) const {
+    return from.value < cluster_.replicas.size() && to < from;
+}
+
 void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newcomers) {
     if (self_.value >= cluster_.replicas.size()) {
         return;
@@ -86,7 +88,6 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
     const ReplicaId first(static_cast<std::uint16_t>(first_newcomer_));
     for (ReplicaId id = first; entry_of(id) != nullptr; id = id.next()) {
         Peer& peer = peers_[id.value];
-        ++peer.tenant;
         peer.dialled = 0;
         peer.backoff = {};
         give_up(peer);
@@ -110,15 +111,15 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
 }
 
 void PeerTransport::give_up(Peer& peer) {
-    boost::system::error_code ignored;
+    ++peer.generation;
     peer.timer.cancel();
-    peer.resolver.cancel();
-    peer.connecting.close(ignored);
+    peer.dialer.cancel();
 }
 
 bool PeerTransport::admits(const crypto::LinkPeer& caller) const {
     const auto found = ids_.find(caller.key);
-    return caller.role == crypto::LinkRole::replica && found != ids_.end() && dials(found->second, self_);
+    return caller.role == crypto::LinkRole::replica && found != ids_.end() &&
+           (dials(found->second, self_) || dials_in_reverse(found->second, self_));
 }
 
 // ---- Dialling
@@ -127,58 +128,57 @@ void PeerTransport::dial_all() {
     for (ReplicaId id; id.value < cluster_.replicas.size(); id = id.next()) {
         if (dials(self_, id)) {
             dial(id);
+        } else {
+            dial_later(id);
         }
     }
 }
 
-void PeerTransport::dial(ReplicaId id) {
+void PeerTransport::after(ReplicaId id, std::chrono::milliseconds delay, std::function<void()> action) {
     Peer& peer = peers_[id.value];
-    peer.timer.expires_after(options_.connect_timeout);
-    peer.timer.async_wait([&peer](const boost::system::error_code& error) {
-        if (!error) {
-            boost::system::error_code ignored;
-            peer.resolver.cancel();
-            peer.connecting.close(ignored);
-        }
-    });
-    const config::ReplicaEntry& entry = *entry_of(id);
-    peer.resolver.async_resolve(entry.advertise, std::to_string(entry.peer_port),
-                                [this, id, tenant = peer.tenant](const boost::system::error_code& error,
-                                                                 const tcp::resolver::results_type& found) {
-                                    if (tenant != peers_[id.value].tenant) {
-                                        return;
-                                    }
-                                    if (error || stopped()) {
-                                        dial_later(id, "cannot resolve its address: " + error.message());
-                                    } else {
-                                        connect(id, found);
-                                    }
-                                });
-}
-
-void PeerTransport::connect(ReplicaId id, const tcp::resolver::results_type& where) {
-    Peer& peer = peers_[id.value];
-    asio::async_connect(
-        peer.connecting, where,
-        [this, id, &peer, tenant = peer.tenant](const boost::system::error_code& error, const tcp::endpoint&) {
-            if (tenant != peer.tenant) {
-                return;
+    give_up(peer);
+    peer.timer.expires_after(delay);
+    peer.timer.async_wait(
+        [&peer, generation = peer.generation, action = std::move(action)](const boost::system::error_code& error) {
+            if (!error && generation == peer.generation) {
+                action();
             }
-            if (error || stopped()) {
-                dial_later(id,
-                           error == asio::error::operation_aborted ? "connection attempt timed out" : error.message());
-                return;
-            }
-            peer.timer.cancel();
-            peer.dialled = call(std::exchange(peer.connecting, Socket(loop_)), {crypto::LinkRole::replica, key_of(id)});
         });
 }
 
-void PeerTransport::dial_later(ReplicaId id, const std::string& why) {
+void PeerTransport::dial(ReplicaId id) {
     if (stopped()) {
         return;
     }
-    events_.state(id, false, why);
+    Peer& peer = peers_[id.value];
+    const config::HostPort where = overrides_.peer_address(*entry_of(id));
+    after(id, options_.connect_timeout, [this, id, &peer, where] {
+        attempt_failed(
+            id, peer.dialer.awaits_lookup() ? config::silent_lookup_text(where.host) : "connection attempt timed out");
+    });
+    peer.dialer.dial(where, peer.failures, [this, id, &peer](Result<Socket> socket) {
+        if (!socket) {
+            return attempt_failed(id, socket.error().message);
+        }
+        give_up(peer);
+        peer.dialled = call(std::move(*socket), {crypto::LinkRole::replica, key_of(id)});
+    });
+}
+
+// The peer may have connected in the other direction meanwhile.
+void PeerTransport::attempt_failed(ReplicaId id, const std::string& why) {
+    if (!stopped() && link_of(id) == nullptr) {
+        ++peers_[id.value].failures;
+        events_.state(id, false, why);
+        dial_later(id);
+    }
+}
+
+void PeerTransport::dial_later(ReplicaId id) {
+    const bool in_reverse = dials_in_reverse(self_, id);
+    if (stopped() || !(in_reverse || dials(self_, id))) {
+        return;
+    }
     Peer& peer = peers_[id.value];
     peer.backoff = std::clamp(peer.backoff * 2, options_.backoff_min, options_.backoff_max);
     auto wait = std::chrono::milliseconds(
@@ -186,13 +186,9 @@ void PeerTransport::dial_later(ReplicaId id, const std::string& why) {
     if (banned(key_of(id))) {
         wait = std::max(wait, options_.backoff_max);
     }
-    peer.timer.expires_after(wait);
-    peer.timer.async_wait([this, id, tenant = peer.tenant](const boost::system::error_code& error) {
-        if (error || stopped() || tenant != peers_[id.value].tenant) {
-            return;
-        }
+    after(id, in_reverse ? options_.reverse_after : wait, [this, id] {
         if (banned(key_of(id))) {
-            dial_later(id, "temporarily banned for sending invalid messages");
+            attempt_failed(id, "temporarily banned for sending invalid messages");
         } else {
             dial(id);
         }
@@ -208,10 +204,16 @@ void PeerTransport::link_up(Link& link) {
     }
     const ReplicaId id = known->second;
     Peer& peer = peers_[id.value];
+    const bool is_reverse = link.is_outgoing() ? dials_in_reverse(self_, id) : dials_in_reverse(id, self_);
+    if (peer.link != nullptr && is_reverse && !peer.is_reverse) {
+        return link.close("the regular connection is already established");
+    }
     if (peer.link != nullptr) {
         peer.link->close("replaced by a newer connection");
     }
+    give_up(peer);
     peer.link = &link;
+    peer.is_reverse = is_reverse;
     peer.backoff = std::chrono::milliseconds(0);
     events_.state(id, true, link.remote());
 }
@@ -233,19 +235,16 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
     }
     const ReplicaId id = known->second;
     peers_[id.value].link = nullptr;
-    if (dials(self_, id)) {
-        dial_later(id, why);
-    } else {
-        events_.state(id, false, why);
-    }
+    events_.state(id, false, why);
+    dial_later(id);
 }
 
 void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& failure) {
     const auto dialled =
         std::find_if(peers_.begin(), peers_.end(), [&link](const Peer& peer) { return peer.dialled == link.id(); });
     if (dialled != peers_.end()) {
-        dial_later(ReplicaId(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
-    } else if (events_.refused && !stopped()) {
+        attempt_failed(ReplicaId(static_cast<std::uint16_t>(dialled - peers_.begin())), failure.why);
+    } else if (events_.refused && !stopped() && !link.is_outgoing()) {
         events_.refused(failure);
     }
 }

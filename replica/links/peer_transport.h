@@ -2,6 +2,9 @@
 // index dials, and redials with exponential backoff and jitter if the connection is lost. A new connection from the
 // same key replaces the old one, because only the key's owner can open it, and does so only after losing the old one.
 //
+// If two members stay unconnected, the one with the higher index dials too (a reverse connection), so that a member
+// whose address has changed still reaches the others. If both succeed, both sides keep the regular connection.
+//
 // Learners and removed members are connected only to members (consensus/membership.h). The members dial a learner, so
 // that a successful connection proves that the learner's address works. A removed member dials the members. A
 // connection is valid for one epoch. See LinkSet for threading and lifetime.
@@ -18,6 +21,7 @@
 #include "base/limits.h"
 #include "base/result.h"
 #include "config/cluster.h"
+#include "config/dialer.h"
 #include "crypto/signature.h"
 #include "replica/links/link_set.h"
 
@@ -45,6 +49,9 @@ struct PeerTransportOptions {
     // only mutation tests enable.
     bool must_read = false;
     std::size_t outbound_bytes_max = limits::peer_outbound_bytes_max;
+    // Delay before each attempt at a reverse connection. It exceeds `backoff_max`, so that the regular connection
+    // normally comes first; releases up to 0.2.0 refuse a reverse one.
+    std::chrono::milliseconds reverse_after{2'000};
 };
 
 class PeerTransport final : public LinkSet {
@@ -57,6 +64,9 @@ class PeerTransport final : public LinkSet {
     // Opens the peer port. Fails with Errc::conflict if the port is in use or the address is not local.
     [[nodiscard]] Result<void> listen(const config::ReplicaEntry& own, KeptPorts* kept = nullptr);
     void dial_all();
+    // Sets the addresses to use from the next connection attempt on. Established connections stay.
+    void set_overrides(config::AddressOverrides overrides) { overrides_ = std::move(overrides); }
+    [[nodiscard]] const config::AddressOverrides& overrides() const { return overrides_; }
     // Replaces the set of learners and dials them. `newcomers` must be ordered by replica index.
     void set_newcomers(const std::vector<config::ReplicaEntry>& newcomers);
     // Queues a frame for a peer. The frame may be dropped if the peer is not connected or the queue is full; the
@@ -79,16 +89,17 @@ class PeerTransport final : public LinkSet {
  private:
     using Socket = Link::Socket;
     struct Peer {
-        explicit Peer(boost::asio::io_context& loop) : resolver(loop), connecting(loop), timer(loop) {}
+        explicit Peer(boost::asio::io_context& loop) : dialer(loop), timer(loop) {}
         Link* link = nullptr;       // The established connection, or null if there is none.
         std::uint64_t dialled = 0;  // ID of the last connection that this replica dialed to the peer.
-        boost::asio::ip::tcp::resolver resolver;
-        Socket connecting;
+        bool is_reverse = false;    // True if `link` is a reverse connection.
+        config::Dialer dialer;
+        std::size_t failures = 0;  // Number of failed connection attempts, which rotates the addresses of a name.
         boost::asio::steady_timer timer;  // Times out the current connection attempt, or schedules the next one.
         std::chrono::milliseconds backoff{0};
-        // Counts how often a different replica has taken over this entry of the peer table. A pending callback compares
-        // the count with its own copy, and does nothing if it was started for a previous replica.
-        std::uint64_t tenant = 0;
+        // Counts the calls of give_up(). The timer's handler may already be queued when the timer is canceled, so it
+        // compares the count with its own copy.
+        std::uint64_t generation = 0;
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
@@ -98,16 +109,20 @@ class PeerTransport final : public LinkSet {
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;
     [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;
+    [[nodiscard]] bool dials_in_reverse(consensus::ReplicaId from, consensus::ReplicaId to) const;
+    // Cancels the connection attempt that is running or scheduled. A handshake that has begun continues.
     static void give_up(Peer& peer);
+    void after(consensus::ReplicaId id, std::chrono::milliseconds delay, std::function<void()> action);
     void dial(consensus::ReplicaId id);
-    void connect(consensus::ReplicaId id, const boost::asio::ip::tcp::resolver::results_type& where);
-    void dial_later(consensus::ReplicaId id, const std::string& why);
+    void attempt_failed(consensus::ReplicaId id, const std::string& why);
+    void dial_later(consensus::ReplicaId id);
     [[nodiscard]] const crypto::PublicKey& key_of(consensus::ReplicaId id) const;
 
     const config::Cluster& cluster_;
     consensus::ReplicaId self_;
     PeerEvents events_;
     PeerTransportOptions options_;
+    config::AddressOverrides overrides_;
     std::map<crypto::PublicKey, consensus::ReplicaId> ids_;
     // The replicas that do not vote (removed members and learners), in order of replica index. Their indexes come after
     // those of the members.

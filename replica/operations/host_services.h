@@ -41,6 +41,10 @@ class HostServices {
         return http_host_of(own, http_listen_);
     }
     [[nodiscard]] std::shared_ptr<const HttpAccess> http_access() const { return setup()->http; }
+    [[nodiscard]] std::shared_ptr<const config::AddressOverrides> address_overrides() const {
+        const std::shared_ptr<const LocalSetup> now = setup();
+        return {now, &now->settings.connect_to};
+    }
     [[nodiscard]] OperationsReport report() const;
 
  private:

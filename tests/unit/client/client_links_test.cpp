@@ -130,6 +130,21 @@ TEST(ClientLinks, a_replica_with_another_key_is_not_spoken_to_and_the_others_ser
     EXPECT_TRUE(status.at(1).reachable);
 }
 
+TEST(ClientLinks, overrides_reach_replicas_whose_host_and_port_have_changed) {
+    LoopbackCluster cluster;
+    ClientOptions options = cluster.options();
+    const std::vector<config::ReplicaEntry> actual = options.cluster.replicas;
+    for (config::ReplicaEntry& replica : options.cluster.replicas) {
+        replica.advertise = "localhost";
+        replica.client_port = actual[(replica.id + 1U) % actual.size()].client_port;
+        options.connect_to.push_back(std::to_string(replica.id) + "@localhost:" + std::to_string(replica.client_port) +
+                                     "=127.0.0.1:" + std::to_string(actual[replica.id].client_port));
+    }
+    EXPECT_EQ(open(options)->write_sync(put("k")).certainty, Certainty::done);
+    options.connect_to = {"127.0.0.1"};
+    EXPECT_FALSE(Client::open(options));
+}
+
 TEST(ClientLinks, broken_links_come_back_and_nothing_is_lost_or_doubled) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());

@@ -299,6 +299,39 @@ TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
     EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
 }
 
+TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
+    start();
+    cluster_.replicas[3].advertise = "127.0.0.2";
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    caller_->transport.dial_all();
+    ASSERT_TRUE(until([&] { return std::ranges::count(caller_->downs, 3) > 0; }));
+    caller_->transport.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
+    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
+}
+
+TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until_a_regular_connection_replaces_it) {
+    start({.reverse_after = 1ms});
+    cluster_.replicas[0].peer_port = 0;
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
+    callee_->cluster.replicas[0].peer_port = caller_->transport.port();
+    callee_->transport.dial_all();
+    const auto link = [&] { return callee_->transport.link_of(ReplicaId(0)); };
+    ASSERT_TRUE(until([&] { return link() != nullptr && caller_->transport.links_up() == 1; }));
+    EXPECT_TRUE(link()->is_outgoing());
+
+    caller_->transport.dial_all();
+    ASSERT_TRUE(until([&] { return link() != nullptr && !link()->is_outgoing(); }));
+    const std::uint64_t regular = link()->id();
+    Caller late(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key,
+                caller_->transport.port());
+    ASSERT_TRUE(until([&] { return late.closed; })) << "a reverse connection does not replace a regular one";
+    callee_->transport.send(ReplicaId(0), frame("still here"));
+    callee_->transport.flush();
+    ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
+    EXPECT_EQ(link()->id(), regular);
+}
+
 TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
     start();
     const auto first = call(2);

@@ -1,0 +1,153 @@
+#include "config/dialer.h"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <deque>
+#include <utility>
+
+namespace loyal::config {
+namespace {
+
+constexpr std::chrono::milliseconds next_address_after{250};
+
+}  // namespace
+
+// The connection attempts to the addresses of one host.
+struct Dialer::Race : std::enable_shared_from_this<Race> {
+    using ErrorCode = boost::system::error_code;
+    using Address = boost::asio::ip::address;
+
+    Race(boost::asio::io_context& loop, std::uint16_t to_port, std::size_t first, Done then)
+        : timer(loop), port(to_port), turn(first), done(std::move(then)) {}
+
+    void add(const Resolver::Addresses& found) {
+        for (std::size_t i = 0; i < found.size(); ++i) {
+            ErrorCode invalid;
+            const Address address = boost::asio::ip::make_address(found[(i + turn) % found.size()], invalid);
+            if (!invalid && std::find(addresses.begin(), addresses.end(), address) == addresses.end()) {
+                addresses.push_back(address);
+            }
+        }
+    }
+
+    void resolved(const Result<Resolver::Addresses>& found) {
+        if (found) {
+            // Last good addresses that have not been tried yet are outdated.
+            addresses.resize(sockets.size());
+            add(*found);
+        } else {
+            failure = found.error();
+        }
+        advance();
+    }
+
+    // Connects to the next address, or fails if all have failed.
+    void advance() {
+        if (!done) {
+            return;
+        }
+        if (sockets.size() == addresses.size()) {
+            if (connecting == 0) {
+                finish(tl::unexpected(failure));
+            }
+            return;
+        }
+        const boost::asio::ip::tcp::endpoint endpoint(addresses[sockets.size()], port);
+        Socket& socket = sockets.emplace_back(timer.get_executor());
+        ++connecting;
+        socket.async_connect(endpoint, [self = shared_from_this(), &socket](const ErrorCode& error) {
+            --self->connecting;
+            if (error) {
+                self->failed(socket, error);
+            } else {
+                self->finish(std::move(socket));
+            }
+        });
+        if (sockets.size() < addresses.size()) {
+            advance_after(next_address_after);
+        }
+    }
+
+    void advance_after(std::chrono::milliseconds delay) {
+        timer.expires_after(delay);
+        timer.async_wait([self = shared_from_this()](const ErrorCode& canceled) {
+            if (!canceled) {
+                self->advance();
+            }
+        });
+    }
+
+    // A refusal says more than the error of an address whose family this machine cannot reach, so it is kept.
+    void failed(Socket& socket, const ErrorCode& error) {
+        ErrorCode ignored;
+        socket.close(ignored);
+        if (!refused) {
+            failure = {Errc::unavailable, error.message()};
+            refused = error == boost::asio::error::connection_refused;
+        }
+        advance();
+    }
+
+    void finish(Result<Socket> result) {
+        const Done tell = std::exchange(done, nullptr);
+        stop();
+        if (tell) {
+            tell(std::move(result));
+        }
+    }
+
+    void stop() {
+        done = nullptr;
+        lookup.reset();
+        timer.cancel();
+        for (Socket& socket : sockets) {
+            ErrorCode ignored;
+            socket.close(ignored);
+        }
+    }
+
+    boost::asio::steady_timer timer;
+    std::uint16_t port;
+    std::size_t turn;
+    Done done;  // Null once the race has finished or was canceled.
+    Resolver::Ticket lookup;
+    std::vector<Address> addresses;
+    std::deque<Socket> sockets;  // One for each address that has been tried, in the same order.
+    std::size_t connecting = 0;
+    Error failure{Errc::not_found, "the host has no usable address"};
+    bool refused = false;
+};
+
+void Dialer::dial(const HostPort& where, std::size_t turn, Done done) {
+    cancel();
+    race_ = std::make_shared<Race>(loop_, where.port, turn, std::move(done));
+    race_->add({where.host});
+    if (!race_->addresses.empty()) {
+        return race_->advance();  // An IP address needs no lookup.
+    }
+    race_->add(resolver_.last_good(where.host));
+    if (!race_->addresses.empty()) {
+        race_->advance_after(Resolver::patience);
+    }
+    race_->lookup = resolver_.resolve(
+        where.host, [&loop = loop_, weak = std::weak_ptr(race_)](const Result<Resolver::Addresses>& found) {
+            boost::asio::post(loop, [weak, found] {
+                if (const auto race = weak.lock()) {
+                    race->resolved(found);
+                }
+            });
+        });
+}
+
+void Dialer::cancel() {
+    if (const auto race = std::exchange(race_, nullptr)) {
+        race->stop();
+    }
+}
+
+bool Dialer::awaits_lookup() const {
+    return race_ && race_->done && race_->addresses.empty();
+}
+
+}  // namespace loyal::config

@@ -1,0 +1,51 @@
+// Dialer opens an outgoing TCP connection to a host name or an IP address. Replicas and clients use it for all of their
+// connections.
+//
+// It tries every address of a name, as in RFC 8305: the next one starts when the previous one has failed or has been
+// silent for a moment, and the first to connect wins. If the lookup is slow, it starts with the name's last good
+// addresses (config/resolver.h).
+//
+// It has no timeout, and a lookup does not count as work of the event loop, so the owner must run a timer. Everything
+// runs on the thread of the io_context, which must outlive this object.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <functional>
+#include <memory>
+
+#include "config/address_overrides.h"
+#include "config/resolver.h"
+
+namespace loyal::config {
+
+class Dialer {
+ public:
+    using Socket = boost::asio::ip::tcp::socket;
+    using Done = std::function<void(Result<Socket>)>;
+
+    explicit Dialer(boost::asio::io_context& loop, Resolver& resolver = Resolver::shared())
+        : loop_(loop), resolver_(resolver) {}
+    ~Dialer() { cancel(); }
+    Dialer(const Dialer&) = delete;
+    Dialer& operator=(const Dialer&) = delete;
+
+    // Starts connecting, and cancels any previous attempt. `done` is called from the event loop with the socket, with
+    // Errc::not_found if the name cannot be resolved, or with Errc::unavailable if no address accepts the connection.
+    //
+    // `turn` selects which of a name's addresses comes first. Increase it after a failure, so that an address that
+    // accepts connections but has the wrong server behind it cannot hide the others.
+    void dial(const HostPort& where, std::size_t turn, Done done);
+    // Cancels the attempt, if any. Its callback will not be called.
+    void cancel();
+    // Returns true if an attempt is pending and has no address to connect to yet.
+    [[nodiscard]] bool awaits_lookup() const;
+
+ private:
+    struct Race;
+    boost::asio::io_context& loop_;
+    Resolver& resolver_;
+    std::shared_ptr<Race> race_;
+};
+
+}  // namespace loyal::config
