@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <mutex>
@@ -18,6 +19,7 @@
 #include "base/files.h"
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/free_pages.h"
+#include "kvstore/store/lmdb_format.h"
 #include "kvstore/store/readable_map.h"
 #include "kvstore/store/reader_table.h"
 
@@ -122,6 +124,10 @@ struct LmdbStore::Environment {
     }
 
     [[nodiscard]] tl::unexpected<Error> error(int rc, const std::string& what) const {
+        // LMDB hides a failure to read the list of tables, and rejects the transaction's next call instead.
+        if (rc == MDB_BAD_TXN && map && map->has_zeros()) {
+            return fail(Errc::corrupted, "cannot " + what + " in " + path + ": a page is unreadable");
+        }
         const Errc code = rc == EIO && write_was_cut_short() ? Errc::disk_full : code_of(rc);
         return fail(code, "cannot " + what + " in " + path + ": " +
                               (code == Errc::disk_full && rc == EIO ? "the disk is full" : mdb_strerror(rc)));
@@ -493,32 +499,54 @@ Result<void> open_tables(Environment& environment, const std::vector<std::string
     return {};
 }
 
-// LMDB does not tell where its map is; but what it reads is there, and every page begins with its number.
-void watch_map(Environment& environment, std::size_t map_bytes) {
+// LMDB does not report the address of its map. Returns it, given the first key of a leaf page, whose header holds the
+// page's number. LMDB's pages have at most 32 KiB, and the file may come from another machine, so they need not have
+// the size or the alignment of this machine's pages. Each possible start of the page is therefore compared with the
+// file.
+const std::uint8_t* find_map(const MDB_val& first_key, std::size_t page_bytes, int file) {
+    using lmdb_format::load;
+    const auto* node = static_cast<const std::uint8_t*>(first_key.mv_data) - lmdb_format::node_header_bytes;
+    const std::size_t step = lmdb_format::page_bytes_min;
+    for (std::size_t offset = reinterpret_cast<std::uintptr_t>(node) % step; offset < page_bytes; offset += step) {
+        std::array<std::uint8_t, lmdb_format::page_header_bytes + sizeof(std::uint16_t)> stored{};
+        const ByteView start(node - offset, stored.size());
+        if (offset < stored.size() || load<std::uint16_t>(start, lmdb_format::page_header_bytes) != offset) {
+            continue;
+        }
+        const std::uint64_t position = load<lmdb_format::PageHeader>(start, 0).number * page_bytes;
+        if (::pread(file, stored.data(), stored.size(), static_cast<off_t>(position)) == std::ssize(stored) &&
+            std::ranges::equal(stored, start)) {
+            return start.data() - position;
+        }
+    }
+    return nullptr;
+}
+
+// Protects the map against SIGBUS (readable_map.h). A store that has tables is never opened without that protection.
+Result<void> watch_map(Environment& environment, std::size_t map_bytes) {
+    if (environment.tables.empty()) {
+        return {};
+    }
     MDB_stat stat{};
     mdb_env_stat(environment.env, &stat);
     mdb_filehandle_t file = -1;
-    if (stat.ms_psize != static_cast<unsigned>(::sysconf(_SC_PAGESIZE))) {
-        return;  // a file of another machine: its pages do not lie on those of the map
-    }
-    const Result<MDB_txn*> txn = environment.take_reader();
-    if (!txn || mdb_env_get_fd(environment.env, &file) != MDB_SUCCESS) {
-        return;
-    }
+    mdb_env_get_fd(environment.env, &file);
+    MDB_txn* txn = TRY(environment.take_reader());
     constexpr MDB_dbi table_of_tables = 1;
     MDB_cursor* cursor = nullptr;
     MDB_val key{}, value{};
-    if (mdb_cursor_open(*txn, table_of_tables, &cursor) == MDB_SUCCESS) {
-        if (mdb_cursor_get(cursor, &key, &value, MDB_FIRST) == MDB_SUCCESS) {
-            const auto* in_page = static_cast<const std::uint8_t*>(key.mv_data);
-            const std::uint8_t* page = in_page - reinterpret_cast<std::uintptr_t>(in_page) % stat.ms_psize;
-            std::size_t number = 0;
-            std::memcpy(&number, page, sizeof number);
-            environment.map.emplace(page - number * stat.ms_psize, map_bytes, file);
-        }
+    int rc = mdb_cursor_open(txn, table_of_tables, &cursor);
+    if (rc == MDB_SUCCESS) {
+        rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
         mdb_cursor_close(cursor);
     }
-    environment.give_back(*txn);
+    const std::uint8_t* begin = rc == MDB_SUCCESS ? find_map(key, stat.ms_psize, file) : nullptr;
+    environment.give_back(txn);
+    if (begin == nullptr) {
+        return environment.error(rc == MDB_SUCCESS ? MDB_CORRUPTED : rc, "locate the list of tables");
+    }
+    environment.map.emplace(begin, map_bytes, file);
+    return {};
 }
 
 Result<void> open_environment(Environment& environment, const LmdbOptions& options) {
@@ -552,7 +580,7 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
     }
     TRY(cover_last_page(environment));
     TRY(open_tables(environment, options.tables));
-    watch_map(environment, map_bytes);
+    TRY(watch_map(environment, map_bytes));
     if (is_new) {
         TRY(sync_folder(options.path));
         TRY(sync_folder_of(options.path));

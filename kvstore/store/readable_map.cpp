@@ -18,24 +18,22 @@ struct ReadableMap::Place {
     static constexpr std::size_t remembered_max = 64;
 
     std::atomic<std::uintptr_t> begin{0}, end{0};
+    std::atomic<std::uintptr_t> page_bytes{0};  // of the machine, which may differ from LMDB's
     std::atomic<int> file{-1};
     std::atomic<std::size_t> next{0};    // in `pages`
     std::atomic<bool> replaced{false};   // some page since the last look
     std::atomic<bool> forgotten{false};  // more of them than are remembered
     std::array<std::atomic<std::uintptr_t>, remembered_max> pages{};
-    bool taken = false;  // under the mutex
+    bool taken = false;      // under the mutex
+    Place* older = nullptr;  // constant once the place is in the list
 };
 
 namespace {
 
-std::array<ReadableMap::Place, 16> places;
+// The head of a list that only grows, so that the handler can walk it without a lock. Places are reused.
+std::atomic<ReadableMap::Place*> newest_place{nullptr};
 std::mutex places_mutex;
 struct sigaction handled_before {};
-
-std::uintptr_t page_bytes() {
-    static const auto bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
-    return bytes;
-}
 
 // Pages are numbers here, because a signal handler shares them by atomics.
 void* pointer_to(std::uintptr_t page) {
@@ -43,13 +41,14 @@ void* pointer_to(std::uintptr_t page) {
 }
 
 bool replace_page(std::uintptr_t address) {
-    for (ReadableMap::Place& place : places) {
-        const std::uintptr_t end = place.end.load();
-        if (address >= end || address < place.begin.load()) {
+    for (ReadableMap::Place* each = newest_place; each != nullptr; each = each->older) {
+        ReadableMap::Place& place = *each;
+        const std::uintptr_t end = place.end.load(), begin = place.begin.load();
+        if (address >= end || address < begin) {
             continue;
         }
-        const std::uintptr_t page = address - address % page_bytes();
-        if (::mmap(pointer_to(page), page_bytes(), PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) ==
+        const std::uintptr_t page = address - (address - begin) % place.page_bytes;
+        if (::mmap(pointer_to(page), place.page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) ==
             MAP_FAILED) {
             return false;
         }
@@ -77,14 +76,26 @@ void on_sigbus(int, siginfo_t* info, void*) {
 
 void handle_sigbus() {
     static const bool once = [] {
-        (void)page_bytes();
         struct sigaction handler {};
         handler.sa_sigaction = on_sigbus;
         handler.sa_flags = SA_SIGINFO | SA_NODEFER;
         ::sigemptyset(&handler.sa_mask);
         return ::sigaction(SIGBUS, &handler, &handled_before) == 0;
     }();
-    (void)once;
+    LOYAL_ASSERT(once, "installing a signal handler must succeed");
+}
+
+// The caller holds `places_mutex`.
+ReadableMap::Place* free_place() {
+    for (ReadableMap::Place* place = newest_place; place != nullptr; place = place->older) {
+        if (!place->taken) {
+            return place;
+        }
+    }
+    auto* place = new ReadableMap::Place;
+    place->older = newest_place;
+    newest_place = place;
+    return place;
 }
 
 }  // namespace
@@ -92,32 +103,26 @@ void handle_sigbus() {
 ReadableMap::ReadableMap(const void* begin, std::size_t bytes, int file) {
     handle_sigbus();
     const std::lock_guard guard(places_mutex);
-    for (Place& place : places) {
-        if (!place.taken) {
-            place.taken = true;
-            place.replaced = place.forgotten = false;
-            for (std::atomic<std::uintptr_t>& page : place.pages) {
-                page = 0;  // of the map that was here before
-            }
-            place.file = file;
-            place.begin = reinterpret_cast<std::uintptr_t>(begin);
-            place.end = reinterpret_cast<std::uintptr_t>(begin) + bytes;
-            place_ = &place;
-            return;
-        }
+    place_ = free_place();
+    place_->taken = true;
+    place_->replaced = place_->forgotten = false;
+    for (std::atomic<std::uintptr_t>& page : place_->pages) {
+        page = 0;  // of the map that was here before
     }
+    place_->file = file;
+    place_->page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
+    place_->begin = reinterpret_cast<std::uintptr_t>(begin);
+    place_->end = reinterpret_cast<std::uintptr_t>(begin) + bytes;
 }
 
 ReadableMap::~ReadableMap() {
-    if (place_ != nullptr) {
-        const std::lock_guard guard(places_mutex);
-        place_->end = 0;
-        place_->taken = false;
-    }
+    const std::lock_guard guard(places_mutex);
+    place_->end = 0;
+    place_->taken = false;
 }
 
 bool ReadableMap::has_zeros() const {
-    return place_ != nullptr && place_->replaced.load(std::memory_order_relaxed);
+    return place_->replaced.load(std::memory_order_relaxed);
 }
 
 void ReadableMap::look_again() {
@@ -133,7 +138,7 @@ void ReadableMap::look_again() {
     const bool all = place_->forgotten.exchange(false);
     for (std::atomic<std::uintptr_t>& remembered : place_->pages) {
         if (const std::uintptr_t page = remembered.exchange(0); page != 0 && !all) {
-            map_again(page, page_bytes());
+            map_again(page, place_->page_bytes);
         }
     }
     if (all) {

@@ -14,7 +14,7 @@ namespace loyal::kvstore {
 class ReadableMap {
  public:
     // Registers a mapping of the whole of `file` that starts at `begin`. The file must stay open for the object's
-    // lifetime. At most 16 maps can be registered at a time; further maps are left unprotected.
+    // lifetime.
     ReadableMap(const void* begin, std::size_t bytes, int file);
     ReadableMap(const ReadableMap&) = delete;
     ReadableMap& operator=(const ReadableMap&) = delete;
