@@ -44,6 +44,10 @@ find_package(tl-expected REQUIRED)
 pkg_check_modules(sodium REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(lmdb REQUIRED IMPORTED_TARGET lmdb)
+if(lmdb_VERSION VERSION_LESS 0.9 OR lmdb_VERSION VERSION_GREATER 0.9.70)  # see kvstore/store/lmdb_version.cpp
+    message(FATAL_ERROR "Found LMDB ${lmdb_VERSION}, but LoyalKV supports only the file format of LMDB 0.9. "
+                        "Install a release of LMDB 0.9, such as Debian's liblmdb-dev.")
+endif()
 pkg_check_modules(zstd REQUIRED IMPORTED_TARGET libzstd)
 if(LOYAL_PROGRAMS)
     find_package(CLI11 REQUIRED)

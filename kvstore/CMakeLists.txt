@@ -3,8 +3,7 @@ file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint
 loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus PRIVATE PkgConfig::xxhash)
 
 # loyal_kvstore: the replicated state, its storage and the consensus log. It uses the block, envelope and record types
-# of consensus/, but not the protocol logic. Only store/lmdb_store.cpp, store/free_pages.cpp and store/store_check.cpp
-# use LMDB.
+# of consensus/, but not the protocol logic. Only store/ uses LMDB.
 loyal_library(loyal_kvstore
     SOURCES
         log/consensus_log.cpp log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
@@ -17,7 +16,7 @@ loyal_library(loyal_kvstore
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_store.cpp store/page_walk.cpp store/readable_map.cpp
-        store/reader_table.cpp store/store_check.cpp
+        store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp
     PUBLIC loyal_data
     PRIVATE PkgConfig::lmdb PkgConfig::xxhash)
 # This file redefines C library functions. In a unity build, the headers of other files could define them inline first.

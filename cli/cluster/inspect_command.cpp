@@ -21,6 +21,7 @@
 #include "kvstore/log/store_log_records.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/data_lock.h"
+#include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
 #include "kvstore/tables/state_digest.h"
 
@@ -306,6 +307,7 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
                             lock.error().message + "; stop the replica before inspecting its data directory")
                    : tl::unexpected<Failure>(failure_of(lock.error()));
     }
+    TRY(kvstore::check_lmdb_formats(data).map_error(failure_of));
     const Json members = look_at_epochs(cluster, data);
     const auto replica = backup::number_of(birth, cluster.membership());
     Json document = TRY(inspect_folder(cluster, data));

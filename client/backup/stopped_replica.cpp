@@ -12,6 +12,7 @@
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
 #include "kvstore/state/state_machine.h"
+#include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
 
 namespace loyal::backup {
@@ -69,6 +70,7 @@ Result<StoppedReplica> StoppedReplica::claim(const fs::path& path) {
         return fail(Errc::invalid_argument,
                     path.string() + " was written by a newer release; use that release to restore it");
     }
+    TRY(kvstore::check_lmdb_formats(path));
     StoppedReplica replica{path, born};
     (void)read_file(path / "nonce", replica.nonce.bytes, Secrecy::open_to_all);
     replica.lock = FileHandle(::open((path / "lock").c_str(), O_RDONLY | O_CLOEXEC));

@@ -1,5 +1,5 @@
 // The layout of an LMDB 0.9 data file on a little-endian 64-bit machine (mdb.c: MDB_page, MDB_node, MDB_db, MDB_meta).
-// Private to page_walk.cpp.
+// Private to kvstore/store/. lmdb_version.h refuses libraries and files with another layout.
 #pragma once
 
 #include <bit>

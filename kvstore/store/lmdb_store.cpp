@@ -20,6 +20,7 @@
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/free_pages.h"
 #include "kvstore/store/lmdb_format.h"
+#include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/readable_map.h"
 #include "kvstore/store/reader_table.h"
 
@@ -604,6 +605,7 @@ tl::unexpected<Error> no_address_space(const std::filesystem::path& folder, std:
 }
 
 Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const LmdbOptions& options) {
+    TRY(check_lmdb_library());
     if (const auto made = make_folder(options.path, 0700); !made && made.error().code != Errc::conflict) {
         return tl::unexpected(made.error());
     }

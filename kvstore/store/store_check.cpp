@@ -15,6 +15,7 @@
 
 #include "base/limits.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/page_walk.h"
 
 namespace loyal::kvstore {
@@ -326,6 +327,7 @@ class ReadOnlyStore final : public Store {
 
 Result<std::unique_ptr<Store>> open_read_only(const std::filesystem::path& folder,
                                               const std::vector<std::string>& tables) {
+    TRY(check_lmdb_library());
     auto store = std::make_unique<ReadOnlyStore>();
     TRY(open_here(folder, tables, store->opened));
     return std::unique_ptr<Store>(std::move(store));

@@ -19,7 +19,7 @@ loyal_test(kvstore_log_test
     LABELS unit memory
     LONG PageWalk.what_is_called_sound_* FileLogRecordsTest.random_crashes_*)
 loyal_test(kvstore_disk_test
-    SOURCES store/bad_disk_test.cpp
+    SOURCES store/bad_disk_test.cpp store/other_machine_test.cpp
     LINK loyal_kvstore loyal_consensus loyal_crypto loyal_base
     LABELS unit memory)
 if(LOYAL_SANITIZE)
