@@ -88,11 +88,14 @@ Result<void> check_readable(const std::filesystem::path& path, const struct stat
     if (!S_ISREG(status.st_mode)) {
         return fail(Errc::invalid_argument, path.string() + " is not a regular file");
     }
-    constexpr mode_t group_and_others = S_IRWXG | S_IRWXO;
-    if (secrecy == Secrecy::owner_only && (status.st_mode & group_and_others) != 0) {
-        return fail(
-            Errc::permission,
-            path.string() + " is accessible to group or others; make it private with: chmod 600 " + path.string());
+    // Kubernetes (fsGroup) grants access to a secret through its group, and systemd through an ACL, whose mask shows as
+    // the group's permissions. So the group may read, and an ACL that lets anyone write is refused like a group that
+    // may.
+    constexpr mode_t forbidden = S_IWGRP | S_IRWXO;
+    if (secrecy == Secrecy::owner_only && (status.st_mode & forbidden) != 0) {
+        const char* problem = (status.st_mode & S_IRWXO) != 0 ? " is accessible to all users" : " is group-writable";
+        return fail(Errc::permission, path.string() + problem + "; make it private with: chmod 600 " + path.string() +
+                                          " (for a Kubernetes Secret, set defaultMode: 0440)");
     }
     if (static_cast<std::uint64_t>(status.st_size) > size_max) {
         return fail(Errc::invalid_argument, path.string() + " is too large: " + std::to_string(status.st_size) +
@@ -203,14 +206,16 @@ Result<void> replace_file(const std::filesystem::path& path, ByteView content, m
 
 Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::uint8_t> buffer, Secrecy secrecy) {
     // O_NONBLOCK keeps open() from waiting for a writer if the path is a named pipe. The checks below use the
-    // descriptor, because the path could be redirected after it is opened.
-    const int follow = secrecy == Secrecy::owner_only ? O_NOFOLLOW : 0;
-    const FileHandle file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | follow));
+    // descriptor, so they apply to the target of a symbolic link, even if the link is redirected in the meantime.
+    const FileHandle file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
     if (!file.valid()) {
-        if (errno == ELOOP && follow != 0) {
-            return fail(Errc::permission, path.string() + " is a symbolic link; use the path of the file itself");
+        const int error = errno;
+        auto failure = fail_errno("cannot open", path, error);
+        if (error == EACCES && secrecy == Secrecy::owner_only) {
+            failure.value().message += "; make user " + std::to_string(::geteuid()) +
+                                       " its owner, or let one of that user's groups read it (fsGroup in Kubernetes)";
         }
-        return fail_errno("cannot open", path, errno);
+        return failure;
     }
     struct stat status {};
     if (::fstat(file.get(), &status) != 0) {

@@ -2,8 +2,9 @@
 //
 // A key file is a text file with a header line, the kind (replica or client), the name, the public key and the secret
 // seed in base64, and a checksum. It is written atomically (temporary file, fsync, rename, directory fsync), with mode
-// 0600 in a directory of mode 0700. Reading it fails if other users have access. Secrets are kept in memory that is
-// locked where the system allows it and is wiped when freed, and they are compared in constant time.
+// 0600 in a directory of mode 0700. Reading it fails if it is group-writable or accessible to all users. Secrets are
+// kept in memory that is locked where the system allows it and is wiped when freed, and they are compared in constant
+// time.
 #pragma once
 
 #include <filesystem>
@@ -57,8 +58,8 @@ struct KeyFile {
 // directory with mode 0700 if that is missing, but not the directory's parents. It fails if the directory is writable
 // by group or others.
 [[nodiscard]] Result<void> write_key_file(const std::filesystem::path& path, const KeyFile& key);
-// Reads a key file. Returns Errc::not_found if it is missing, Errc::permission if other users have access to it, and
-// Errc::corrupted if it is corrupt, was edited, or is not a key file.
+// Reads a key file, following symbolic links. Returns Errc::not_found if it is missing, Errc::permission if it is
+// group-writable or accessible to all users, and Errc::corrupted if it is corrupt, was edited, or is not a key file.
 [[nodiscard]] Result<KeyFile> read_key_file(const std::filesystem::path& path);
 
 // Initializes libsodium, and aborts if that fails. Call it once before using anything else in crypto/.

@@ -92,12 +92,14 @@ TEST(ReadFile, reads_up_to_its_bound) {
     EXPECT_THAT(size.error().message, HasSubstr("too large"));
 }
 
-TEST(ReadFile, only_secrets_must_not_be_links) {
+TEST(ReadFile, a_secret_behind_a_link_is_judged_by_the_target) {
     const TemporaryFolder folder;
     write_text(folder / "a", "12345");
     ASSERT_EQ(::chmod((folder / "a").c_str(), 0600), 0);
     std::filesystem::create_symlink(folder / "a", folder / "link");
     std::array<std::uint8_t, 8> buffer{};
+    EXPECT_TRUE(read_file(folder / "link", buffer, Secrecy::owner_only));
+    ASSERT_EQ(::chmod((folder / "a").c_str(), 0644), 0);
     EXPECT_TRUE(read_file(folder / "link", buffer, Secrecy::open_to_all));
     const auto size = read_file(folder / "link", buffer, Secrecy::owner_only);
     ASSERT_FALSE(size);

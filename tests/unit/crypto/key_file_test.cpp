@@ -109,11 +109,11 @@ TEST(KeyFile, a_failed_write_leaves_nothing) {
     EXPECT_EQ(entries_in(folder.path()), 0U);
 }
 
-TEST(KeyFile, is_refused_when_group_or_others_have_any_access) {
+TEST(KeyFile, is_refused_when_the_group_may_write_or_others_have_any_access) {
     const TemporaryFolder folder;
     const auto path = folder / "a.key";
     ASSERT_TRUE(write_key_file(path, sample_key()));
-    for (const mode_t mode : {0640U, 0604U, 0620U, 0602U, 0610U, 0601U, 0644U, 0666U}) {
+    for (const mode_t mode : {0660U, 0604U, 0620U, 0602U, 0444U, 0601U, 0644U, 0666U}) {
         ASSERT_EQ(::chmod(path.c_str(), mode), 0);
         const auto key = read_key_file(path);
         ASSERT_FALSE(key) << std::oct << mode;
@@ -124,13 +124,15 @@ TEST(KeyFile, is_refused_when_group_or_others_have_any_access) {
     EXPECT_TRUE(read_key_file(path));
 }
 
-TEST(KeyFile, is_not_read_through_a_symbolic_link) {
+TEST(KeyFile, is_read_from_a_kubernetes_secret) {
     const TemporaryFolder folder;
-    ASSERT_TRUE(write_key_file(folder / "real.key", sample_key()));
-    std::filesystem::create_symlink(folder / "real.key", folder / "a.key");
-    const auto key = read_key_file(folder / "a.key");
-    ASSERT_FALSE(key);
-    EXPECT_EQ(key.error().code, Errc::permission);
+    ASSERT_TRUE(write_key_file(folder / "..2026/a.key", sample_key()));
+    std::filesystem::create_directory_symlink("..2026", folder / "..data");
+    std::filesystem::create_symlink("..data/a.key", folder / "a.key");
+    for (const mode_t mode : {0400U, 0440U, 0640U, 0644U}) {
+        ASSERT_EQ(::chmod((folder / "a.key").c_str(), mode), 0);
+        EXPECT_EQ(read_key_file(folder / "a.key").has_value(), mode != 0644U) << std::oct << mode;
+    }
 }
 
 TEST(KeyFile, that_is_missing_or_no_file_is_named) {
