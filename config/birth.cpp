@@ -92,6 +92,7 @@ Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentit
 }
 
 Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth) {
+    remove_temporary_files_of(data / birth_name);
     return write_new_file(data / birth_name, view_of(render_birth(birth)), 0600);
 }
 

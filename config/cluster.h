@@ -201,7 +201,7 @@ struct InitReport {
 // are reused.
 //
 // Fails with Errc::conflict if the directory already holds a cluster or replica data. After a failure, everything that
-// was created is removed.
+// was created is removed. A call that was killed can be repeated.
 [[nodiscard]] Result<InitReport> init_cluster(const std::filesystem::path& directory, const InitOptions& options);
 
 // The content of the identity file DATA/birth, a small text file that binds a data directory to one cluster and

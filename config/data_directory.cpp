@@ -25,6 +25,10 @@ constexpr std::array<std::string_view, 13> data_file_names{"birth",   "nonce",  
                                                            "state",   "opened", "running",   "clock",   "clock.new",
                                                            "reserve", "fault",  "state.lost"};
 
+// Created by fsck, NetApp and other NFS servers, Btrfs (snapper), CephFS, ZFS and GlusterFS.
+constexpr std::array<std::string_view, 6> volume_directory_names{"lost+found", ".snapshot", ".snapshots",
+                                                                 ".snap",      ".zfs",      ".trashcan"};
+
 bool is_decimal(std::string_view text) {
     return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
@@ -78,14 +82,13 @@ Result<DirectoryContent> list_content(const fs::path& root, DirectoryKind root_k
         std::error_code error, ignored;
         for (fs::directory_iterator at(root / directory, error), end; !error && at != end; at.increment(error)) {
             const std::string name = at->path().filename().string();
-            const bool is_directory = at->is_directory(ignored);
-            if (const auto inner = own_directory_kind(kind, name); inner && is_directory) {
+            if (const auto inner = own_directory_kind(kind, name); inner && at->is_directory(ignored)) {
                 content.own_directories.push_back(directory / name);
                 pending.emplace_back(directory / name, *inner);
             } else if (!fs::is_directory(at->symlink_status(ignored)) &&
                        is_own_file(kind, without_temporary_suffix(name))) {
                 content.own_files.push_back(directory / name);
-            } else if (!is_directory || name != lost_and_found) {
+            } else if (!is_volume_entry(*at)) {
                 content.foreign.push_back(directory / name);
             }
         }
@@ -134,7 +137,32 @@ Result<void> move_durably(const fs::path& from, const fs::path& to) {
     return sync_folder_of(from);
 }
 
+// True if `data` is a directory that holds only volume entries, temporary identity files, and the file `also`.
+bool is_empty_but_for(const fs::path& data, std::string_view also) {
+    std::error_code error;
+    for (fs::directory_iterator at(data, error), end; !error && at != end; at.increment(error)) {
+        const std::string name = at->path().filename().string();
+        const bool is_temporary = name != "birth" && without_temporary_suffix(name) == "birth";
+        if (name != also && !is_temporary && !is_volume_entry(*at)) {
+            return false;
+        }
+    }
+    return !error;
+}
+
 }  // namespace
+
+bool is_volume_entry(const fs::directory_entry& entry) {
+    const std::string name = entry.path().filename().string();
+    if (std::ranges::find(volume_directory_names, name) != volume_directory_names.end()) {
+        std::error_code unknown;  // A server may deny even stat(2).
+        return entry.is_directory(unknown) || unknown;
+    }
+    // Disk quota files, and the name under which an NFS client keeps a deleted file that is still open.
+    return name == "aquota.user" || name == "aquota.group" ||
+           (name.starts_with(".nfs") && name.size() > 4 &&
+            name.find_first_not_of("0123456789abcdef", 4) == std::string::npos);
+}
 
 std::string_view without_temporary_suffix(std::string_view name) {
     constexpr std::string_view mark = ".tmp-";
@@ -146,24 +174,28 @@ std::string_view without_temporary_suffix(std::string_view name) {
     return temporary ? name.substr(0, begin) : name;
 }
 
-bool is_unused_directory(const fs::path& data) {
+void remove_temporary_files_of(const fs::path& file) {
+    const std::string own = file.filename().string();
     std::error_code error;
-    if (!fs::exists(fs::symlink_status(data, error))) {
-        return true;
-    }
-    for (fs::directory_iterator at(data, error), end; !error && at != end; at.increment(error)) {
-        if (at->path().filename() != lost_and_found || !at->is_directory(error)) {
-            return false;
+    for (fs::directory_iterator at(file.has_parent_path() ? file.parent_path() : ".", error), end; !error && at != end;
+         at.increment(error)) {
+        const std::string name = at->path().filename().string();
+        if (name != own && without_temporary_suffix(name) == own) {
+            (void)::unlink(at->path().c_str());
         }
     }
-    return !error;
+}
+
+bool is_unused_directory(const fs::path& data) {
+    std::error_code error;
+    return !fs::exists(fs::symlink_status(data, error)) || is_empty_but_for(data, {});
+}
+
+bool holds_only_identity(const fs::path& data) {
+    return is_empty_but_for(data, "birth");
 }
 
 Result<void> check_no_foreign_content(const fs::path& data) {
-    std::error_code ignored;
-    if (fs::exists(fs::symlink_status(data, ignored)) && !fs::is_directory(data, ignored)) {
-        return fail(Errc::conflict, data.string() + " is not a directory; check the path given to --data");
-    }
     const DirectoryContent content = TRY(list_content(data, DirectoryKind::data));
     if (content.foreign.empty()) {
         return {};
@@ -199,6 +231,11 @@ Result<fs::path> set_data_aside(const fs::path& data, std::string_view only) {
 }
 
 Result<void> remove_data_directory(const fs::path& data) {
+    if (::unlink((data / "birth").c_str()) == 0) {
+        TRY(sync_folder(data));
+    } else if (errno != ENOENT && errno != ENOTDIR && errno != EISDIR) {
+        return fail_errno("cannot remove", data / "birth", errno);
+    }
     return remove_own_content(data, DirectoryKind::data);
 }
 

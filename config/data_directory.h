@@ -13,19 +13,25 @@
 
 namespace loyal::config {
 
-// Name of the directory that some file systems create in their root. It is ignored inside a data directory, because
-// that may be a mount point.
-inline constexpr std::string_view lost_and_found = "lost+found";
+// True for what a file system or storage server keeps in a volume, such as lost+found or .snapshot. A data directory
+// may be a mount point, so these entries are ignored. They are never opened, because they may be unreadable.
+[[nodiscard]] bool is_volume_entry(const std::filesystem::directory_entry& entry);
 
 // Strips the suffix that write_new_file and replace_file give their temporary files, so "birth.tmp-12-0" becomes
 // "birth". Any other name is returned unchanged.
 [[nodiscard]] std::string_view without_temporary_suffix(std::string_view name);
 
-// True if `data` does not exist, or is a directory that is empty apart from lost+found.
-[[nodiscard]] bool is_unused_directory(const std::filesystem::path& data);
+// Deletes the temporary files that interrupted writes of `file` have left next to it.
+void remove_temporary_files_of(const std::filesystem::path& file);
 
-// Fails with Errc::conflict if `data` is not a directory or contains anything that loyald does not create. The message
-// names one such file.
+// True if `data` does not exist, or is a directory that is empty apart from volume entries and the temporary files of
+// an interrupted initialization.
+[[nodiscard]] bool is_unused_directory(const std::filesystem::path& data);
+// True if `data` is a directory that would be unused without its identity file.
+[[nodiscard]] bool holds_only_identity(const std::filesystem::path& data);
+
+// Fails with Errc::conflict if the directory `data` contains anything that loyald does not create. The message names
+// one such file.
 [[nodiscard]] Result<void> check_no_foreign_content(const std::filesystem::path& data);
 
 // Moves loyald's files out of the way, into a new subdirectory DATA/damaged.N. Returns that path, or an empty path if
@@ -41,7 +47,8 @@ inline constexpr std::string_view lost_and_found = "lost+found";
 [[nodiscard]] Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth);
 
 // Deletes the files that loyald created under `data`, and then the directories that this leaves empty, including `data`
-// itself. Files that loyald did not create are kept.
+// itself. Files that loyald did not create are kept. The identity file is deleted first, so that a half-deleted
+// directory is never mistaken for that of a new replica.
 [[nodiscard]] Result<void> remove_data_directory(const std::filesystem::path& data);
 // Deletes the database files in one DATA/state.N directory, and the directory itself if it is then empty.
 [[nodiscard]] Result<void> remove_state_directory(const std::filesystem::path& state);

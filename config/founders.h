@@ -2,9 +2,13 @@
 // is needed when a cluster is restored.
 #pragma once
 
+#include <map>
+#include <memory>
+#include <string>
 #include <vector>
 
 #include "config/cluster.h"
+#include "crypto/identity.h"
 
 namespace loyal::config {
 
@@ -13,6 +17,9 @@ struct Founders {
     std::vector<ClientEntry> clients;   // The initial clients. If empty, `default` and `admin` are generated.
     std::uint8_t approvals = 0;
     std::uint64_t window = limits::window_default;
+    // Existing private keys to store in the new directory, by client name. A key that cannot be stored causes a
+    // warning.
+    std::map<std::string, std::shared_ptr<const crypto::KeyFile>> client_keys = {};
 };
 
 // Like init_cluster in cluster.h, but with the given replicas and clients. Fails with Errc::invalid_argument if two of

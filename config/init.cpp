@@ -1,5 +1,6 @@
-// Implements `loyal cluster init`. It writes the directories, the keys and the identity files, and then publishes
-// cluster.toml with one rename. A crash before the rename leaves no cluster; a crash after it leaves a complete one.
+// Implements `loyal cluster init`. It writes the directories and the keys, the cluster file under a provisional name,
+// and the data directories. It then publishes cluster.toml with one rename. A crash after the rename leaves a complete
+// cluster. After a crash before it, the provisional file tells the next attempt which data directories to discard.
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
@@ -11,6 +12,7 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/rename.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
 #include "config/founders.h"
@@ -25,6 +27,8 @@ namespace {
 using consensus::FaultModel;
 
 static_assert(limits::replicas_max <= client_port_offset, "the three port ranges do not overlap");
+
+constexpr const char* unfinished_cluster_name = "cluster.toml.unfinished";
 
 // Records what init has created, and removes it in reverse order unless keep() is called.
 class Undo {
@@ -151,9 +155,11 @@ class Initializer {
             TRY(assign_addresses(options_, cluster_));
         }
         TRY(open_directory());
+        TRY(discard_interrupted_attempt());
         TRY(make_folders());
         TRY(make_keys());
         TRY(check_cluster(cluster_));
+        TRY(write_unfinished_file());
         TRY(make_births());
         TRY(publish());
         undo_.keep();
@@ -196,6 +202,28 @@ class Initializer {
         return {};
     }
 
+    [[nodiscard]] std::filesystem::path unfinished_file() const { return cluster_.directory / unfinished_cluster_name; }
+
+    // Deletes only data directories that the interrupted attempt wrote and that no replica has opened. Keys are reused.
+    [[nodiscard]] Result<void> discard_interrupted_attempt() const {
+        remove_temporary_files_of(unfinished_file());
+        std::error_code error;
+        if (!std::filesystem::exists(unfinished_file(), error)) {
+            return {};
+        }
+        const Cluster attempt = TRY(load_cluster(unfinished_file()));
+        for (const ReplicaEntry& replica : attempt.replicas) {
+            const auto path = attempt.data_path(replica.id);
+            const auto birth = read_birth(path);
+            const bool is_its = birth ? birth->cluster_id == attempt.cluster_id : birth.error().code == Errc::not_found;
+            if (is_its && !is_unused_directory(path) && !std::filesystem::exists(path / "opened", error) && !error) {
+                TRY(remove_data_directory(path));
+            }
+        }
+        std::filesystem::remove(unfinished_file(), error);
+        return error ? fail_errno("cannot remove", unfinished_file(), error.value()) : Result<void>();
+    }
+
     [[nodiscard]] Result<void> make_folder_if_missing(const std::filesystem::path& path, mode_t mode) {
         auto made = make_folder(path, mode);
         if (made) {
@@ -223,6 +251,7 @@ class Initializer {
     // ID, so signatures made for the old cluster are invalid in it.
     [[nodiscard]] Result<crypto::PublicKey> make_key(const std::filesystem::path& path, std::string_view kind,
                                                      const std::string& name) {
+        remove_temporary_files_of(path);
         auto key = crypto::read_key_file(path);
         if (key) {
             if (key->kind != kind || key->name != name) {
@@ -239,6 +268,20 @@ class Initializer {
         TRY(crypto::write_key_file(path, fresh));
         undo_.add(path);
         return fresh.identity.public_key();
+    }
+
+    void copy_client_key(const std::string& client, const crypto::KeyFile& key) {
+        const auto path = cluster_.client_key_path(client);
+        remove_temporary_files_of(path);
+        const auto there = crypto::read_key_file(path);
+        if (there && there->identity.public_key() == key.identity.public_key()) {
+            return;
+        }
+        if (const Result<void> copied = crypto::write_key_file(path, key)) {
+            undo_.add(path);
+        } else {
+            warnings_.push_back(copied.error().message);
+        }
     }
 
     [[nodiscard]] Result<void> make_keys() {
@@ -259,6 +302,9 @@ class Initializer {
             const auto key = TRY(make_key(cluster_.client_key_path(client.name), "client", client.name));
             cluster_.clients.push_back({client.name, key, client.rights});
         }
+        for (const auto& [client, key] : founders_.client_keys) {
+            copy_client_key(client, *key);
+        }
         if (kept_keys_ > 0) {
             warnings_.push_back(fmt::format("kept {} keys that were already in {}", kept_keys_,
                                             (cluster_.directory / "keys").string()));
@@ -266,8 +312,24 @@ class Initializer {
         return {};
     }
 
-    [[nodiscard]] Result<void> make_births() {
+    // Checks the data directories first, so that the file never names one whose content this attempt did not write.
+    [[nodiscard]] Result<void> write_unfinished_file() {
         cluster_.cluster_id = compute_cluster_id(cluster_);
+        for (const auto& replica : cluster_.replicas) {
+            if (const auto path = cluster_.data_path(replica.id); !is_unused_directory(path)) {
+                return fail(Errc::conflict, "cannot initialize " + path.string() + ": it is not an empty directory");
+            }
+        }
+        const std::string text = render_cluster(cluster_);
+        if (const auto parsed = parse_cluster(text, cluster_.directory / "cluster.toml"); !parsed) {
+            return fail(Errc::internal, "the generated cluster file is invalid: " + parsed.error().message);
+        }
+        TRY(write_new_file(unfinished_file(), view_of(text), 0644));
+        undo_.add(unfinished_file());
+        return {};
+    }
+
+    [[nodiscard]] Result<void> make_births() {
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
             TRY(make_folder_if_missing(path, 0700));
@@ -277,7 +339,9 @@ class Initializer {
         TRY(fill_data());
         TRY(sync_folder(cluster_.directory / "data"));
         TRY(sync_folder(cluster_.directory));
-        return sync_folder_of(cluster_.directory);
+        // A parent that this user cannot read holds a directory that someone else has prepared.
+        const Result<void> synced = sync_folder_of(cluster_.directory);
+        return !synced && synced.error().code == Errc::permission ? Result<void>() : synced;
     }
 
     [[nodiscard]] Result<void> fill_data() {
@@ -289,7 +353,7 @@ class Initializer {
             auto filled = options_.fill_data(cluster_, replica.id);
             std::error_code ignored;
             for (const auto& entry : std::filesystem::directory_iterator(path, ignored)) {
-                if (entry.path().filename() != "birth" && entry.path().filename() != lost_and_found) {
+                if (entry.path().filename() != "birth" && !is_volume_entry(entry)) {
                     undo_.add_tree(entry.path());
                 }
             }
@@ -302,13 +366,11 @@ class Initializer {
 
     [[nodiscard]] Result<void> publish() {
         const auto path = cluster_.directory / "cluster.toml";
-        const std::string text = render_cluster(cluster_);
-        // Check that the generated text parses before publishing it.
-        const auto parsed = parse_cluster(text, path);
-        if (!parsed) {
-            return fail(Errc::internal, "the generated cluster file is invalid: " + parsed.error().message);
+        if (const int error = rename_to_new(unfinished_file(), path); error != 0) {
+            return fail_errno("cannot create", path, error);
         }
-        return write_new_file(path, view_of(text), 0644);
+        undo_.add(path);
+        return sync_folder(cluster_.directory);
     }
 
     const InitOptions& options_;

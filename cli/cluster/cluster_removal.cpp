@@ -23,7 +23,9 @@ PathList entries_of_directory(const fs::path& directory) {
     PathList entries;
     std::error_code error;
     for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-        entries.push_back(at->path());
+        if (!config::is_volume_entry(*at)) {
+            entries.push_back(at->path());
+        }
     }
     std::ranges::sort(entries);
     return entries;

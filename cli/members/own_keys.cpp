@@ -1,49 +1,123 @@
 #include "cli/members/own_keys.h"
 
+#include <fcntl.h>
+#include <sys/file.h>
+
+#include <algorithm>
+#include <cerrno>
+
 #include <fmt/format.h>
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/rename.h"
 #include "config/assemble.h"
+#include "config/data_directory.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
 
 namespace loyal::cli {
+namespace {
 
-Answer<config::Description> make_keys(const std::string& name, const std::optional<consensus::Address>& address,
-                                      const KeyFiles& files) {
-    const crypto::KeyFile own{address ? "replica" : "client", name, crypto::Identity::generate()};
-    const crypto::KeyFile admin{"client", config::admin_name_of(name), crypto::Identity::generate()};
-    config::Description description{name, own.identity.public_key(), address, std::nullopt};
-    crypto::fill_random(description.nonce);
-    if (!files.admin_key.empty()) {
-        description.admin_key = admin.identity.public_key();
-    }
-    const std::array<const crypto::Signer*, 2> signers{&own.identity, &admin.identity};
-    const std::string text = TRY(config::sign_description(description, signers).map_error(failure_of));
-    if (description.admin_key && !crypto::is_valid_key_name(admin.name)) {
-        return refuse_input(
-            fmt::format("the admin key's name, {}, is longer than the limit of {} characters; choose a shorter name",
-                        admin.name, limits::client_name_bytes_max));
-    }
+struct PlannedKey {
+    std::filesystem::path path;
+    crypto::KeyFile file;
+    bool is_written = false;
+};
 
+// The description has this name until all of its keys are written. After an interruption, it tells the next attempt
+// which key files belong to the unfinished one.
+std::filesystem::path unfinished_description(const KeyFiles& files) {
+    return files.description.string() + ".unfinished";
+}
+
+// Takes over the key at `path` if it is `unfinished`, the key of an interrupted attempt. Otherwise generates a key.
+PlannedKey plan_key(const std::filesystem::path& path, const std::string& kind, const std::string& name,
+                    const std::optional<crypto::PublicKey>& unfinished) {
+    auto there = crypto::read_key_file(path);
+    if (there && there->kind == kind && there->name == name && there->identity.public_key() == unfinished) {
+        return {path, std::move(*there), true};
+    }
+    return {path, {kind, name, crypto::Identity::generate()}};
+}
+
+// Keeps a concurrent attempt from being taken for an interrupted one. Some network file systems cannot lock a
+// directory; they go without this protection.
+Result<FileHandle> lock_directory_of(const std::filesystem::path& file) {
+    const std::filesystem::path directory = file.has_parent_path() ? file.parent_path() : ".";
+    if (const Result<void> made = make_folder(directory, 0700); !made && made.error().code != Errc::conflict) {
+        return tl::unexpected(made.error());
+    }
+    FileHandle lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    while (::flock(lock.get(), LOCK_EX) != 0 && errno == EINTR) {
+    }
+    return lock;
+}
+
+Result<void> write_key_files(const std::vector<PlannedKey>& keys, const std::string& description,
+                             const KeyFiles& files) {
+    const std::filesystem::path unfinished = unfinished_description(files);
     std::vector<std::filesystem::path> written;
     const auto write = [&]() -> Result<void> {
-        TRY(crypto::write_key_file(files.key, own));
-        written.push_back(files.key);
-        if (description.admin_key) {
-            TRY(crypto::write_key_file(files.admin_key, admin));
-            written.push_back(files.admin_key);
+        config::remove_temporary_files_of(unfinished);
+        TRY(replace_file(unfinished, view_of(description), 0644));
+        for (const PlannedKey& key : keys) {
+            if (!key.is_written) {
+                config::remove_temporary_files_of(key.path);
+                TRY(crypto::write_key_file(key.path, key.file));
+                written.push_back(key.path);
+            }
         }
-        return write_new_file(files.description, view_of(text), 0644);
+        if (const int error = rename_to_new(unfinished, files.description); error != 0) {
+            return fail_errno("cannot create", files.description, error);
+        }
+        written.insert(written.begin(), files.description);
+        return sync_folder_of(files.description);
     };
-    if (const Result<void> all = write(); !all) {
+    Result<void> all = write();
+    if (!all) {
+        if (std::ranges::none_of(keys, &PlannedKey::is_written)) {
+            written.push_back(unfinished);
+        }
         std::error_code ignored;
         for (const std::filesystem::path& path : written) {
             std::filesystem::remove(path, ignored);
         }
-        return tl::unexpected(input_failure_of(all.error()));
     }
+    return all;
+}
+
+}  // namespace
+
+Answer<config::Description> make_keys(const std::string& name, const std::optional<consensus::Address>& address,
+                                      const KeyFiles& files) {
+    if (!crypto::is_valid_key_name(name)) {
+        return refuse_input(
+            fmt::format("\"{}\" is not a valid name; use 1 to {} letters, digits, dots, dashes and underscores, "
+                        "starting with a letter or digit",
+                        name, limits::client_name_bytes_max));
+    }
+    const std::string admin_name = config::admin_name_of(name);
+    if (!files.admin_key.empty() && !crypto::is_valid_key_name(admin_name)) {
+        return refuse_input(
+            fmt::format("the admin key's name, {}, is longer than the limit of {} characters; choose a shorter name",
+                        admin_name, limits::client_name_bytes_max));
+    }
+    const FileHandle lock = TRY(lock_directory_of(files.description).map_error(input_failure_of));
+    const auto interrupted = config::load_description(unfinished_description(files));
+    std::vector<PlannedKey> keys;
+    keys.push_back(plan_key(files.key, address ? "replica" : "client", name,
+                            interrupted ? std::optional(interrupted->key) : std::nullopt));
+    config::Description description{name, keys.front().file.identity.public_key(), address, std::nullopt};
+    crypto::fill_random(description.nonce);
+    if (!files.admin_key.empty()) {
+        keys.push_back(
+            plan_key(files.admin_key, "client", admin_name, interrupted ? interrupted->admin_key : std::nullopt));
+        description.admin_key = keys.back().file.identity.public_key();
+    }
+    const std::array<const crypto::Signer*, 2> signers{&keys.front().file.identity, &keys.back().file.identity};
+    const std::string text = TRY(config::sign_description(description, signers).map_error(failure_of));
+    TRY(write_key_files(keys, text, files).map_error(input_failure_of));
     return description;
 }
 

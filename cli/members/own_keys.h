@@ -17,7 +17,7 @@ struct KeyFiles {
 
 // Generates private keys and a public description file, and writes them to the paths in `files`. They are for a replica
 // if `address` is given, and for a client otherwise. Never overwrites a file, and removes the files it has written if
-// it fails.
+// it fails. A call that was killed can be repeated, and then keeps the keys that were already written.
 [[nodiscard]] Answer<config::Description> make_keys(const std::string& name,
                                                     const std::optional<consensus::Address>& address,
                                                     const KeyFiles& files);

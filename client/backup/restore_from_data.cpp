@@ -65,7 +65,7 @@ class DataRestoring {
     [[nodiscard]] Result<void> execute(Replay& replay, const Chain& chain) const;
 
     [[nodiscard]] Result<void> found();
-    void copy_client_keys(const kvstore::ClientDirectory& clients);
+    void collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const;
     void report_folders();
 
     const DataRestoreOptions& options_;
@@ -396,25 +396,26 @@ Result<void> DataRestoring::found() {
     };
     step("writing the new cluster");
     const crypto::Digest root = TRY(root_of(cluster(), records));
-    report_.made = TRY(found_cluster(options_.directory, init, founders, cluster(), root, records));
     if (!options_.new_clients && options_.members.empty()) {
-        copy_client_keys(*clients);
+        collect_client_keys(*clients, founders);
+    }
+    report_.made = TRY(found_cluster(options_.directory, init, founders, cluster(), root, records));
+    for (const auto& [name, key] : founders.client_keys) {
+        const auto copy = crypto::read_key_file(report_.made.cluster.client_key_path(name));
+        if (copy && copy->identity.public_key() == key->identity.public_key()) {
+            report_.keys_copied.push_back(name);
+        }
     }
     return {};
 }
 
 // Called only if this machine generates all replica keys, so that the new directory has a single owner. Any other
 // cluster directory is shared between parties and must not contain private keys.
-void DataRestoring::copy_client_keys(const kvstore::ClientDirectory& clients) {
+void DataRestoring::collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const {
     for (const auto& [name, id] : clients.names()) {
-        const auto key = crypto::read_key_file(cluster().client_key_path(name));
-        if (!key || key->identity.public_key() != clients.find(id)->key) {
-            continue;
-        }
-        if (const auto copied = crypto::write_key_file(report_.made.cluster.client_key_path(name), *key)) {
-            report_.keys_copied.push_back(name);
-        } else {
-            report_.made.warnings.push_back(copied.error().message);
+        auto key = crypto::read_key_file(cluster().client_key_path(name));
+        if (key && key->identity.public_key() == clients.find(id)->key) {
+            founders.client_keys.emplace(name, std::make_shared<const crypto::KeyFile>(std::move(*key)));
         }
     }
 }

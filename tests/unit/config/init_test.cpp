@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "config/cluster.h"
+#include "config/founders.h"
 #include "consensus/quorum.h"
 #include "crypto/identity.h"
 #include "tests/unit/base/temporary_folder.h"
@@ -276,6 +277,50 @@ TEST(InitCluster, refuses_somebodys_data) {
     EXPECT_EQ(read_text(folder / "data" / "replica-2" / "data.mdb"), "precious");
     EXPECT_EQ(entries_in(folder.path()), 1U) << "everything else that init made is gone";
     EXPECT_EQ(entries_in(folder / "data"), 1U);
+}
+
+// Returns options that fill each data directory as a restore does.
+InitOptions restoring() {
+    InitOptions options;
+    options.fill_data = [](const Cluster& cluster, std::uint16_t id) {
+        EXPECT_TRUE(std::filesystem::create_directory(cluster.data_path(id) / "state.1"));
+        write_text(cluster.data_path(id) / "state.1" / "data.mdb", "restored");
+        return Result<void>();
+    };
+    return options;
+}
+
+TEST(InitCluster, repeats_an_interrupted_restore_but_keeps_data_that_may_be_in_use) {
+    const TemporaryFolder folder;
+    const auto marker = folder / "data/replica-0/opened";
+    crypto::initialize();
+    Founders founders;
+    founders.client_keys["app"] =
+        std::make_shared<crypto::KeyFile>(crypto::KeyFile{"client", "app", crypto::Identity::generate()});
+    ASSERT_TRUE(init_cluster(folder.path(), restoring(), founders));
+    std::filesystem::rename(folder / "cluster.toml", folder / "lost");
+    EXPECT_FALSE(init_cluster(folder.path(), restoring())) << "a cluster that has lost its file is not unfinished";
+
+    std::filesystem::copy(folder / "lost", folder / "cluster.toml.unfinished");
+    std::filesystem::remove(folder / "data/replica-1/birth");  // An earlier repetition was interrupted too.
+    const auto again = init_cluster(folder.path(), restoring(), founders);
+    ASSERT_TRUE(again) << again.error().message;
+    EXPECT_THAT(again->warnings, ElementsAre(HasSubstr("kept 6 keys")));
+    EXPECT_TRUE(crypto::read_key_file(folder / "keys/client-app.key"));
+
+    std::filesystem::rename(folder / "cluster.toml", folder / "cluster.toml.unfinished");
+    write_text(marker, "");
+    EXPECT_FALSE(init_cluster(folder.path(), restoring()));
+    EXPECT_EQ(read_text(folder / "data/replica-0/state.1/data.mdb"), "restored");
+}
+
+TEST(InitCluster, a_failed_restore_keeps_the_snapshots_of_a_volume) {
+    const TemporaryFolder folder;
+    std::filesystem::create_directories(folder / "data/replica-0/.snapshot/hourly");
+    InitOptions options;
+    options.fill_data = [](const Cluster&, std::uint16_t) -> Result<void> { return fail(Errc::io, "failed"); };
+    EXPECT_EQ(init_cluster(folder.path(), options).error().code, Errc::io);
+    EXPECT_TRUE(std::filesystem::exists(folder / "data/replica-0/.snapshot/hourly"));
 }
 
 TEST(InitCluster, keeps_the_keys_that_a_wipe_left) {
