@@ -12,8 +12,10 @@
 #include "config/ports.h"
 #include "config/resolver.h"
 #include "config/validate.h"
-#include "replica/disk/data_folder.h"
-#include "replica/disk/fatal_of.h"
+#include "kvstore/store/data_lock.h"
+#include "kvstore/store/lmdb_version.h"
+#include "replica/disk/key_erasure.h"
+#include "replica/disk/start_plan.h"
 
 namespace loyal::replica {
 namespace {
@@ -24,16 +26,20 @@ constexpr std::uint64_t peer_answer_ms = 3'000;
 
 class StartCheck {
  public:
-    StartCheck(const HostOptions& host, const LocalOptions& local) : host_(host), local_(local) {}
+    StartCheck(const HostOptions& host, const LocalOptions& local, const OtherOptions& other)
+        : host_(host), local_(local), other_(other) {}
 
     [[nodiscard]] int run(const fs::path& cluster_file) {
         check_cluster_file(cluster_file);
         find_replica();
+        check_other_options();
         check_data();
-        check_local_file();
-        const std::vector<Result<config::EpochAnswer>> answers = ask_replicas();
-        check_ports(answers);
-        judge_peers(answers);
+        if (!other_.init) {  // --init exits before it reads the local file or opens a port.
+            check_local_file();
+            const std::vector<Result<config::EpochAnswer>> answers = ask_replicas();
+            check_ports(answers);
+            judge_peers(answers);
+        }
         fmt::print("{} error{}, {} warning{}\n", errors_, errors_ == 1 ? "" : "s", warnings_,
                    warnings_ == 1 ? "" : "s");
         return code_;
@@ -84,10 +90,14 @@ class StartCheck {
             key_ = found->key_path();
             data_ = found->data();
             birth_ = found->birth();
+            mode_ = found->start_mode(other_.init);
             ok(fmt::format("{} is the key of replica {}", key_.string(), found->label()));
-            const auto next = crypto::read_key_file(key_.string() + ".next");
+            const auto next = crypto::read_key_file(next_key_path(key_));
             if (!next && next.error().code != Errc::not_found) {
                 warning(next.error().message);
+            }
+            if (found->is_long_gone() && !other_.init) {
+                error({FatalCode::retired, "this replica was removed from the cluster; a start would erase its key"});
             }
         } else {
             error(found.error());
@@ -101,41 +111,67 @@ class StartCheck {
         }
     }
 
-    void check_data() {
-        if (data_.empty()) {
-            return;
-        }
-        const Result<config::DataDirIdentity> found = config::read_birth(data_);
-        const Result<void> fits =
-            birth_ ? config::check_birth(data_, *birth_) : found.map([](const config::DataDirIdentity&) {});
-        if (!fits && fits.error().code == Errc::not_found) {
-            judge_missing_data();
-        } else if (!fits) {
-            const Errc code = fits.error().code;
-            error({code == Errc::conflict ? FatalCode::data_foreign : fatal_code_of(code), fits.error().message});
-        } else if (!cluster_.cluster_id.is_zero() && found && found->cluster_id != cluster_.cluster_id) {
-            error({FatalCode::data_foreign,
-                   data_.string() + " belongs to another cluster; pass the correct data directory with --data"});
-        } else if (::access(data_.c_str(), R_OK | W_OK | X_OK) != 0) {
-            error({FatalCode::system, fail_errno("cannot write to", data_, errno).value().message});
-        } else {
-            ok(data_.string() + " is the data directory of " + (birth_ ? "this replica" : "a replica"));
+    void check_other_options() {
+        if (const Result<void> valid = file_is_sound_ ? other_.validate(cluster_) : Result<void>(); !valid) {
+            error({FatalCode::config, valid.error().message});
         }
     }
 
-    void judge_missing_data() {
-        const std::string none = data_.string() + " is not an initialized data directory";
-        if (const StartResult<void> usable = check_may_reinitialize(data_); !usable) {
+    void check_data() {
+        const StartResult<void> usable = birth_ ? predict_start() : check_unidentified_data();
+        if (!usable) {
             error(usable.error());
-        } else if (!host_.join.empty()) {
-            ok(none + "; starting with --join will create it");
-        } else if (cluster_.crash_mode == config::CrashMode::stop) {
-            error({FatalCode::data_missing, none + "; if this replica has never run, create it with --init"});
+        }
+    }
+
+    [[nodiscard]] StartResult<void> predict_start() {
+        const StartPlan plan = TRY(plan_start(cluster_, *birth_, data_, mode_));
+        const std::string none = data_.string() + " is not an initialized data directory";
+        if (plan.step == StartPlan::Step::keep) {
+            ok(data_.string() + " is the data directory of this replica");
+            return predict_opening();
+        }
+        if (plan.step == StartPlan::Step::initialize) {
+            ok(none + "; starting with " + (other_.init ? "--init" : "--join") + " will create it");
+        } else if (kvstore::DataLock::is_held(data_)) {
+            return refuse(FatalCode::data_in_use, none + ", but another process is using it; stop that process");
+        } else if (plan.step == StartPlan::Step::rejoin) {
+            warning(none + "; starting with --join will set its old files aside and initialize it again");
         } else {
             warning(none +
                     "; if this replica has never run, create it with --init, or else loyald will assume that its data "
                     "was lost and recover from the peers");
         }
+        return {};
+    }
+
+    [[nodiscard]] StartResult<void> predict_opening() {
+        if (kvstore::DataLock::is_held(data_)) {
+            ok(data_.string() + " is in use, probably by this replica, which must stop before it can start again");
+            return {};
+        }
+        TRY(find_crash(cluster_, data_));
+        const std::string loss = TRY(find_lost_log(cluster_, data_));
+        if (!loss.empty()) {
+            warning(loss + "; loyald will recover from the peers before it votes");
+        }
+        return {};
+    }
+
+    // Without the replica's identity, this checks the directory against the identity that the directory itself claims.
+    [[nodiscard]] StartResult<void> check_unidentified_data() const {
+        if (data_.empty()) {
+            return or_refuse(kvstore::check_lmdb_library());
+        }
+        const config::DataDirIdentity claimed = config::read_birth(data_).value_or(
+            config::DataDirIdentity{cluster_.cluster_id, static_cast<std::uint16_t>(host_.id.value_or(0))});
+        if (!cluster_.cluster_id.is_zero() && claimed.cluster_id != cluster_.cluster_id) {
+            return refuse(FatalCode::data_foreign,
+                          data_.string() + " belongs to another cluster; pass the correct data directory with --data");
+        }
+        const StartMode joins = host_.join.empty() ? StartMode::member : StartMode::learner;
+        TRY(plan_start(cluster_, claimed, data_, other_.init ? StartMode::init : joins));
+        return {};
     }
 
     void check_local_file() {
@@ -249,10 +285,12 @@ class StartCheck {
 
     const HostOptions& host_;
     const LocalOptions& local_;
+    const OtherOptions& other_;
     config::Cluster cluster_;
     bool file_is_sound_ = false;
     std::optional<config::ReplicaEntry> own_;
     std::optional<config::DataDirIdentity> birth_;
+    StartMode mode_ = StartMode::member;
     fs::path key_, data_;
     std::string http_host_;
     config::AddressOverrides overrides_;
@@ -262,8 +300,9 @@ class StartCheck {
 
 }  // namespace
 
-int check_start(const fs::path& cluster_file, const HostOptions& host, const LocalOptions& local) {
-    return StartCheck(host, local).run(cluster_file);
+int check_start(const fs::path& cluster_file, const HostOptions& host, const LocalOptions& local,
+                const OtherOptions& other) {
+    return StartCheck(host, local, other).run(cluster_file);
 }
 
 }  // namespace loyal::replica

@@ -1,26 +1,18 @@
 #include "replica/host.h"
 
-#include <fcntl.h>
 #include <spdlog/spdlog.h>
 
-#include <array>
-#include <cerrno>
-#include <cstdio>
 #include <utility>
 
 #include "base/files.h"
 #include "config/epochs.h"
 #include "config/ports.h"
+#include "replica/disk/key_erasure.h"
 
 namespace loyal::replica {
 namespace {
 
 namespace fs = std::filesystem;
-
-// Overwrites an erased key, so that a later start can report the reason even if it needs the key to locate the data
-// directory. Existing files contain this text, so it must not change.
-constexpr std::string_view erased_note = "loyal-key erased: it is no member of its cluster any more\n";
-constexpr std::size_t erased_bytes = 1024;  // more than a key file has
 
 tl::unexpected<StartError> refuse_start(FatalCode code, std::string message) {
     return tl::unexpected<StartError>(StartError{code, std::move(message)});
@@ -30,26 +22,6 @@ std::string retired_text(const fs::path& key) {
     return "the key " + key.string() +
            " is no longer a member of this cluster; you can shut this replica down permanently and delete its data "
            "directory. To rejoin, create a new key with `loyal key new` and start with --join";
-}
-
-fs::path next_to(const fs::path& key) {
-    return key.string() + ".next";
-}
-
-bool is_erased(const fs::path& key) {
-    std::array<std::uint8_t, erased_bytes> text{};
-    return read_file(key, text, Secrecy::open_to_all) && text_of(text).starts_with(erased_note);
-}
-
-FileHandle open_to_erase(const fs::path& key) {
-    return FileHandle(::open(key.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC));
-}
-
-// In place: the secret's blocks are written over, where the file system lets that happen.
-bool erase(const FileHandle& key) {
-    std::string text(erased_note);
-    text.resize(erased_bytes, '\n');
-    return key.valid() && write_all(key.get(), view_of(text)) == 0 && sync_file(key.get(), {});
 }
 
 // Returns the base name of a replica's key file and data directory. A replaced replica keeps its original name.
@@ -106,7 +78,7 @@ StartResult<Host> Host::find(const config::Cluster& cluster, const HostOptions& 
     auto description = TRY(read_description(options.join));
     std::string stem = TRY(stem_of(cluster, options, description));
     const fs::path key_path = options.key.empty() ? cluster.directory / "keys" / (stem + ".key") : options.key;
-    if (is_erased(key_path)) {
+    if (is_erased_key(key_path)) {
         return refuse_start(FatalCode::retired, retired_text(key_path));
     }
     auto key = crypto::read_key_file(key_path);
@@ -156,7 +128,10 @@ StartResult<void> Host::check_claims(const HostOptions& options) const {
     const std::string key = "the key in " + key_path_.string();
     std::error_code error;
     if (fs::exists(data_ / "retired", error)) {
-        return refuse_start(FatalCode::retired, retired_text(key_path_));
+        const bool was_removed = member && cluster_.membership().roster().member(key_.public_key()) == nullptr;
+        return refuse_start(
+            FatalCode::retired,
+            retired_text(key_path_) + (was_removed ? ". Warning: the key file is not erased; erase it manually" : ""));
     }
     if (options.id && (member ? member->number != *options.id : !description_)) {
         return refuse_start(FatalCode::key, key + " does not match the key that " +
@@ -239,10 +214,17 @@ config::DataDirIdentity Host::birth() const {
                                               : config::DataDirIdentity{cluster_.cluster_id, 0, key_.public_key()};
 }
 
+StartMode Host::start_mode(bool init) const {
+    if (!joins()) {
+        return init ? StartMode::init : StartMode::member;
+    }
+    return is_newcomer() ? StartMode::learner : StartMode::joined_member;
+}
+
 // ---- From epoch to epoch
 
 const crypto::Identity* Host::next_key() {
-    auto file = crypto::read_key_file(next_to(key_path_));
+    auto file = crypto::read_key_file(next_key_path(key_path_));
     next_key_.reset();
     if (file && file->identity.public_key() != key_.public_key()) {
         next_key_ = std::move(file->identity);
@@ -271,14 +253,10 @@ void Host::enter(config::Cluster cluster) {
     if (!std::exchange(key_is_next_, false)) {
         return;
     }
-    const FileHandle old = open_to_erase(key_path_);
-    if (std::rename(next_to(key_path_).c_str(), key_path_.c_str()) == 0 && sync_folder_of(key_path_) && erase(old)) {
+    if (const Result<void> replaced = replace_key_by_next(key_path_)) {
         spdlog::info("event=key_replaced file={}", key_path_.string());
     } else {
-        spdlog::warn(
-            "event=key_not_erased text=\"the next key is active, but the old key file could not be replaced; erase {0} "
-            "and rename {0}.next to {0}\"",
-            key_path_.string());
+        spdlog::warn("event=key_not_erased text=\"the next key is active, but {}\"", replaced.error().message);
     }
 }
 
@@ -290,8 +268,19 @@ bool Host::is_long_gone() const {
 
 std::string Host::retire() {
     (void)replace_file(data_ / "retired", {}, 0600);  // the key's note and the handovers say the same
-    const bool erased = erase(open_to_erase(key_path_));
-    return retired_text(key_path_) + (erased ? "" : ". The key file could not be erased, so erase it manually");
+    std::vector<fs::path> keys{key_path_};
+    // The key in use is still in this file if it could not be renamed after a rotation.
+    const auto next = crypto::read_key_file(next_key_path(key_path_));
+    if (next && next->identity.public_key() == key_.public_key()) {
+        keys.push_back(next_key_path(key_path_));
+    }
+    std::string text = retired_text(key_path_);
+    for (const fs::path& key : keys) {
+        if (const Result<void> erased = erase_key(key); !erased) {
+            text += ". Warning: " + erased.error().message;
+        }
+    }
+    return text;
 }
 
 }  // namespace loyal::replica

@@ -48,6 +48,8 @@ class Host {
     [[nodiscard]] bool joins() const { return description_.has_value(); }
     // Returns true if this replica was started with --join and no known membership change has made it a member yet.
     [[nodiscard]] bool is_newcomer() const { return joins() && !last_as(key_.public_key()); }
+    // Returns how the data directory is to be treated. `init` is true if --init was given.
+    [[nodiscard]] StartMode start_mode(bool init) const;
 
     // Reads the key that will replace the current one in a key rotation. `loyal key next` stores it beside the current
     // key file. Returns null if there is none. The pointer is valid until the next call.

@@ -16,7 +16,6 @@
 #include "base/daemon.h"
 #include "base/fast_paths.h"
 #include "base/help_format.h"
-#include "config/data_directory.h"
 #include "config/resolver.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
@@ -69,15 +68,14 @@ void define(CLI::App& app, Arguments& arguments) {
         "--local", arguments.local.file,
         "Per-host settings file for the log, the audit log, HTTP and peer addresses; reloaded on SIGHUP (default: "
         "NAME.local.toml next to cluster.toml, if the key file is NAME.key)");
-    CLI::Option* init = app.add_flag("--init", arguments.init,
-                                     "Create the data directory and exit. Use it only for a replica that has never "
-                                     "run; a replica that lost its data must start without --init")
-                            ->excludes(join);
-    app.add_flag(
-           "--check", arguments.check,
-           "Validate the options, configuration files, key, data directory and ports, test whether the peers are "
-           "reachable, and exit. Reports all problems and changes nothing, so it is safe while the replica is running")
-        ->excludes(init);
+    app.add_flag("--init", arguments.init,
+                 "Create the data directory and exit. Use it only for a replica that has never run; a replica that "
+                 "lost its data must start without --init")
+        ->excludes(join);
+    app.add_flag("--check", arguments.check,
+                 "Report what a start with the other options would do, and exit: validate the configuration files, "
+                 "key, data directory and ports, and test whether the peers are reachable. Reports all problems and "
+                 "changes nothing, so it is safe while the replica is running");
     app.add_flag("--hold-upgrade", arguments.upgrade.hold,
                  "During a rolling upgrade, keep the cluster on its current feature version and on-disk formats, so "
                  "that every replica can still roll back to the previous release. Setting it on one replica is enough")
@@ -126,15 +124,21 @@ loyal::config::Cluster load(const Arguments& arguments) {
     if (!cluster) {
         fatal(FatalCode::config, cluster.error().message);
     }
+    return std::move(*cluster);
+}
+
+// Checks the options that depend on the cluster file.
+loyal::Result<void> check_options(const Arguments& arguments, const loyal::config::Cluster& cluster) {
     for (const auto& [option, value] :
          {std::pair("--fault", &arguments.fault), std::pair("--start-after", &arguments.start_after)}) {
-        if (!value->empty() && *value != "none" && !cluster->experiments) {
-            fatal(FatalCode::config,
-                  std::string(option) +
-                      " requires a cluster that allows experiments (see `loyal cluster init --experiments`)");
+        if (!value->empty() && *value != "none" && !cluster.experiments) {
+            return loyal::fail(
+                loyal::Errc::invalid_argument,
+                std::string(option) +
+                    " requires a cluster that allows experiments (see `loyal cluster init --experiments`)");
         }
     }
-    return std::move(*cluster);
+    return check_upgrade(arguments.upgrade, cluster);
 }
 
 template <class T>
@@ -235,17 +239,19 @@ int run(const Arguments& arguments) {
         fatal(FatalCode::config, known.error().message);
     }
     if (arguments.check) {
-        return loyal::replica::check_start(arguments.config, arguments.host, arguments.local);
+        return loyal::replica::check_start(
+            arguments.config, arguments.host, arguments.local,
+            {arguments.init, [&](const loyal::config::Cluster& cluster) { return check_options(arguments, cluster); }});
     }
     Host host = or_fatal(Host::find(load(arguments), arguments.host));
     log_as(host.label());
-    if (const auto sound = check_upgrade(arguments.upgrade, host.cluster()); !sound) {
+    if (const auto sound = check_options(arguments, host.cluster()); !sound) {
         fatal(FatalCode::config, sound.error().message);
     }
     stay_down(arguments);
-    if (arguments.init || (host.joins() && loyal::config::is_unused_directory(host.data()))) {
-        or_fatal(loyal::replica::create_data_folder(host.birth(), host.data()));
-    }
+    // Before the log and the audit log are opened, because their files may be inside the data directory.
+    const std::vector<std::string> warnings = or_fatal(loyal::replica::prepare_data_folder(
+        host.cluster(), host.birth(), host.data(), host.start_mode(arguments.init)));
     if (arguments.init) {
         std::printf("created %s for replica %s; start it without --init\n", host.data().c_str(), host.label().c_str());
         return 0;
@@ -254,6 +260,7 @@ int run(const Arguments& arguments) {
         HostServices::start(arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path()}));
     const auto open = host.is_newcomer() ? loyal::replica::open_newcomers_folder : loyal::replica::open_data_folder;
     auto data = or_fatal(open(host.cluster(), host.birth(), host.data(), &services->audit()), services.get());
+    data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());
     if (const auto kept = host.keep(host.cluster().membership()); !kept) {
         end(host, *services, loyal::replica::fatal_code_of(kept.error().code), kept.error().message);
     }

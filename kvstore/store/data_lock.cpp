@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <cstring>
+#include <thread>
 #include <utility>
 
 #include "base/files.h"
@@ -19,8 +21,13 @@ Result<DataLock> DataLock::acquire(const std::filesystem::path& folder) {
         return fail_errno("cannot open the lock file", file, errno);
     }
     DataLock lock(descriptor);
-    if (::flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
+    // is_held() takes a shared lock for an instant. A few retries outlast it.
+    for (int retries = 5; ::flock(descriptor, LOCK_EX | LOCK_NB) != 0; --retries) {
         const int error = errno;
+        if (error == EWOULDBLOCK && retries > 0) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(10));
+            continue;
+        }
         if (error == EWOULDBLOCK) {
             return fail(Errc::conflict,
                         "the data directory " + folder.string() +
@@ -29,6 +36,11 @@ Result<DataLock> DataLock::acquire(const std::filesystem::path& folder) {
         return fail(Errc::io, "cannot lock the data directory " + folder.string() + ": " + std::strerror(error));
     }
     return lock;
+}
+
+bool DataLock::is_held(const std::filesystem::path& folder) {
+    const FileHandle file(::open((folder / "lock").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    return file.valid() && ::flock(file.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
 DataLock::DataLock(DataLock&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}

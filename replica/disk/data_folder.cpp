@@ -1,5 +1,6 @@
 #include "replica/disk/data_folder.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <system_error>
@@ -13,7 +14,6 @@
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/store_check.h"
 #include "replica/disk/disk_reserve.h"
-#include "replica/disk/fatal_of.h"
 #include "replica/disk/faulty_log_records.h"
 #include "replica/disk/folder_formats.h"
 
@@ -21,13 +21,6 @@ namespace loyal::replica {
 namespace {
 
 namespace fs = std::filesystem;
-
-tl::unexpected<StartError> refuse(FatalCode code, std::string message) {
-    return tl::unexpected<StartError>(StartError{code, std::move(message)});
-}
-tl::unexpected<StartError> refuse(const Error& error) {
-    return refuse(fatal_code_of(error.code), error.message);
-}
 
 std::uint64_t ms_after(std::chrono::steady_clock::time_point begun) {
     const auto took = std::chrono::steady_clock::now() - begun;
@@ -37,12 +30,11 @@ std::uint64_t ms_after(std::chrono::steady_clock::time_point begun) {
 // Returns an absolute path without a trailing slash, so that parent_path() is the directory above: "data", "data/".
 fs::path whole_path(const fs::path& given) {
     std::error_code error;
-    const fs::path path = fs::absolute(given, error).lexically_normal();
+    fs::path path = fs::absolute(given, error);
+    if (std::find(path.begin(), path.end(), "..") == path.end()) {  // Only the kernel can resolve "link/..".
+        path = path.lexically_normal();
+    }
     return path.has_filename() ? path : path.parent_path();
-}
-
-bool may_not_return(const config::Cluster& cluster) {
-    return cluster.fault_model == consensus::FaultModel::crash && cluster.crash_mode == config::CrashMode::stop;
 }
 
 StartResult<void> set_mark(const fs::path& path, const char* name) {
@@ -56,18 +48,8 @@ StartResult<void> set_mark(const fs::path& path, const char* name) {
     return {};
 }
 
-template <class T>
-StartResult<T> or_refuse(Result<T> result) {
-    return std::move(result).map_error([](const Error& error) { return refuse(error).value(); });
-}
-
 StartResult<kvstore::DataLock> lock_directory(const fs::path& path) {
-    auto lock = kvstore::DataLock::acquire(path);
-    if (!lock) {
-        return refuse(lock.error().code == Errc::conflict ? FatalCode::data_in_use : fatal_code_of(lock.error().code),
-                      lock.error().message);
-    }
-    return std::move(*lock);
+    return or_refuse(kvstore::DataLock::acquire(path), FatalCode::data_in_use);
 }
 
 StartResult<void> make_directory_if_missing(const fs::path& path) {
@@ -98,29 +80,12 @@ StartResult<std::string> reinitialize(const config::DataDirIdentity& birth, cons
     return aside.empty() ? std::string() : "; its old files were moved to " + aside.string();
 }
 
-StartResult<void> check_identity(const config::Cluster& cluster, const config::DataDirIdentity& expected,
-                                 const fs::path& path, std::vector<std::string>& warnings) {
-    const Result<void> birth = config::check_birth(path, expected);
-    if (birth) {
-        return {};
-    }
-    switch (birth.error().code) {
-        case Errc::not_found: break;
-        case Errc::conflict: return refuse(FatalCode::data_foreign, birth.error().message);
-        default: return refuse(birth.error());
-    }
-    TRY(check_may_reinitialize(path));
-    if (may_not_return(cluster)) {
-        return refuse(FatalCode::data_missing,
-                      birth.error().message +
-                          "; if this replica has never run, create the directory with --init; otherwise its data is "
-                          "lost, and with crash_mode = \"stop\" it cannot rejoin the cluster");
-    }
-    const std::string moved = TRY(reinitialize(expected, path, PriorVotes::possible));
-    warnings.push_back(birth.error().message + moved +
-                       "; the data directory was recreated, and this replica will not vote until it has recovered from "
-                       "its peers (use --init for a replica that has never run)");
-    return {};
+// Gives a learner a fresh data directory, and returns the warning for the log.
+StartResult<std::string> rejoin_afresh(const config::DataDirIdentity& birth, const fs::path& path,
+                                       const std::string& why) {
+    const std::string moved = TRY(reinitialize(birth, path, PriorVotes::none));
+    return path.string() + " was reinitialized because " + why + moved +
+           "; this replica is not a member yet, so it joins with a fresh data directory";
 }
 
 // Reads the nonce, or creates one. Losing it costs at most a recovery, so failing to write it is not an error.
@@ -131,17 +96,6 @@ crypto::Digest nonce_of(const fs::path& path) {
     }
     crypto::fill_random(nonce.bytes);
     return replace_file(path / "nonce", nonce.view(), 0600) ? nonce : crypto::Digest();
-}
-
-StartResult<void> check_marks(const config::Cluster& cluster, const fs::path& path, bool& crashed_before) {
-    std::error_code error;
-    crashed_before = fs::exists(path / "running", error);
-    if (crashed_before && may_not_return(cluster)) {
-        return refuse(FatalCode::crash_stop, "this replica crashed (it left " + (path / "running").string() +
-                                                 " behind), and with crash_mode = \"stop\" a crashed replica cannot "
-                                                 "rejoin; the cluster continues without it");
-    }
-    return {};
 }
 
 // Checks the structure of an LMDB file in a child process, because corrupt pages can crash LMDB. Returns a description
@@ -159,30 +113,6 @@ StartResult<std::string> structure_of(const fs::path& environment, std::vector<s
 }
 
 // ---- The log
-
-StartResult<bool> log_is_lost(const config::Cluster& cluster, const fs::path& path,
-                              std::vector<std::string>& warnings) {
-    std::error_code error;
-    const bool opened = fs::exists(path / "opened", error);
-    if (!opened || kvstore::has_released_log(path / "log")) {
-        return false;
-    }
-    const auto there = kvstore::FileLogRecords::is_in(path / "log");
-    if (!there) {
-        return refuse(there.error());
-    }
-    if (*there) {
-        return false;
-    }
-    const std::string gone =
-        "the consensus log in " + (path / "log").string() + " is missing although this replica has run before";
-    if (may_not_return(cluster)) {
-        return refuse(FatalCode::data_missing, gone + ", and with crash_mode = \"stop\" it cannot rejoin the cluster");
-    }
-    warnings.push_back(gone +
-                       "; the log was recreated, and this replica will not vote until it has recovered from its peers");
-    return true;
-}
 
 kvstore::LogOptions log_options(const config::Cluster& cluster, bool lost) {
     kvstore::LogOptions options;
@@ -203,12 +133,7 @@ Result<std::unique_ptr<kvstore::LogRecords>> open_records(const fs::path& folder
 }
 
 StartResult<std::uint8_t> rules_of_folder(const fs::path& path) {
-    const auto rules = adopt_formats(path);
-    if (!rules) {
-        return rules.error().code == Errc::conflict ? refuse(FatalCode::data_foreign, rules.error().message)
-                                                    : refuse(rules.error());
-    }
-    return *rules;
+    return or_refuse(adopt_formats(path), FatalCode::data_foreign);
 }
 
 StartResult<void> read_log(const config::Cluster& cluster, OpenedData& data, bool lost) {
@@ -281,9 +206,13 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
 }
 
 StartResult<void> open_log(const config::Cluster& cluster, OpenedData& data) {
-    const auto lost = TRY(log_is_lost(cluster, data.path, data.warnings));
+    const std::string loss = TRY(find_lost_log(cluster, data.path));
+    if (!loss.empty()) {
+        data.warnings.push_back(
+            loss + "; the log was recreated, and this replica will not vote until it has recovered from its peers");
+    }
     const auto damaged = TRY(take_over_log(cluster, data));
-    return read_log(cluster, data, lost || damaged);
+    return read_log(cluster, data, !loss.empty() || damaged);
 }
 
 // ---- The state
@@ -450,36 +379,48 @@ StartResult<void> recover(const config::Cluster& cluster, OpenedData& data) {
 
 }  // namespace
 
-StartResult<void> check_may_reinitialize(const fs::path& path) {
-    const Result<void> own = config::check_no_foreign_content(path);
-    if (!own && own.error().code == Errc::conflict) {
-        return refuse(FatalCode::data_foreign, own.error().message);
-    }
-    return or_refuse(own);
-}
-
-StartResult<void> create_data_folder(const config::DataDirIdentity& birth, const fs::path& given) {
+StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster& cluster,
+                                                          const config::DataDirIdentity& birth, const fs::path& given,
+                                                          StartMode mode) {
     const fs::path path = whole_path(given);
-    if (!config::is_unused_directory(path)) {
-        return refuse(FatalCode::data_foreign,
-                      "cannot initialize " + path.string() +
-                          ": directory is not empty; start without --init to use the existing data");
+    const StartPlan plan = TRY(plan_start(cluster, birth, path, mode));
+    std::vector<std::string> warnings;
+    switch (plan.step) {
+        case StartPlan::Step::keep:
+            if (mode == StartMode::init) {  // The earlier --init may have been interrupted before its last sync.
+                TRY(or_refuse(sync_folder(path)));
+            }
+            break;
+        case StartPlan::Step::initialize:
+            TRY(make_directory_if_missing(path));
+            TRY(or_refuse(config::write_birth(path, birth), FatalCode::data_foreign));
+            break;
+        case StartPlan::Step::recover: {
+            const std::string moved = TRY(reinitialize(birth, path, PriorVotes::possible));
+            warnings.push_back(plan.why + moved +
+                               "; the data directory was recreated, and this replica will not vote until it has "
+                               "recovered from its peers (use --init for a replica that has never run)");
+            break;
+        }
+        case StartPlan::Step::rejoin: {
+            std::string warning = TRY(rejoin_afresh(birth, path, plan.why));
+            warnings.push_back(std::move(warning));
+            break;
+        }
     }
-    TRY(make_directory_if_missing(path));
-    return or_refuse(config::write_birth(path, birth));
+    return warnings;
 }
 
 StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const config::DataDirIdentity& birth,
                                          const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
     const auto begun = std::chrono::steady_clock::now();
-    std::vector<std::string> warnings;
-    TRY(check_identity(cluster, birth, path, warnings));
+    std::vector<std::string> warnings = TRY(prepare_data_folder(cluster, birth, path, StartMode::member));
     kvstore::DataLock lock = TRY(lock_directory(path));
     OpenedData data{path, std::move(lock)};
     data.witness = witness;
     data.warnings = std::move(warnings);
-    TRY(check_marks(cluster, path, data.crashed_before));
+    data.crashed_before = TRY(find_crash(cluster, path));
     DiskReserve(path).leave_room_to_start();
     TRY(recover(cluster, data));
     data.nonce = nonce_of(path);
@@ -493,20 +434,17 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
 StartResult<OpenedData> open_newcomers_folder(const config::Cluster& cluster, const config::DataDirIdentity& birth,
                                               const fs::path& given, ExecutionWitness* witness) {
     const fs::path path = whole_path(given);
-    std::string why = "it has no identity file";
-    if (const auto born = config::read_birth(path); born || born.error().code != Errc::not_found) {
+    std::vector<std::string> warnings = TRY(prepare_data_folder(cluster, birth, path, StartMode::learner));
+    {
         OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
         if (data.recovered.votes_lost.empty() && !data.recovered.voting.amnesiac) {
+            data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());
             return data;
         }
-        why = "its consensus log may be incomplete";
-    } else {
-        TRY(check_may_reinitialize(path));
     }
-    const std::string moved = TRY(reinitialize(birth, path, PriorVotes::none));
+    std::string warning = TRY(rejoin_afresh(birth, path, "its consensus log may be incomplete"));
     OpenedData data = TRY(open_data_folder(cluster, birth, path, witness));
-    data.warnings.push_back(path.string() + " was reinitialized because " + why + moved +
-                            "; this replica is not a member yet, so it joins with a fresh data directory");
+    data.warnings.push_back(std::move(warning));
     return data;
 }
 

@@ -23,7 +23,6 @@
 #include <string>
 #include <vector>
 
-#include "base/fatal.h"
 #include "config/cluster.h"
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/log/log_records.h"
@@ -31,16 +30,10 @@
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/store.h"
 #include "replica/disk/faulty_store.h"
+#include "replica/disk/start_plan.h"
 #include "replica/disk/state_folder.h"
 
 namespace loyal::replica {
-
-struct StartError {
-    FatalCode code = FatalCode::internal;
-    std::string message;
-};
-template <class T>
-using StartResult = tl::expected<T, StartError>;
 
 struct OpenedData {
     std::filesystem::path path;
@@ -64,14 +57,13 @@ struct OpenedData {
     ExecutionWitness* witness = nullptr;
 };
 
-// Checks, without changing anything, that it is safe to set up a data directory at `path`, which has no identity file.
-// It is safe if the path does not exist, or is a directory that holds only files that loyald creates. Otherwise fails
-// with FatalCode::data_foreign.
-[[nodiscard]] StartResult<void> check_may_reinitialize(const std::filesystem::path& path);
-// Implements `--init`: creates the data directory (mode 0700) and its identity file. Fails if the directory contains
-// anything other than lost+found.
-[[nodiscard]] StartResult<void> create_data_folder(const config::DataDirIdentity& birth,
-                                                   const std::filesystem::path& path);
+// Carries out plan_start(): afterwards the directory exists and has this replica's identity file. A directory that is
+// created gets mode 0700. This is all that `--init` does. It can be repeated after an interruption at any point.
+// Returns warnings for the log.
+[[nodiscard]] StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster& cluster,
+                                                                        const config::DataDirIdentity& birth,
+                                                                        const std::filesystem::path& path,
+                                                                        StartMode mode);
 // Opens the data directory and recovers the log and state. A missing directory or log is normally recreated. If the
 // cluster forbids restarts after a crash (crash_mode = "stop"), the call fails with FatalCode::data_missing instead.
 [[nodiscard]] StartResult<OpenedData> open_data_folder(const config::Cluster& cluster,

@@ -9,7 +9,7 @@
 
 namespace loyal::replica {
 
-Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
+Result<std::uint8_t> supported_rules(const std::filesystem::path& data) {
     const std::uint8_t rules = TRY(config::read_folder_rules(data));
     if (rules > consensus::execution_rules_newest) {
         return fail(Errc::conflict, data.string() +
@@ -18,6 +18,11 @@ Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
                                         std::to_string(consensus::execution_rules_newest) +
                                         "; a downgrade is not possible, so reinstall the later release");
     }
+    return rules;
+}
+
+Result<std::uint8_t> adopt_formats(const std::filesystem::path& data) {
+    const std::uint8_t rules = TRY(supported_rules(data));
     if (rules == 0 && !kvstore::has_released_log(data / "log")) {
         TRY(raise_formats(data, consensus::execution_rules_newest));
         return consensus::execution_rules_newest;

@@ -10,6 +10,9 @@
 
 namespace loyal::replica {
 
+// Returns the cluster feature version recorded in the data directory. Fails with Errc::conflict if a newer release
+// wrote the directory.
+[[nodiscard]] Result<std::uint8_t> supported_rules(const std::filesystem::path& data);
 // Returns the cluster feature version recorded in the data directory, and selects the matching on-disk formats. Call it
 // at startup, before any write. A directory with no recorded version gets the newest one, unless it holds a log from
 // release 0.1.0. Fails with Errc::conflict if a newer release wrote the directory.

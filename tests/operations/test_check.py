@@ -4,7 +4,7 @@ import shutil
 import socket
 
 from local import Local, certificate, edit
-from rig import Cluster, run
+from rig import Cluster, Running, run, soon
 
 
 def files_of(folder):
@@ -44,11 +44,33 @@ def test_its_exit_code_is_that_of_a_start(tmp_path, at_end):
     (tmp_path / "open.toml").write_text('[http]\nlisten = "0.0.0.0"\n')
     (tmp_path / "token.toml").write_text('[http]\ntoken_file = "none"\n')
     for options, code in [("--key cluster/keys/replica-1.key", 5), ("--data cluster/data/replica-1", 66),
-                          ("--local none.toml", 2), ("--local open.toml", 2), ("--local token.toml", 5)]:
+                          ("--local none.toml", 2), ("--local open.toml", 2), ("--local token.toml", 5),
+                          ("--upgrade-without 9", 2), ("--data open.toml/data", 66),
+                          ("--init --data cluster", 66), ("--init --local none.toml", 0)]:
         for check in ("--check", ""):
             run(f"loyald {check} --config cluster --id 0 {options}", code, tmp_path)
     assert "--init" in run("loyald --check --config cluster --id 0 --data new", cwd=tmp_path)
     assert not (tmp_path / "new").exists()
+
+
+def test_it_predicts_that_a_crashed_replica_may_not_return(tmp_path, at_end):
+    Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash --crash-mode stop", up=False)
+    replica = Running("loyald --config cluster --id 0", tmp_path / "log", at_end)
+    replica.says("event=start")
+    assert "is in use" in run("loyald --check --config cluster --id 0", cwd=tmp_path)
+    replica.kill()
+    for check in ("--check", ""):
+        run(f"loyald {check} --config cluster --id 0", 70, tmp_path)
+
+
+def test_a_replaced_disk_may_hold_the_log_file(tmp_path, at_end):
+    Cluster(tmp_path / "cluster", at_end, up=False)
+    (tmp_path / "disk/lost+found").mkdir(parents=True)
+    options = "--config cluster --id 0 --data disk --log-file disk/loyald.log"
+    assert "recover from the peers" in run(f"loyald --check {options}", cwd=tmp_path)
+    Running(f"loyald {options}", tmp_path / "log", at_end)
+    log = tmp_path / "disk/loyald.log"
+    soon(lambda: log.exists() and "the data directory was recreated" in log.read_text(), "the recovery")
 
 
 def test_it_predicts_that_a_directory_with_foreign_content_is_refused(tmp_path, at_end):

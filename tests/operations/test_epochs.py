@@ -138,7 +138,7 @@ def test_a_newcomer_with_a_second_folder_recovers_before_it_votes(tmp_path, at_e
     all_vote_in(cluster, 1)
 
 
-@pytest.mark.parametrize("harm", ["stopped while it was born", "log lost"])
+@pytest.mark.parametrize("harm", ["identity file lost", "log lost"])
 def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_end, cluster, harm):
     shutil.copy(cluster.folder / "cluster.toml", tmp_path)
     run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
@@ -152,7 +152,7 @@ def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_
     else:
         nonce = b""
         (tmp_path / "heir").mkdir()
-        (tmp_path / "heir/birth.tmp-1-0").write_text("loyal-birth 2\n")
+        (tmp_path / "heir/opened").touch()
     heir = Running(line, tmp_path / "second", at_end)
     heir.says("event=start")
     cluster.loyal(f"members replace 2 {tmp_path}/heir.toml {WAIT}")

@@ -41,8 +41,11 @@ ssize_t write_zeros_only(int file, const void* bytes, std::size_t size, off_t at
 class DataFolderTest : public ::testing::Test {
  protected:
     [[nodiscard]] fs::path data() const { return folder_ / "replica-0"; }
+    [[nodiscard]] StartResult<std::vector<std::string>> initialize(const fs::path& path) const {
+        return prepare_data_folder(cluster_, {cluster_.cluster_id, 0}, path, StartMode::init);
+    }
     void create() {
-        const auto made = create_data_folder({cluster_.cluster_id, 0}, data());
+        const auto made = initialize(data());
         ASSERT_TRUE(made) << made.error().message;
     }
     [[nodiscard]] StartError failure(std::uint16_t id = 0) {
@@ -67,7 +70,7 @@ TEST_F(DataFolderTest, a_path_may_be_relative_and_end_with_a_slash) {
     const fs::path before = fs::current_path();
     fs::current_path(folder_.path());
     for (const char* path : {"data", "more/"}) {
-        const auto made = create_data_folder({cluster_.cluster_id, 0}, path);
+        const auto made = initialize(path);
         EXPECT_TRUE(made) << made.error().message;
         const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, path);
         EXPECT_TRUE(opened) << opened.error().message;
@@ -222,7 +225,7 @@ TEST_F(DataFolderTest, a_directory_with_foreign_content_is_refused_and_left_unch
             << error.message;
         const auto joined = open_newcomers_folder(cluster_, birth, data());
         EXPECT_TRUE(!joined && joined.error().code == FatalCode::data_foreign);
-        EXPECT_FALSE(create_data_folder(birth, data()));
+        EXPECT_FALSE(initialize(data()));
         EXPECT_EQ(tree_of(folder_.path()), before);
         fs::remove_all(data());
     }
@@ -444,13 +447,6 @@ TEST_F(DataFolderTest, one_process_a_folder) {
     auto first = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
     ASSERT_TRUE(first);
     EXPECT_EQ(failure().code, FatalCode::data_in_use);
-}
-
-TEST_F(DataFolderTest, init_does_not_touch_a_folder_that_is_there) {
-    create();
-    const auto again = create_data_folder({cluster_.cluster_id, 0}, data());
-    ASSERT_FALSE(again);
-    EXPECT_EQ(again.error().code, FatalCode::data_foreign);
 }
 
 TEST_F(DataFolderTest, a_crash_is_seen_at_the_next_start_and_an_orderly_stop_is_none) {

@@ -1,0 +1,36 @@
+// The error that prevents a replica from starting, together with the exit code that it causes.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "base/fatal.h"
+#include "base/result.h"
+#include "replica/disk/fatal_of.h"
+
+namespace loyal::replica {
+
+struct StartError {
+    FatalCode code = FatalCode::internal;
+    std::string message;
+};
+template <class T>
+using StartResult = tl::expected<T, StartError>;
+
+[[nodiscard]] inline tl::unexpected<StartError> refuse(FatalCode code, std::string message) {
+    return tl::unexpected<StartError>(StartError{code, std::move(message)});
+}
+
+// `on_conflict` is the exit code for Errc::conflict, whose meaning depends on the operation that failed.
+[[nodiscard]] inline tl::unexpected<StartError> refuse(const Error& error,
+                                                       FatalCode on_conflict = FatalCode::internal) {
+    return refuse(error.code == Errc::conflict ? on_conflict : fatal_code_of(error.code), error.message);
+}
+
+template <class T>
+[[nodiscard]] StartResult<T> or_refuse(Result<T> result, FatalCode on_conflict = FatalCode::internal) {
+    return std::move(result).map_error(
+        [on_conflict](const Error& error) { return refuse(error, on_conflict).value(); });
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,166 @@
+#include "replica/disk/start_plan.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <system_error>
+
+#include "base/files.h"
+#include "config/data_directory.h"
+#include "config/folder_rules.h"
+#include "kvstore/log/file_log_records.h"
+#include "kvstore/log/log_takeover.h"
+#include "kvstore/store/lmdb_version.h"
+#include "replica/disk/folder_formats.h"
+#include "replica/disk/state_folder.h"
+
+namespace loyal::replica {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Passes a path that does not exist. Other errors than a denial are left to the operation that meets them.
+StartResult<void> check_access(const fs::path& path, int mode, const std::string& what) {
+    if (::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0 || (errno != EACCES && errno != EROFS)) {
+        return {};
+    }
+    const int error = errno;
+    const std::string remedy = error == EROFS ? "mount the file system read-write, or choose another --data"
+                                              : "give user " + std::to_string(::geteuid()) +
+                                                    " access to it (with chown, or with fsGroup in Kubernetes)";
+    return refuse(FatalCode::system, fail_errno(what, path, error).value().message + "; " + remedy);
+}
+
+// Checks that `path` is a writable directory, or can be created. The parent of an existing directory is irrelevant.
+StartResult<void> check_location(const fs::path& path) {
+    std::error_code error;
+    fs::path nearest = fs::absolute(path, error);
+    bool is_missing = false;
+    while (nearest.has_relative_path() &&
+           (!nearest.has_filename() || !fs::exists(fs::symlink_status(nearest, error)))) {
+        is_missing = is_missing || nearest.has_filename();
+        nearest = nearest.parent_path();
+    }
+    if (fs::is_directory(nearest, error) || error == std::errc::permission_denied) {
+        return check_access(nearest, R_OK | W_OK | X_OK,
+                            is_missing ? "cannot create " + path.string() + " in" : "cannot write to");
+    }
+    if (fs::is_symlink(nearest, error) && !fs::exists(nearest, error)) {
+        return refuse(FatalCode::data_foreign, nearest.string() + " is a symbolic link to " +
+                                                   fs::read_symlink(nearest, error).string() +
+                                                   ", which does not exist; mount or create that directory");
+    }
+    return refuse(FatalCode::data_foreign, nearest.string() + " is not a directory; check the path given to --data");
+}
+
+// Finds files that another user created, for example when root ran loyald or copied the directory.
+StartResult<void> check_store_access(const fs::path& store) {
+    TRY(check_access(store, R_OK | W_OK | X_OK, "cannot write to"));
+    std::error_code error;
+    for (fs::directory_iterator at(store, error), end; !error && at != end; at.increment(error)) {
+        if (const fs::path name = at->path().filename(); name == "data.mdb" || name.stem() == "records") {
+            TRY(check_access(at->path(), R_OK | W_OK, "cannot write to"));
+        }
+    }
+    return {};
+}
+
+StartResult<void> check_initialized(const fs::path& path) {
+    TRY(or_refuse(supported_rules(path), FatalCode::data_foreign));
+    TRY(check_store_access(path / "log"));
+    TRY(check_access(path / "state", R_OK, "cannot read"));
+    if (const auto generation = generation_in_force(path); generation && *generation) {
+        TRY(check_store_access(generation_path(path, **generation)));
+    }
+    return or_refuse(kvstore::check_lmdb_formats(path), FatalCode::data_foreign);
+}
+
+// An --init that was interrupted after it wrote the identity file looks like one that completed, so both can be
+// repeated until the replica's first start. That start records a cluster feature version in the identity file.
+StartResult<StartPlan> plan_init(const config::DataDirIdentity& birth, const fs::path& path) {
+    if (config::is_unused_directory(path)) {
+        return StartPlan{StartPlan::Step::initialize};
+    }
+    const Result<void> fits = config::check_birth(path, birth);
+    if (fits && config::holds_only_identity(path) && config::read_folder_rules(path) == 0) {
+        return StartPlan{StartPlan::Step::keep};
+    }
+    if (!fits && fits.error().code == Errc::not_found) {
+        TRY(or_refuse(config::check_no_foreign_content(path), FatalCode::data_foreign));
+    }
+    const bool is_anothers = !fits && fits.error().code == Errc::conflict;
+    return refuse(FatalCode::data_foreign,
+                  "cannot initialize " + path.string() + ": directory is not empty; " +
+                      (is_anothers ? fits.error().message : "start without --init to use the existing data"));
+}
+
+}  // namespace
+
+StartResult<StartPlan> plan_start(const config::Cluster& cluster, const config::DataDirIdentity& birth,
+                                  const fs::path& path, StartMode mode) {
+    TRY(or_refuse(kvstore::check_lmdb_library()));
+    TRY(check_location(path));
+    if (mode == StartMode::init) {
+        return plan_init(birth, path);
+    }
+    // A member that joined and then lost its directory is recognized by the new directory's ID (protocol rule G8).
+    if (mode != StartMode::member && config::is_unused_directory(path)) {
+        return StartPlan{StartPlan::Step::initialize};
+    }
+    TRY(check_access(path / "lock", R_OK | W_OK, "cannot write to"));
+    TRY(check_access(path / "birth", R_OK, "cannot read"));
+    const Result<void> fits = config::check_birth(path, birth);
+    if (fits) {
+        TRY(check_initialized(path));
+        return StartPlan{StartPlan::Step::keep};
+    }
+    if (fits.error().code != Errc::not_found) {
+        return refuse(fits.error(), FatalCode::data_foreign);
+    }
+    TRY(or_refuse(config::check_no_foreign_content(path), FatalCode::data_foreign));
+    if (mode == StartMode::learner) {
+        return StartPlan{StartPlan::Step::rejoin, "it has no identity file"};
+    }
+    if (may_not_return(cluster)) {
+        return refuse(FatalCode::data_missing,
+                      fits.error().message +
+                          "; if this replica has never run, create the directory with --init; otherwise its data is "
+                          "lost, and with crash_mode = \"stop\" it cannot rejoin the cluster");
+    }
+    return StartPlan{StartPlan::Step::recover, fits.error().message};
+}
+
+bool may_not_return(const config::Cluster& cluster) {
+    return cluster.fault_model == consensus::FaultModel::crash && cluster.crash_mode == config::CrashMode::stop;
+}
+
+StartResult<bool> find_crash(const config::Cluster& cluster, const fs::path& path) {
+    std::error_code error;
+    const bool crashed = fs::exists(path / "running", error);
+    if (crashed && may_not_return(cluster)) {
+        return refuse(FatalCode::crash_stop, "this replica crashed (it left " + (path / "running").string() +
+                                                 " behind), and with crash_mode = \"stop\" a crashed replica cannot "
+                                                 "rejoin; the cluster continues without it");
+    }
+    return crashed;
+}
+
+StartResult<std::string> find_lost_log(const config::Cluster& cluster, const fs::path& path) {
+    std::error_code error;
+    if (!fs::exists(path / "opened", error) || kvstore::has_released_log(path / "log")) {
+        return std::string();
+    }
+    const bool there = TRY(or_refuse(kvstore::FileLogRecords::is_in(path / "log")));
+    if (there) {
+        return std::string();
+    }
+    std::string gone =
+        "the consensus log in " + (path / "log").string() + " is missing although this replica has run before";
+    if (may_not_return(cluster)) {
+        return refuse(FatalCode::data_missing, gone + ", and with crash_mode = \"stop\" it cannot rejoin the cluster");
+    }
+    return gone;
+}
+
+}  // namespace loyal::replica

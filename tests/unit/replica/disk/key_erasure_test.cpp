@@ -1,0 +1,66 @@
+#include "replica/disk/key_erasure.h"
+
+#include <gtest/gtest.h>
+
+#include "crypto/identity.h"
+#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/unprivileged.h"
+
+namespace loyal::replica {
+namespace {
+
+class KeyErasureTest : public ::testing::Test {
+ protected:
+    // Provides a key as a Kubernetes Secret does: behind a symbolic link.
+    KeyErasureTest() {
+        crypto::initialize();
+        (void)write_key(target_);
+        std::filesystem::create_symlink("..data/a.key", key_);
+    }
+    static crypto::PublicKey write_key(const std::filesystem::path& path) {
+        const crypto::KeyFile key{"replica", "a", crypto::Identity::generate()};
+        EXPECT_TRUE(crypto::write_key_file(path, key));
+        return key.identity.public_key();
+    }
+
+    loyal::test::TemporaryFolder folder_;
+    loyal::test::Unprivileged user_{folder_.path()};
+    std::filesystem::path key_ = folder_ / "a.key", target_ = folder_ / "..data/a.key";
+};
+
+TEST_F(KeyErasureTest, the_target_of_a_link_is_erased) {
+    ASSERT_TRUE(erase_key(key_));
+    EXPECT_TRUE(is_erased_key(key_));
+    EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
+}
+
+TEST_F(KeyErasureTest, a_link_that_was_redirected_to_another_file_erases_nothing) {
+    loyal::test::write_text(target_, "someone's notes");
+    EXPECT_FALSE(erase_key(key_));
+    EXPECT_EQ(loyal::test::read_text(target_), "someone's notes");
+}
+
+TEST_F(KeyErasureTest, a_rotation_erases_the_old_secret_behind_a_link) {
+    const crypto::PublicKey next = write_key(next_key_path(key_));
+    ASSERT_TRUE(replace_key_by_next(key_));
+    EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), next);
+    EXPECT_TRUE(is_erased_key(target_));
+}
+
+TEST_F(KeyErasureTest, a_read_only_key_is_kept_and_reported) {
+    if (!user_.is_unprivileged()) {
+        GTEST_SKIP() << "root cannot become another user here";
+    }
+    (void)write_key(next_key_path(key_));
+    std::filesystem::permissions(target_, std::filesystem::perms(0440));
+    std::filesystem::permissions(folder_.path(), std::filesystem::perms(0500));
+    const Result<void> erased = erase_key(key_), replaced = replace_key_by_next(key_);
+    std::filesystem::permissions(folder_.path(), std::filesystem::perms(0700));
+    ASSERT_FALSE(erased || replaced);
+    EXPECT_NE(erased.error().message.find("could not be erased"), std::string::npos) << erased.error().message;
+    EXPECT_NE(replaced.error().message.find("a.key.next"), std::string::npos) << replaced.error().message;
+    EXPECT_TRUE(crypto::read_key_file(key_));
+}
+
+}  // namespace
+}  // namespace loyal::replica

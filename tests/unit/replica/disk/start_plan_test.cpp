@@ -1,0 +1,128 @@
+// Starts on the directories that real volumes provide, and after interrupted starts.
+#include "replica/disk/start_plan.h"
+
+#include <gtest/gtest.h>
+
+#include "config/data_directory.h"
+#include "config/folder_rules.h"
+#include "replica/disk/data_folder.h"
+#include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/unprivileged.h"
+#include "tests/unit/config/sample_cluster.h"
+
+namespace loyal::replica {
+namespace {
+
+namespace fs = std::filesystem;
+
+class StartPlanTest : public ::testing::Test {
+ protected:
+    [[nodiscard]] StartResult<std::vector<std::string>> prepare(StartMode mode) const {
+        return prepare_data_folder(cluster_, birth_, data_, mode);
+    }
+    [[nodiscard]] bool opens_as_amnesiac() const {
+        const auto opened = open_data_folder(cluster_, birth_, data_);
+        EXPECT_TRUE(opened) << opened.error().message;
+        return opened && opened->recovered.voting.amnesiac;
+    }
+    void expect_refusal(StartMode mode, FatalCode code, const std::string& words) const {
+        const auto plan = plan_start(cluster_, birth_, data_, mode);
+        ASSERT_FALSE(plan) << words;
+        EXPECT_EQ(plan.error().code, code) << plan.error().message;
+        EXPECT_NE(plan.error().message.find(words), std::string::npos) << plan.error().message;
+    }
+
+    loyal::test::TemporaryFolder folder_;
+    loyal::test::Unprivileged user_{folder_.path()};
+    fs::path data_ = folder_ / "volume";
+    config::Cluster cluster_ = config::test::sample_cluster();
+    config::DataDirIdentity birth_{cluster_.cluster_id, 0};
+};
+
+TEST_F(StartPlanTest, a_volume_is_used_without_access_to_its_parent_or_to_what_its_file_system_keeps) {
+    for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
+        fs::create_directory(data_);
+        fs::permissions(data_, fs::perms(02770));
+        for (const char* name : {"lost+found", ".snapshot", ".zfs"}) {
+            fs::create_directory(data_ / name);
+            fs::permissions(data_ / name, fs::perms::none);
+        }
+        loyal::test::write_text(data_ / "aquota.user", "");
+        fs::permissions(folder_.path(), fs::perms(0100));
+        const auto prepared = prepare(mode);
+        EXPECT_TRUE(prepared) << prepared.error().message;
+        EXPECT_EQ(opens_as_amnesiac(), mode == StartMode::member);
+        EXPECT_TRUE(config::remove_data_directory(data_));
+        fs::permissions(folder_.path(), fs::perms(0700));
+        for (const char* name : {"lost+found", ".snapshot", ".zfs", "aquota.user"}) {
+            EXPECT_TRUE(fs::remove(data_ / name)) << name;
+        }
+        ASSERT_TRUE(fs::remove(data_));
+    }
+}
+
+TEST_F(StartPlanTest, init_can_be_repeated_until_the_first_start) {
+    fs::create_directory(data_);
+    loyal::test::write_text(data_ / "birth.tmp-7-0", "loyal-bi");
+    ASSERT_TRUE(prepare(StartMode::init));
+    EXPECT_EQ(loyal::test::entries_in(data_), 1U);
+    EXPECT_TRUE(prepare(StartMode::init));
+    EXPECT_FALSE(prepare_data_folder(cluster_, {cluster_.cluster_id, 1}, data_, StartMode::init));
+    EXPECT_FALSE(opens_as_amnesiac());
+    expect_refusal(StartMode::init, FatalCode::data_foreign, "start without --init");
+}
+
+TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
+    for (const char* trace : {"lock", "opened", "nonce"}) {
+        fs::create_directory(data_);
+        loyal::test::write_text(data_ / "birth.tmp-7-0", "");
+        loyal::test::write_text(data_ / trace, "");
+        expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
+        EXPECT_TRUE(opens_as_amnesiac());
+        fs::remove_all(data_);
+    }
+    ASSERT_TRUE(prepare(StartMode::init));
+    ASSERT_TRUE(config::raise_folder_rules(data_, 1));
+    expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");
+}
+
+TEST_F(StartPlanTest, a_link_to_a_missing_disk_is_named) {
+    fs::create_directory_symlink(folder_ / "unmounted", data_);
+    for (const StartMode mode : {StartMode::init, StartMode::member, StartMode::learner}) {
+        expect_refusal(mode, FatalCode::data_foreign, "unmounted, which does not exist");
+    }
+}
+
+TEST_F(StartPlanTest, missing_permissions_are_found_before_anything_is_written) {
+    if (!user_.is_unprivileged()) {
+        GTEST_SKIP() << "root cannot become another user here";
+    }
+    const auto expect_denial = [&](const fs::path& path, StartMode mode, const std::string& words) {
+        const fs::perms before = fs::status(path).permissions();
+        fs::permissions(path, fs::perms::owner_write, fs::perm_options::remove);
+        expect_refusal(mode, FatalCode::system, words);
+        fs::permissions(path, before);
+    };
+    expect_denial(folder_.path(), StartMode::init, "cannot create");
+    ASSERT_TRUE(prepare(StartMode::init));
+    ASSERT_FALSE(opens_as_amnesiac());
+    for (const fs::path& path : {data_, data_ / "lock", data_ / "log/records.1", data_ / "state.1/data.mdb"}) {
+        expect_denial(path, StartMode::member, "cannot write to " + path.string());
+    }
+}
+
+TEST_F(StartPlanTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
+    ASSERT_TRUE(prepare(StartMode::init));
+    ASSERT_FALSE(opens_as_amnesiac());
+    std::string next_format(8'192, '\0');
+    for (const std::size_t page : {0U, 4'096U}) {
+        next_format.replace(page + 24, 5, "\xde\xc0\xef\xbe\x03");
+    }
+    loyal::test::write_text(data_ / "state.1/data.mdb", next_format);
+    expect_refusal(StartMode::member, FatalCode::data_foreign, "incompatible LMDB");
+    EXPECT_FALSE(open_data_folder(cluster_, birth_, data_));
+    EXPECT_TRUE(loyal::test::read_text(data_ / "state.1/data.mdb") == next_format);
+}
+
+}  // namespace
+}  // namespace loyal::replica
