@@ -30,9 +30,13 @@ def test_it_serves_a_number_a_name_and_a_newcomer(tmp_path, at_end):
         return replica
 
     Cluster(tmp_path / "cluster", at_end, up=False)
-    run("bash setup --new cluster 2", cwd=tmp_path)
-    assert "--returning" in run("bash setup --new cluster 2", 2, tmp_path)
+    (root / "var/lib/loyalkv/replica-2/lost+found").mkdir(parents=True)
+    for _ in range(2):
+        run("bash setup --new cluster 2", cwd=tmp_path)
     assert serve("2").stop() == 0
+    assert "--returning" in run("bash setup --new cluster 2", 2, tmp_path)
+    shutil.rmtree(root / "var/lib/loyalkv/replica-2")
+    assert "--returning" in run("bash setup --new cluster 2", 2, tmp_path)
     assert '"stopped"' in (root / "var/log/loyalkv/replica-2.audit.jsonl").read_text()
 
     shutil.rmtree(root)
