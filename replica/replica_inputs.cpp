@@ -246,7 +246,7 @@ void Replica::on_executor_result(ExecutorResult result) {
         if (const auto* client = is_denial(answer->answer) ? clients_.client_of(answer->link) : nullptr) {
             services_.audit().denied(caller_of(clients_, answer->link, *client), "", answer->request.query);
         }
-        node_.read_done(answer->link, answer->request, answer->lock, answer->answer);
+        node_.read_done(answer->link, answer->request, answer->lock, std::move(answer->answer));
     } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
         if (changes->denied) {
             services_.audit().denied(caller_of(clients_, 0, changes->denied->client), "watch",

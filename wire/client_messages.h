@@ -37,6 +37,13 @@ struct Read {
     // release predates epochs. A replica serves the read only if it is in the same epoch as the client (protocol rule
     // G12).
     std::uint32_t epochs = 0;
+    // If the result is larger than this, the replica sends only its digest (protocol rule R5). 0 means no limit.
+    // Releases up to 0.2.0 ignore this field.
+    std::uint32_t result_bytes_max = 0;
+
+    [[nodiscard]] bool wants(std::size_t result_bytes) const {
+        return want_result && (result_bytes_max == 0 || result_bytes <= result_bytes_max);
+    }
 };
 struct StatusRequest {
     std::uint64_t nonce = 0;

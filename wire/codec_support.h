@@ -22,7 +22,8 @@ inline void assign(std::string* out, ByteView bytes) {
     out->assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
 }
 [[nodiscard]] inline Bytes owned(const std::string& text) {
-    return bytes_of(text);
+    const ByteView bytes = view_of(text);
+    return {bytes.begin(), bytes.end()};
 }
 // Copies a field into a shared buffer. Everything parsed from the field can then point into that buffer without another
 // copy.

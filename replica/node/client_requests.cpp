@@ -302,7 +302,7 @@ void ClientRequests::refuse_read(LinkId link, const wire::Read& request, const c
 }
 
 void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus::Height lock,
-                               const Result<kvstore::ReadAnswer>& answer) {
+                               Result<kvstore::ReadAnswer> answer) {
     const auto client = routes_.client_of(link);
     if (!client) {
         return;
@@ -319,9 +319,9 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     wire::ReadReply reply;
     reply.replica = standing_.self;
     reply.nonce = request.nonce;
-    reply.digest = crypto::digest_of("read", answer->result);
-    if (request.want_result) {
-        reply.result = answer->result;
+    reply.digest = read_digests_.of(answer->result);
+    if (request.wants(answer->result.size())) {
+        reply.result = std::move(answer->result);
     }
     reply.revision = answer->revision;
     reply.executed = answer->executed;

@@ -72,8 +72,7 @@ class ClientRequests final : private ReadView, private WatchPort {
 
     // ---- Handling of clients' requests for reads, receipts, proofs and watches
     void read(LinkId link, const consensus::ClientId& client, wire::Read request);
-    void read_done(LinkId link, const wire::Read& request, consensus::Height lock,
-                   const Result<kvstore::ReadAnswer>& answer);
+    void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer);
     void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
     void state_proof(LinkId link, std::uint64_t nonce, Result<kvstore::StateProof> proof);
     void snapshot(LinkId link, wire::CheckpointAnswer answer);
@@ -151,6 +150,7 @@ class ClientRequests final : private ReadView, private WatchPort {
 
     ReturnRoutes routes_;
     ReadQueue reads_;
+    ReadDigests read_digests_;
     ReceiptCache receipts_;
     WatchHub watches_;
     [[nodiscard]] bool takes(const kvstore::AdmissionResult& admitted) const {

@@ -111,9 +111,8 @@ class Node {
     void client_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
         clients_.read(link, client, std::move(request));
     }
-    void read_done(LinkId link, const wire::Read& request, consensus::Height lock,
-                   const Result<kvstore::ReadAnswer>& answer) {
-        clients_.read_done(link, request, lock, answer);
+    void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer) {
+        clients_.read_done(link, request, lock, std::move(answer));
     }
     // Handles a client's request for a receipt, which is a signed proof of the result of one of the client's
     // operations.

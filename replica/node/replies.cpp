@@ -37,4 +37,16 @@ wire::Reply make_reply(const ReplyContext& context, const kvstore::Replies& repl
     return reply;
 }
 
+crypto::Digest ReadDigests::of(const Bytes& result) {
+    constexpr std::size_t remembered_bytes_min = 64U << 10U;
+    if (result.size() < remembered_bytes_min) {
+        return crypto::digest_of("read", result);
+    }
+    if (result != last_) {
+        last_ = result;
+        digest_ = crypto::digest_of("read", result);
+    }
+    return digest_;
+}
+
 }  // namespace loyal::replica

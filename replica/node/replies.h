@@ -1,7 +1,6 @@
 // Builds replies to clients (protocol rule P1). To save bandwidth, only f + 1 replicas send a long result in full,
 // which guarantees one correct copy, and the others send its digest. Those f + 1 replicas have consecutive indexes,
-// starting at (client ID + the operation's sequence number) mod n. Short results are always sent in full. The functions
-// have no side effects.
+// starting at (client ID + the operation's sequence number) mod n. Short results are always sent in full.
 #pragma once
 
 #include "consensus/quorum.h"
@@ -24,5 +23,16 @@ struct ReplyContext {
 // crash fault model, where only the primary replies. wire::encode_frames() later splits a reply that is too long for
 // one frame.
 [[nodiscard]] wire::Reply make_reply(const ReplyContext& context, const kvstore::Replies& replies, bool everything);
+
+// Hashes the results of reads. Many clients often list the same keys at once, and comparing a large result with the
+// previous one is much cheaper than hashing it.
+class ReadDigests {
+ public:
+    [[nodiscard]] crypto::Digest of(const Bytes& result);
+
+ private:
+    Bytes last_;
+    crypto::Digest digest_;
+};
 
 }  // namespace loyal::replica

@@ -319,7 +319,14 @@ ClientMessage any_client_message() {
         case 7: return any_watch();
         case 8: return Unwatch{WatchId(number()), number()};
         case 0: return Submit{any_envelope()};
-        case 1: return Read{number(), any_query(), any_height(), coin(), coin(), static_cast<std::uint32_t>(number())};
+        case 1:
+            return Read{number(),
+                        any_query(),
+                        any_height(),
+                        coin(),
+                        coin(),
+                        static_cast<std::uint32_t>(number()),
+                        static_cast<std::uint32_t>(number())};
         case 2: return StatusRequest{number()};
         case 3: return CheckpointAsk{number(), coin() ? any_height() : Height()};
         case 4: return StateAsk{number(), any_state_request()};
@@ -501,7 +508,7 @@ bool equal(const Submit& a, const Submit& b) {
 }
 bool equal(const Read& a, const Read& b) {
     return a.nonce == b.nonce && a.min_executed == b.min_executed && a.want_result == b.want_result &&
-           a.stale == b.stale && a.epochs == b.epochs &&
+           a.stale == b.stale && a.epochs == b.epochs && a.result_bytes_max == b.result_bytes_max &&
            kvstore::encode_query(a.query) == kvstore::encode_query(b.query);
 }
 bool equal(const StatusRequest& a, const StatusRequest& b) {

@@ -392,6 +392,25 @@ TEST(NodeTest, a_read_that_waits_too_long_is_told_busy) {
     EXPECT_EQ(world.nodes[1]->waiting_reads(), 0U);
 }
 
+TEST(NodeTest, a_result_beyond_the_clients_limit_is_sent_as_its_digest) {
+    World world(4);
+    connect(world, 1, 11);
+    wire::Read read;
+    read.result_bytes_max = 100'000;
+    const std::vector<Bytes> results{Bytes(100'000, 1), Bytes(100'000, 2), Bytes(100'001, 2), Bytes(100'001, 2)};
+    for (const Bytes& result : results) {
+        kvstore::ReadAnswer answer;
+        answer.result = result;
+        world.nodes[1]->read_done(11, read, consensus::Height(0), answer);
+    }
+    const auto replies = world.ports[1].told_to<wire::ReadReply>(11);
+    ASSERT_EQ(replies.size(), results.size());
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        EXPECT_EQ(replies[i].result.has_value(), i < 2);
+        EXPECT_EQ(replies[i].digest, crypto::digest_of("read", results[i]));
+    }
+}
+
 TEST(NodeTest, a_digest_is_enough_when_the_client_says_so) {
     World world(4);
     connect(world, 1, 11);
