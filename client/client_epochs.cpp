@@ -130,7 +130,7 @@ Result<ReplicaId> Client::State::place_of(consensus::MemberNumber number) const 
 }
 
 SessionStatus Client::State::session_status() const {
-    SessionStatus now = session.status();
+    SessionStatus now = session.status(now_ms());
     if (now.primary) {
         now.primary = to_public_id(membership.number_of(*now.primary));
     }

@@ -3,6 +3,7 @@
 // the session relies on them only once f+1 replicas support them.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -41,6 +42,15 @@ class ClusterView {
     [[nodiscard]] std::optional<consensus::ReplicaId> primary() const { return primary_; }
     [[nodiscard]] consensus::View view() const { return view_; }
 
+    // Records proof that a quorum was working at the time `at_ms` or later.
+    void quorum_worked(std::uint64_t at_ms) { quorum_ms_ = std::max(quorum_ms_.value_or(0), at_ms); }
+    [[nodiscard]] std::optional<std::uint64_t> since_quorum_ms(std::uint64_t now_ms) const {
+        if (!quorum_ms_ || count_of(connected_) < quorum.w) {
+            return std::nullopt;
+        }
+        return std::max(now_ms, now_ms_) - *quorum_ms_;
+    }
+
     // Which writes a replica accepts: all of them, only those that need no disk space (because its disk is nearly
     // full), or none.
     enum class Takes : std::uint8_t { writes, deletes, nothing };
@@ -55,6 +65,7 @@ class ClusterView {
     void guess_primary();
 
     std::uint64_t now_ms_ = 0;
+    std::optional<std::uint64_t> quorum_ms_;
     ReplicaSet connected_ = 0;
     ReplicaSet full_ = 0;
     ReplicaSet shut_ = 0;  // The replicas whose disk is so full that they reject even deletes.

@@ -172,10 +172,10 @@ void Session::tell_answers() {
     }
 }
 
-SessionStatus Session::status() const {
-    return {cluster_.primary(),       cluster_.view(),   writes_.in_flight(),
-            writes_.waiting(),        writes_.resends(), count_of(cluster_.connected()),
-            cluster_.refuses_writes()};
+SessionStatus Session::status(std::uint64_t now_ms) const {
+    return {cluster_.primary(),        cluster_.view(),        writes_.in_flight(),
+            writes_.waiting(),         writes_.resends(),      count_of(cluster_.connected()),
+            cluster_.refuses_writes(), reads_.large_results(), cluster_.since_quorum_ms(now_ms)};
 }
 
 bool Session::busy() const {

@@ -72,7 +72,8 @@ class Session {
     void launch();
     // Returns the messages to send, in order, and clears the list.
     [[nodiscard]] std::vector<Outgoing> take_outgoing();
-    [[nodiscard]] SessionStatus status() const;
+    // Without `now_ms`, the status is that at the time of the last event.
+    [[nodiscard]] SessionStatus status(std::uint64_t now_ms = 0) const;
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
     [[nodiscard]] bool busy() const;
     // Fails all pending operations and watches, and runs their callbacks. No request may be submitted afterwards.

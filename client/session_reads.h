@@ -1,4 +1,4 @@
-// SessionReads is the part of Session that runs reads (protocol.md R1 to R4). A linearizable read has up to three
+// SessionReads is the part of Session that runs reads (protocol.md R1 to R5). A linearizable read has up to three
 // rounds:
 //
 // 1. The request goes to all replicas. To save work, it goes to only a quorum if that was enough for recent reads.
@@ -6,12 +6,16 @@
 //    height that f+1 replicas claim to have executed.
 // 3. If that fails too, the read goes through consensus like a write.
 //
-// The first two rounds need no signature and change nothing, so they can be repeated freely.
+// The first two rounds need no signature and change nothing, so they can be repeated freely. Slow responses do not end
+// a round, and a response to an earlier round still counts.
 //
-// In round 1, a rotating set of f+1 replicas, at least one of them honest, sends the full result. The others send only
-// its digest.
+// In round 1, a rotating set of f+1 replicas, at least one of them honest, sends a small result in full. Only one
+// replica, the *source*, sends a large result. The others send its digest.
+//
+// session_reads.cpp queues and completes reads, and session_read_rounds.cpp runs the rounds.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -20,7 +24,9 @@
 #include <vector>
 
 #include "client/cluster_view.h"
-#include "client/read_quorum.h"
+#include "client/read_replies.h"
+#include "client/read_sources.h"
+#include "client/read_window.h"
 #include "client/session_outbox.h"
 #include "client/session_types.h"
 #include "client/session_writes.h"
@@ -36,7 +42,7 @@ class SessionReads {
               const CallOptions& call);
     // Sends the read through consensus like a write, without first trying to read from a quorum directly.
     void read_in_order(kvstore::Query query, OnRead done, const CallOptions& call);
-    // Sends queued reads, up to the limit on concurrent reads.
+    // Sends queued reads, as far as the window has room.
     void start();
 
     void enter_epoch();
@@ -51,10 +57,52 @@ class SessionReads {
     // Fails the stale reads that are addressed to this replica.
     void fail_stale(consensus::ReplicaId replica, const std::string& why, bool denied);
     void close(const std::string& why);
+    // Returns the number of accepted results that were too large for more than one replica to send.
+    [[nodiscard]] std::uint64_t large_results() const { return large_results_; }
     [[nodiscard]] bool busy() const { return !reads_.empty(); }
 
  private:
+    // The request that permits one replica to send a large result.
+    struct SourceRequest {
+        consensus::ReplicaId replica;
+        std::uint64_t nonce = 0;
+        std::uint64_t asked_ms = 0;
+        std::size_t allowance = 0;
+        enum class State : std::uint8_t { awaited, delivered, withheld, failed };
+        State state = State::awaited;
+    };
+    // The state that is reset when a round begins.
+    struct Round {
+        std::uint64_t nonce = 0;
+        std::uint64_t began_ms = 0;
+        // The current wait for responses, and the number of waits that have timed out in this round.
+        std::uint64_t wait_began_ms = 0, wait_ends_ms = 0;
+        unsigned timeouts = 0;
+        // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
+        std::uint64_t rest_at_ms = 0;
+        bool rest_asked = false;
+        ReplicaSet asked = 0;
+        ReplicaSet asked_in_full = 0;
+        ReplicaSet finished = 0;  // The replicas that have responded to or rejected this round's request.
+        ReplicaSet voted = 0;     // The replicas that have responded to it.
+        ReplicaSet withheld = 0;  // The replicas that were asked for a small result, but sent only a digest.
+        ReplicaSet rejected = 0;  // The replicas that rejected the read for another reason than being busy.
+        // The replicas that rejected the read for lack of permission. This is used only in tests that disable protocol
+        // rule C6, which makes the client treat such rejections as final.
+        ReplicaSet denied = 0;
+        std::optional<SourceRequest> source;  // The latest such request.
+        ReplicaSet sources = 0;               // The replicas that have been the source in this round.
+        std::uint64_t first_source_ms = 0;
+        bool awaits_source = false;  // True once the votes agree, and only the source's bytes are missing.
+    };
+    // The point in the history that consensus chose for a large read (R4).
+    struct Pin {
+        kvstore::Revision revision;
+        consensus::Height height;
+        consensus::Hlc hlc;
+    };
     struct PendingRead {
+        std::uint64_t id = 0;  // Also the nonce of round 1.
         kvstore::Query query;
         std::uint64_t asked_ms = 0;
         Patience patience;
@@ -62,53 +110,77 @@ class SessionReads {
         OnRead done;
         std::optional<consensus::ReplicaId> stale_from;
 
-        // The read's current attempt: 0 if it has not been sent, 1 or 2 for the direct reads from replicas, and 3 once
-        // it goes through consensus.
-        unsigned round = 0;
-        std::uint64_t round_ends_ms = 0;
-        // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
-        std::uint64_t rest_at_ms = 0;
-        bool rest_asked = false;
+        ReadShare share;
+        bool queued = true;   // True while the read waits for its share of the window, and false while it holds it.
+        bool large = false;   // True if the result seems to be large.
+        unsigned number = 1;  // The number of the round: 1 or 2 for direct reads, and 3 for consensus.
+        Round round;
+        std::vector<std::uint64_t> later_nonces;
         consensus::Height executed_min;
-        ReplicaSet asked = 0;
-        ReplicaSet asked_in_full = 0;
-        ReplicaSet finished = 0;  // The replicas that have responded to or rejected the current attempt of this read.
-        // The replicas that rejected the read for lack of permission. This is used only in tests that disable protocol
-        // rule C6, which makes the client treat such rejections as final.
-        ReplicaSet denied = 0;
-        std::vector<std::optional<wire::ReadReply>> replies;
-        // The largest number of replicas that responded to any single attempt of this read.
-        std::size_t replies_most = 0;
+        std::optional<Pin> pin;
+        // A source that sent only a digest. The size of the result will show whether it had a reason.
+        std::optional<SourceRequest> suspect;
+        ReadReplies replies;
+        bool disagreed = false;  // True if a quorum has responded without agreeing.
         std::string refusal;
-    };
 
-    // Registers a read and returns its request ID (nonce). If the read cannot be started, fails it and returns nullopt.
-    std::optional<std::uint64_t> add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
-                                     const CallOptions& call);
-    void ask(std::uint64_t nonce, PendingRead& read, consensus::ReplicaId replica);
-    [[nodiscard]] bool ask_rest(std::uint64_t nonce, PendingRead& read);
-    void begin_round(std::uint64_t nonce, PendingRead& read);
-    void judge(std::uint64_t nonce);
-    void next_round(std::uint64_t nonce);
-    void order(std::uint64_t nonce);
-    void ordered_answer(std::uint64_t nonce, const WriteResult& result);
-    void finish(std::uint64_t nonce, ReadResult result);
+        [[nodiscard]] bool is_direct() const { return !queued && number != 3; }
+    };
+    using Agreement = ReadReplies::Agreement;
+
+    // ---- session_reads.cpp
+    // Registers a read. If the read cannot be started, fails it and returns null.
+    PendingRead* add(kvstore::Query query, OnRead done, std::optional<consensus::ReplicaId> stale_from,
+                     const CallOptions& call);
+    void enqueue(PendingRead& read, const ReadShare& share);
+    // Starts or drops the first read in a lane's queue. Returns false if that read has to wait.
+    [[nodiscard]] bool start_first(ReadLane lane);
+    // Returns the read that sent a request with this nonce, or null.
+    [[nodiscard]] PendingRead* find(std::uint64_t nonce);
+    [[nodiscard]] std::uint64_t new_nonce(PendingRead& read);
+    void discard_replies(PendingRead& read);
+    void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
+    void order(PendingRead& read);
+    void ordered_answer(PendingRead& read, const WriteResult& result);
+    [[nodiscard]] bool order_pin(PendingRead& read);
+    void pinned(PendingRead& read, const WriteResult& result);
+    void finish(PendingRead& read, ReadResult result);
     template <class Predicate>
     void fail_all(const std::string& why, bool denied, const Predicate& concerned);
     [[nodiscard]] ReadResult failure(const PendingRead& read) const;
+
+    // ---- session_read_rounds.cpp
+    [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
+    void wait(PendingRead& read, std::uint64_t ms);
+    [[nodiscard]] wire::Read request_of(const PendingRead& read) const;
+    void ask(PendingRead& read, consensus::ReplicaId replica);
+    void ask_as_source(PendingRead& read, consensus::ReplicaId replica, std::uint64_t nonce);
+    [[nodiscard]] bool ask_rest(PendingRead& read);
+    void begin_round(PendingRead& read);
+    void note_source(PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply, bool is_valid);
+    void judge(PendingRead& read);
+    void all_responded(PendingRead& read);
+    void get_result(PendingRead& read, const Agreement& agreed);
+    [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
+    void timed_out(PendingRead& read);
+    [[nodiscard]] bool needs_consensus(const PendingRead& read) const;
+    void next_round(PendingRead& read);
 
     const SessionOptions& options_;
     ClusterView& cluster_;
     SessionWrites& writes_;
     SessionOutbox& outbox_;
     bool closed_ = false;
-    std::unordered_map<std::uint64_t, PendingRead> reads_;  // Pending reads, keyed by request ID (nonce).
-    std::deque<std::uint64_t> waiting_;
-    std::size_t under_way_ = 0;
+    std::unordered_map<std::uint64_t, PendingRead> reads_;           // Pending reads, by ID.
+    std::unordered_map<std::uint64_t, std::uint64_t> later_nonces_;  // Maps a read's other nonces to its ID.
+    std::array<std::deque<std::uint64_t>, read_lanes.size()> waiting_;
+    ReadWindow window_;
+    ReadSources sources_;
     // Countdown of reads that must still be sent to all replicas. Once it reaches 0, the client saves work by sending
     // each read to only a quorum.
     std::uint64_t of_all_;
     std::uint64_t next_nonce_ = 1;
+    std::uint64_t large_results_ = 0;
 };
 
 }  // namespace loyal::client

@@ -29,6 +29,10 @@ struct SessionOptions {
     // A new client sends this many reads to all replicas, and then saves work by sending each read to only a quorum.
     // Whenever the responses of a quorum are not enough, it again sends this many reads to all (protocol rule R1).
     std::uint64_t reads_before_sparing = 64;
+    // A read result of up to this size is small, and f+1 replicas send it. Only one replica sends a larger result, and
+    // the large results in flight stay within `read_bytes_max` (protocol rule R5).
+    std::uint32_t read_small_bytes = 32U << 10U;
+    std::size_t read_bytes_max = 16U << 20U;
     // Labels of protocol rules to disable, for tests only. The client recognizes only "C6", the rule that a permission
     // error is final only if it comes from executing the request. Without that rule, the client unsafely reports a
     // request as definitely denied as soon as f+1 replicas refuse to queue it.
@@ -168,6 +172,10 @@ struct SessionStatus {
     std::uint64_t resends = 0;  // Total number of times that an envelope was resent.
     std::size_t connected = 0;  // Number of connected replicas.
     bool disks_full = false;    // True if the cluster rejects writes because too many replicas report a full disk.
+    std::uint64_t large_reads = 0;  // Total number of reads whose result was large (protocol rule R5).
+    // Time since a quorum is last known to have worked: it responded to a read, or it ordered an operation that had not
+    // been submitted before then. Absent if that has never happened, or if fewer than f+1 replicas are connected.
+    std::optional<std::uint64_t> since_quorum_ms = {};
 };
 
 }  // namespace loyal::client

@@ -73,6 +73,7 @@ void count_client(RunNumbers& numbers, const SimClient& client) {
     numbers.unknown += seen.unknown;
     numbers.reads_fast += seen.reads_fast;
     numbers.reads_ordered += seen.reads_ordered;
+    numbers.reads_large += client.large_reads();
     numbers.reads_failed += seen.reads_failed;
     numbers.changes_told += client.changes_told();
     numbers.slowest_us = std::max(numbers.slowest_us, seen.slowest_us);

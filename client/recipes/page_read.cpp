@@ -17,7 +17,11 @@ constexpr std::uint64_t skips_max = limits::history_bytes_max / 32 * 128 / 400'0
 void drive_page_read(Client& client, PageRead read, Client::OnRead done, const CallOptions& call) {
     const kvstore::Range request = read.request();
     const bool is_ordered = read.is_ordered();
-    auto take = [&client, read = std::move(read), done = std::move(done), call](ReadResult result) mutable {
+    auto take = [&client, read = std::move(read), done = std::move(done), call](const ReadResult& got) mutable {
+        if (read.is_final(got)) {
+            return done(got);  // A page can have megabytes, so it is not copied.
+        }
+        ReadResult result = got;
         if (read.take(result)) {
             return done(result);
         }
@@ -39,12 +43,12 @@ kvstore::Range PageRead::request() const {
 }
 
 bool PageRead::take(ReadResult& result) {
-    const bool is_final = counting_ ? take_count(result) : take_page(result);
-    if (is_final && pinned_ && result.ok) {
+    const bool is_last = counting_ ? take_count(result) : take_page(result);
+    if (is_last && pinned_ && result.ok) {
         result.revision = pinned_->revision;
         result.hlc = pinned_->hlc;
     }
-    return is_final;
+    return is_last;
 }
 
 bool PageRead::take_page(const ReadResult& page) {

@@ -26,6 +26,8 @@ class PageRead {
     // true if `result` now holds the page or the final failure. A page that takes several reads is read at one fixed
     // revision, and `result` then reports that revision and its timestamp.
     [[nodiscard]] bool take(ReadResult& result);
+    // Returns true if take() would return true and leave `result` unchanged.
+    [[nodiscard]] bool is_final(const ReadResult& result) const { return result.ok && !counting_ && !pinned_; }
 
  private:
     struct Moment {

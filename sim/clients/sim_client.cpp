@@ -42,6 +42,12 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
     options.timeout_ms = context.scenario.workload.timeout_ms;
     options.replicas_probe_every = 8;
     options.reads_before_sparing = context.scenario.seed % 3;  // clients live for few reads here
+    // Values are short here, so some runs count all but empty results as large (R5). In half of those runs, the window
+    // is so small that each read must first show that it needs an allowance.
+    if (const std::uint64_t draw = context.scenario.seed % 7; draw == 0 || draw == 4) {
+        options.read_small_bytes = 32;
+        options.read_bytes_max = draw == 0 ? 256 : options.read_bytes_max;
+    }
     options.rules_off = context.scenario.state_rules_off;
     session_ = std::make_unique<client::Session>(context.membership, signer, options);
     next_issue_ = random_.below(2 * context.scenario.workload.think_us + 1);

@@ -99,6 +99,7 @@ class SimClient {
 
     [[nodiscard]] const consensus::ClientId& id() const { return id_; }
     [[nodiscard]] const ClientCounters& counters() const { return counters_; }
+    [[nodiscard]] std::uint64_t large_reads() const { return session_->status().large_reads; }
     [[nodiscard]] std::uint64_t changes_told() const;
     [[nodiscard]] const std::map<std::string, std::vector<RegisterOp>>& history() const { return history_; }
 

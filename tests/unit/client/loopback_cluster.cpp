@@ -230,7 +230,7 @@ struct LoopbackCluster::State {
         reply.nonce = question.nonce;
         reply.result = kvstore::encode_query_answer(read(std::get<kvstore::Range>(question.query), reply.revision));
         reply.digest = crypto::digest_of("read", *reply.result);
-        if (!question.want_result) {
+        if (!question.wants(reply.result->size())) {
             reply.result.reset();
         }
         reply.executed = reply.lock = Height(height);

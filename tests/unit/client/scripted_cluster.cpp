@@ -187,7 +187,7 @@ void ScriptedCluster::answer_query(std::size_t from, const wire::Read& read, con
     reply.replica = ReplicaId(static_cast<std::uint16_t>(from));
     reply.nonce = read.nonce;
     reply.digest = crypto::digest_of("read", result);
-    if (full && read.want_result) {
+    if (full && read.wants(result.size())) {
         reply.result = result;
     }
     reply.revision = kvstore::Revision(executed * 10);

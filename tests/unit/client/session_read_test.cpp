@@ -122,7 +122,7 @@ TEST_F(SparingRead, a_round_ends_also_when_the_rest_came_by_itself) {
     cluster.advance(250);
     EXPECT_TRUE(cluster.take_reads().empty());
     cluster.advance(100);
-    EXPECT_EQ(cluster.take_reads().size(), 4U) << "the second round";
+    EXPECT_EQ(cluster.take_reads().size(), 4U) << "the request is repeated";
 }
 
 TEST_F(SparingRead, who_loses_its_link_is_made_up_for_at_once) {
@@ -228,13 +228,13 @@ TEST_F(SessionRead, without_agreement_it_asks_again_from_the_height_that_w_claim
     EXPECT_EQ(value(), "new");
 }
 
-TEST_F(SessionRead, silent_replicas_do_not_keep_it_from_going_on) {
+TEST_F(SessionRead, silence_repeats_the_request_but_does_not_order_it) {
     (void)asked();
     cluster.advance(300);
     EXPECT_EQ(cluster.take_reads().size(), 4U);
-    cluster.advance(300);
-    EXPECT_EQ(cluster.take_envelopes().size(), 1U);
-    cluster.advance(5'000);
+    cluster.advance(4'600);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.advance(100);
     ASSERT_TRUE(result());
     EXPECT_FALSE(result()->ok);
     EXPECT_FALSE(result()->integrity) << "silence is no contradiction";
@@ -243,9 +243,8 @@ TEST_F(SessionRead, silent_replicas_do_not_keep_it_from_going_on) {
 TEST_F(SessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failure) {
     auto questions = asked();
     while (!result()) {
-        std::uint64_t number = 0;
         for (const auto& [to, read] : questions) {
-            cluster.answer_read(to, read, ScriptedCluster::value_result("k", std::to_string(number++)), 10, 10);
+            cluster.answer_read(to, read, ScriptedCluster::value_result("k", std::to_string(to)), 10, 10);
         }
         cluster.advance(10);
         questions = cluster.take_reads();
@@ -254,14 +253,66 @@ TEST_F(SessionRead, answers_of_a_quorum_that_never_agree_are_an_integrity_failur
     EXPECT_TRUE(result()->integrity);
 }
 
-TEST_F(SessionRead, late_answers_to_the_first_round_are_no_answers_to_the_second) {
+TEST_F(SessionRead, late_replies_are_used) {
     const auto first = asked();
-    cluster.advance(300);
-    (void)cluster.take_reads();
+    cluster.advance(3'000);
     for (const auto& [to, read] : first) {
-        cluster.answer_read(to, read, old_value, 10, 10);
+        cluster.answer_read(to, read, new_value, 10, 10);
     }
+    ASSERT_TRUE(result());
+    EXPECT_EQ(result()->path, ReadPath::fast);
+}
+
+TEST_F(SessionRead, a_replica_has_one_vote_over_all_rounds) {
+    const auto first = asked();
+    for (std::size_t i = 0; i < 3; ++i) {
+        cluster.answer_read(first[i].first, first[i].second, ScriptedCluster::value_result("k", std::to_string(i)), 10,
+                            10);
+    }
+    cluster.advance(300);
+    const auto second = cluster.take_reads();
+    ASSERT_EQ(second.size(), 4U);
+    cluster.answer_read(first[3].first, first[3].second, old_value, 10, 10);
+    cluster.answer_read(first[3].first, second[0].second, old_value, 10, 10);
     EXPECT_FALSE(result());
+}
+
+TEST_F(SessionRead, is_ordered_when_only_w_replicas_respond) {
+    const auto questions = asked();
+    cluster.answer_read(questions[0].first, questions[0].second, new_value, 10, 10);
+    cluster.answer_read(questions[1].first, questions[1].second, new_value, 10, 10);
+    cluster.advance(2'000);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.advance(100);
+    EXPECT_FALSE(cluster.take_envelopes().empty());
+}
+
+TEST_F(SessionRead, busy_replicas_are_asked_again_after_a_pause) {
+    for (const auto& [to, read] : asked()) {
+        cluster.refuse_read(to, read, wire::RefusalCode::busy);
+    }
+    EXPECT_TRUE(cluster.take().empty());
+    cluster.advance(100);
+    for (const auto& [to, read] : cluster.take_reads()) {
+        cluster.answer_read(to, read, new_value, 10, 10);
+    }
+    ASSERT_TRUE(result());
+    EXPECT_EQ(result()->path, ReadPath::fast);
+}
+
+TEST_F(SessionRead, a_quorum_is_proven_by_a_read_but_not_by_late_replies_to_a_write) {
+    cluster.connect_all();
+    cluster.write(put("k"));
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    EXPECT_FALSE(cluster.session.status().since_quorum_ms);
+    cluster.advance(2'000);
+    cluster.reply_all_operations(0, envelope);
+    cluster.reply_all_operations(1, envelope);
+    EXPECT_EQ(cluster.session.status().since_quorum_ms, 2'000U);
+    for (const auto& [to, read] : asked()) {
+        cluster.answer_read(to, read, new_value, 10, 10);
+    }
+    EXPECT_EQ(cluster.session.status(cluster.now_ms + 7).since_quorum_ms, 7U);
 }
 
 // ---- Denied (C6)

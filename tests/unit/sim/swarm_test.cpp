@@ -41,6 +41,17 @@ TEST_F(SwarmTest, runs_every_seed_once_however_many_processes_there_are) {
     EXPECT_TRUE(alone.failures.empty()) << alone.failures.front().seed << ": " << alone.failures.front().reason;
 }
 
+TEST_F(SwarmTest, clients_take_large_results_from_one_replica_in_some_runs) {
+    for (const std::uint64_t seed : {7U, 11U}) {  // One for each size of the read window.
+        SwarmOptions options;
+        options.first = seed;
+        options.seeds = 1;
+        const SwarmReport report = run_swarm(options);
+        EXPECT_TRUE(report.failures.empty()) << seed << ": " << report.failures.front().reason;
+        EXPECT_GT(report.totals.reads_large, 0U) << seed;
+    }
+}
+
 TEST_F(SwarmTest, reports_the_seeds_that_fail_with_the_reason) {
     SwarmOptions options;
     options.seeds = 10;

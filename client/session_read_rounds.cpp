@@ -1,0 +1,419 @@
+// The rounds of a read: which replicas are asked, and what follows from their responses or their silence.
+#include <algorithm>
+#include <utility>
+
+#include "base/limits.h"
+#include "client/session_reads.h"
+
+namespace loyal::client {
+
+using consensus::ReplicaId;
+
+namespace {
+
+// The first wait for responses lasts this many retry intervals. Each timeout doubles the wait, up to three times.
+constexpr std::uint64_t round_retries = 3;
+constexpr unsigned wait_doublings_max = 3;
+constexpr std::uint64_t rest_parts = 5;  // The remaining replicas are queried after 1/5 of the retry interval.
+// The number of timeouts after which a read is ordered if too few replicas are connected, and if too few respond.
+constexpr unsigned timeouts_if_disconnected = 2, timeouts_if_silent = 3;
+
+// Earlier releases deny a read with a rejection that has no heights. This converts it to a response that counts when a
+// quorum sends the same (case 1 in read_quorum.h), but never lowers idx (case 2).
+wire::ReadReply answer_of(const wire::Refusal& denial) {
+    wire::ReadReply reply;
+    reply.replica = denial.replica;
+    reply.nonce = denial.nonce;
+    reply.result = kvstore::encode_query_answer({kvstore::Status::denied, {}});
+    reply.digest = crypto::digest_of("read", *reply.result);
+    reply.lock = consensus::Height(limits::height_max);
+    return reply;
+}
+
+}  // namespace
+
+// ---- Requests
+
+std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
+    const std::uint64_t least_ms = round_retries * options_.retry_ms;
+    const std::uint64_t backoff_ms = least_ms << std::min(read.round.timeouts, wait_doublings_max);
+    return read.large ? std::max(backoff_ms, sources_.wait_ms(least_ms)) : backoff_ms;
+}
+
+void SessionReads::wait(PendingRead& read, std::uint64_t ms) {
+    read.round.wait_began_ms = cluster_.now_ms();
+    read.round.wait_ends_ms = cluster_.now_ms() + ms;
+}
+
+wire::Read SessionReads::request_of(const PendingRead& read) const {
+    wire::Read request;
+    request.nonce = read.round.nonce;
+    request.query = read.query;
+    if (auto* range = std::get_if<kvstore::Range>(&request.query); range != nullptr && read.pin && !range->revision) {
+        range->revision = read.pin->revision;
+    }
+    request.min_executed = read.executed_min;
+    request.stale = read.stale_from.has_value();
+    request.epochs = cluster_.membership.epoch().next().value;
+    return request;
+}
+
+// The first replica that a round asks is its source, provided that the read has an allowance.
+void SessionReads::ask(PendingRead& read, ReplicaId replica) {
+    if (!cluster_.is_connected(replica)) {
+        return;
+    }
+    Round& round = read.round;
+    const ReplicaSet bit = bit_of(replica);
+    round.asked |= bit;
+    if (read.share.allowance != 0 && (!round.source || read.stale_from)) {
+        round.asked_in_full |= bit;
+        return ask_as_source(read, replica, round.nonce);
+    }
+    wire::Read request = request_of(read);
+    request.want_result =
+        read.number != 1 || round.rest_asked || count_of(round.asked_in_full & ~bit) <= cluster_.quorum.f;
+    if (request.want_result) {
+        request.result_bytes_max = options_.read_small_bytes;
+        round.asked_in_full |= bit;
+    }
+    outbox_.send(replica, std::move(request));
+}
+
+void SessionReads::ask_as_source(PendingRead& read, ReplicaId replica, std::uint64_t nonce) {
+    Round& round = read.round;
+    round.first_source_ms = round.source ? round.first_source_ms : cluster_.now_ms();
+    round.source = SourceRequest{replica, nonce, cluster_.now_ms(), read.share.allowance};
+    round.sources |= bit_of(replica);
+    wire::Read request = request_of(read);
+    request.nonce = nonce;
+    request.result_bytes_max =
+        read.share.allowance < read_allowance_max ? static_cast<std::uint32_t>(read.share.allowance) : 0;
+    outbox_.send(replica, std::move(request));
+}
+
+void SessionReads::begin_round(PendingRead& read) {
+    Round& round = read.round;
+    const std::uint64_t nonce = round.nonce;
+    round = {};
+    round.nonce = nonce;
+    round.began_ms = cluster_.now_ms();
+    wait(read, wait_ms(read));
+    if (read.stale_from) {
+        return ask(read, *read.stale_from);
+    }
+    const bool sparing = (read.number == 1 || read.pin) && of_all_ == 0;
+    of_all_ -= read.number == 1 && !sparing ? 1 : 0;
+    if (sparing) {
+        const std::uint64_t rest_ms = read.large ? wait_ms(read) / 2 : options_.retry_ms / rest_parts;
+        round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_ms, 1);
+    }
+    while (!sparing || count_of(round.asked) < cluster_.quorum.q) {
+        const auto next =
+            sources_.choose(cluster_.connected() & ~round.asked, nonce, cluster_.quorum.n, cluster_.now_ms());
+        if (!next) {
+            break;
+        }
+        ask(read, *next);
+    }
+}
+
+// Sends the request to the remaining connected replicas. Returns false if there are none.
+bool SessionReads::ask_rest(PendingRead& read) {
+    const ReplicaSet rest = cluster_.connected() & ~read.round.asked;
+    read.round.rest_at_ms = 0;
+    if (read.stale_from || rest == 0) {
+        return false;
+    }
+    read.round.rest_asked = true;
+    of_all_ = options_.reads_before_sparing;
+    for (const ReplicaId replica : members_of(rest)) {
+        ask(read, replica);
+    }
+    return true;
+}
+
+// ---- Events
+
+void SessionReads::connected(ReplicaId replica) {
+    for (auto& [id, read] : reads_) {
+        const bool wanted = !read.stale_from || *read.stale_from == replica;
+        if (read.is_direct() && wanted && (read.round.asked & bit_of(replica)) == 0) {
+            ask(read, replica);
+        }
+    }
+}
+
+// Requests on the lost connection are resent when the replica reconnects.
+void SessionReads::disconnected(ReplicaId replica) {
+    const ReplicaSet bit = bit_of(replica);
+    std::vector<std::uint64_t> touched;
+    for (auto& [id, read] : reads_) {
+        Round& round = read.round;
+        const bool was_source =
+            round.source && round.source->replica == replica && round.source->state == SourceRequest::State::awaited;
+        if (was_source) {
+            round.source->state = SourceRequest::State::failed;
+        }
+        const bool was_awaited = (round.asked & ~round.voted & bit) != 0;
+        if (was_awaited) {
+            round.asked &= ~bit;
+            round.asked_in_full &= ~bit;
+            round.finished &= ~bit;
+        }
+        if (was_source || was_awaited) {
+            touched.push_back(id);
+        }
+    }
+    for (const std::uint64_t id : touched) {
+        judge(reads_.at(id));
+    }
+}
+
+void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::ReadReply& reply, bool is_valid) {
+    Round& round = read.round;
+    const bool is_source = round.source && round.source->replica == from && round.source->nonce == reply.nonce;
+    if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
+        read.large = true;
+        if ((round.sources & bit_of(from)) != 0) {
+            const std::uint64_t took_ms =
+                cluster_.now_ms() - (is_source ? round.source->asked_ms : round.first_source_ms);
+            sources_.delivered(from, took_ms);
+            if (took_ms > sources_.wait_ms(options_.retry_ms)) {  // Not late, but much slower than another replica.
+                sources_.avoid(bit_of(from), cluster_.now_ms() + ReadSources::differed_ms);
+            }
+        }
+    }
+    if (!is_source || round.source->state != SourceRequest::State::awaited) {
+        return;
+    }
+    if (reply.result) {
+        round.source->state = is_valid ? SourceRequest::State::delivered : SourceRequest::State::failed;
+    } else {
+        round.source->state = SourceRequest::State::withheld;
+        read.suspect = round.source;
+    }
+}
+
+// Every request of a read was sent after the read began, so the response to any of them is a valid vote (R4).
+void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
+    sources_.replied(from, cluster_.now_ms());
+    window_.replied(reply.nonce, from);
+    PendingRead* read = find(reply.nonce);
+    if (read == nullptr || (read->pin && reply.nonce == read->id)) {
+        return;
+    }
+    Round& round = read->round;
+    const ReplicaSet bit = bit_of(from);
+    const bool is_current = reply.nonce == round.nonce;
+    if (round.asked == 0 || (is_current && (round.asked & bit) == 0) ||
+        (read->stale_from && *read->stale_from != from)) {
+        return;
+    }
+    const bool is_valid = read->replies.add_result(from, reply);
+    note_source(*read, from, reply, is_valid);
+    if (!is_valid) {
+        sources_.avoid(bit, cluster_.now_ms() + ReadSources::failed_ms);
+    } else if (is_current ? (round.voted & bit) == 0 : (read->replies.voters() & bit) == 0) {
+        read->replies.add_vote(from, reply, cluster_.now_ms());
+        round.voted |= is_current ? bit : 0;
+        round.withheld |= is_current && !reply.result ? round.asked_in_full & bit : 0;
+    }
+    round.finished |= is_current ? bit : 0;
+    judge(*read);
+}
+
+void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
+    window_.replied(refusal.nonce, from);
+    PendingRead* read = find(refusal.nonce);
+    if (read == nullptr || !read->is_direct()) {
+        return;
+    }
+    if (refusal.code == wire::RefusalCode::denied && options_.has_rule("C6")) {
+        return on_reply(from, answer_of(refusal));
+    }
+    Round& round = read->round;
+    const ReplicaSet bit = bit_of(from);
+    const bool is_source = round.source && round.source->replica == from && round.source->nonce == refusal.nonce &&
+                           round.source->state == SourceRequest::State::awaited;
+    if (is_source) {
+        round.source->state = SourceRequest::State::failed;
+    }
+    if (refusal.nonce == round.nonce && (round.asked & ~round.finished & bit) != 0) {
+        round.finished |= bit;
+        round.rejected |= refusal.code != wire::RefusalCode::busy ? bit : 0;
+        round.denied |= refusal.code == wire::RefusalCode::denied ? bit : 0;
+    } else if (!is_source) {
+        return;
+    }
+    read->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
+    if (count_of(round.denied) >= (read->stale_from ? 1 : cluster_.quorum.w)) {
+        ReadResult result;
+        result.why = "this client does not have permission to read";
+        result.denied = true;
+        return finish(*read, std::move(result));
+    }
+    judge(*read);
+}
+
+// ---- Decisions
+
+// Re-evaluates a read after new information: accepts a result, keeps waiting, or sends further requests.
+void SessionReads::judge(PendingRead& read) {
+    const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
+    if (!agreed) {
+        read.disagreed = read.disagreed || count_of(read.replies.voters()) >= cluster_.quorum.q;
+        if (read.is_direct() && read.round.asked != 0 && (read.round.asked & ~read.round.finished) == 0) {
+            all_responded(read);
+        }
+        return;
+    }
+    read.disagreed = false;
+    if (!read.stale_from) {
+        cluster_.quorum_worked(agreed->oldest_ms);
+    }
+    if (const auto bytes = read.replies.size_of(agreed->content)) {
+        accept(read, *agreed, *bytes);
+    } else if (read.is_direct()) {
+        get_result(read, *agreed);
+    }
+}
+
+// Every replica that was asked has responded or rejected the read, and there is no agreement.
+void SessionReads::all_responded(PendingRead& read) {
+    Round& round = read.round;
+    // If fewer than a quorum were connected, wait: others may connect before the wait times out.
+    if (read.stale_from || ask_rest(read) || count_of(round.asked) < cluster_.quorum.q) {
+        return;
+    }
+    if (count_of(read.replies.voters()) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
+        return next_round(read);
+    }
+    // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause.
+    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + wait_ms(read) / round_retries);
+}
+
+// The votes agree on a digest, but no replica has sent the result with that digest.
+void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
+    Round& round = read.round;
+    read.large = read.large || (round.withheld & agreed.replicas) != 0;
+    if (!read.large) {
+        if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
+            next_round(read);  // The replicas that sent a full result had another state, or lied.
+        }
+        return;
+    }
+    const auto state = round.source ? round.source->state : SourceRequest::State::failed;
+    if (state == SourceRequest::State::awaited) {
+        if (!std::exchange(round.awaits_source, true)) {
+            round.rest_at_ms = 0;
+            wait(read, std::max(wait_ms(read), cluster_.now_ms() - round.began_ms));
+        }
+        return;
+    }
+    if (read.share.allowance == 0 ||
+        (state == SourceRequest::State::withheld && read.share.allowance < read_allowance_max)) {
+        return enqueue(read, window_.outgrown(read.query, read.share.allowance));
+    }
+    if (read.stale_from) {
+        return;  // There is no other source. The request is repeated when the wait times out.
+    }
+    if (round.source) {
+        const bool differed = state == SourceRequest::State::delivered;
+        sources_.avoid(bit_of(round.source->replica),
+                       cluster_.now_ms() + (differed ? ReadSources::differed_ms : ReadSources::failed_ms));
+        if (differed && round.source->nonce != round.nonce) {
+            // A replica that voted for the result no longer returns it, so the keys have probably been written since.
+            discard_replies(read);
+            return next_round(read);
+        }
+    }
+    (void)replace_source(read, agreed);
+}
+
+// Asks one more of the agreeing replicas for the result. Returns false if all of them have been asked.
+bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
+    const auto next = sources_.choose(agreed.replicas & cluster_.connected() & ~read.round.sources, read.id,
+                                      cluster_.quorum.n, cluster_.now_ms());
+    if (!next) {
+        return false;
+    }
+    ask_as_source(read, *next, new_nonce(read));
+    read.round.awaits_source = true;
+    read.round.rest_at_ms = 0;
+    wait(read, wait_ms(read));
+    return true;
+}
+
+void SessionReads::timed_out(PendingRead& read) {
+    Round& round = read.round;
+    ++round.timeouts;
+    if (read.stale_from) {
+        discard_replies(read);
+        round.finished = round.voted = 0;
+        wait(read, wait_ms(read));
+        return ask(read, *read.stale_from);
+    }
+    if (const auto agreed = read.replies.agreement(cluster_.quorum, false)) {
+        ReplicaSet overdue = round.asked_in_full & ~round.finished;
+        if (round.source && round.source->state == SourceRequest::State::awaited) {
+            overdue = bit_of(round.source->replica);
+        }
+        sources_.avoid(overdue, cluster_.now_ms() + ReadSources::failed_ms);
+        if (read.share.allowance == 0 || !replace_source(read, *agreed)) {
+            next_round(read);
+        }
+        return;
+    }
+    if (count_of(round.voted) >= cluster_.quorum.q) {
+        return next_round(read);
+    }
+    if (needs_consensus(read)) {
+        return order(read);
+    }
+    // The request or the response may have been lost. At the first timeout, a replica that is responding to other reads
+    // is presumed to be working through its queue.
+    const ReplicaSet working = round.timeouts == 1 ? sources_.serving(round.wait_began_ms) & ~round.finished : 0;
+    const ReplicaSet again = cluster_.connected() & ~round.voted & ~working;
+    round.finished &= ~again;
+    wait(read, wait_ms(read));
+    for (const ReplicaId replica : members_of(again)) {
+        ask(read, replica);
+    }
+}
+
+// A direct read needs responses from a quorum, and an ordered one from only f+1 replicas. Returns true if the second
+// seems possible and the first does not. If fewer than f+1 have responded, the cluster is slow or far away.
+bool SessionReads::needs_consensus(const PendingRead& read) const {
+    const Round& round = read.round;
+    const ReplicaSet voters = read.replies.voters();
+    if (count_of(voters | round.finished) < cluster_.quorum.w) {
+        return false;
+    }
+    if (count_of(cluster_.connected()) < cluster_.quorum.q) {
+        return round.timeouts >= timeouts_if_disconnected;
+    }
+    if (round.timeouts < timeouts_if_silent) {
+        return false;
+    }
+    // A Byzantine replica can respond to all reads but this one, so a read waits for at most half of its timeout.
+    return read.disagreed || count_of(voters | sources_.serving(round.wait_began_ms)) < cluster_.quorum.q ||
+           cluster_.now_ms() - read.asked_ms >= read.patience.timeout_ms / 2;
+}
+
+// Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).
+void SessionReads::next_round(PendingRead& read) {
+    if (read.number != 1) {
+        return order(read);
+    }
+    if ((read.large || count_of(read.round.withheld) >= cluster_.quorum.w) && order_pin(read)) {
+        read.large = true;
+        return;
+    }
+    read.number = 2;
+    read.executed_min = executed_claim(read.replies.votes(), cluster_.quorum);
+    read.round.nonce = new_nonce(read);
+    begin_round(read);
+}
+
+}  // namespace loyal::client

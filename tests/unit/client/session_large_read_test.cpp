@@ -1,0 +1,194 @@
+// Large results (R5): one replica sends them, and the bytes in flight are bounded.
+#include <gtest/gtest.h>
+
+#include "tests/unit/client/scripted_cluster.h"
+
+namespace loyal::client {
+namespace {
+
+using namespace test;
+
+class LargeRead : public testing::Test {
+ protected:
+    using Requests = std::vector<std::pair<std::size_t, wire::Read>>;
+    static constexpr std::size_t mib = 1U << 20U;
+
+    LargeRead() { cluster.connect_all(); }
+    static kvstore::Range list(const std::string& begin = "k") {
+        return {.begin = bytes_of(begin), .end = bytes_of("z")};
+    }
+    // The bytes that the replicas may send in response, if every result is larger than a small one.
+    static std::size_t allowed_bytes(const Requests& requests) {
+        std::size_t bytes = 0;
+        for (const auto& [to, read] : requests) {
+            if (read.wants(SessionOptions{}.read_small_bytes + 1)) {
+                bytes += read.result_bytes_max == 0 ? 4 * mib : read.result_bytes_max;
+            }
+        }
+        return bytes;
+    }
+    void respond(const Requests& requests) {
+        for (const auto& [to, read] : requests) {
+            cluster.answer_read(to, read, large, 10, 10);
+        }
+    }
+    [[nodiscard]] std::size_t succeeded() const {
+        return static_cast<std::size_t>(
+            std::count_if(cluster.reads.begin(), cluster.reads.end(), [&](const auto& read) {
+                return read && read->ok && read->path == ReadPath::fast && read->result == large;
+            }));
+    }
+
+    ScriptedCluster cluster;
+    const Bytes large = ScriptedCluster::value_result("k", std::string(40'000, 'v'));
+    const Bytes other = ScriptedCluster::value_result("k", std::string(40'000, 'w'));
+};
+
+TEST_F(LargeRead, comes_from_one_replica_in_one_round_trip) {
+    cluster.read(list());
+    const Requests requests = cluster.take_reads();
+    EXPECT_EQ(allowed_bytes(requests), 4 * mib);
+    respond(requests);
+    EXPECT_EQ(succeeded(), 1U);
+    EXPECT_TRUE(cluster.take().empty());
+}
+
+TEST_F(LargeRead, a_burst_stays_within_the_window_and_is_never_ordered) {
+    for (int i = 0; i < 150; ++i) {
+        cluster.read(i % 2 == 0 ? list("k" + std::to_string(i)) : key_range("k" + std::to_string(i)));
+    }
+    for (Requests requests = cluster.take_reads(); !requests.empty(); requests = cluster.take_reads()) {
+        EXPECT_LE(allowed_bytes(requests), 16 * mib);
+        cluster.advance(10);
+        respond(requests);
+    }
+    EXPECT_EQ(succeeded(), 150U);
+}
+
+TEST_F(LargeRead, small_reads_do_not_wait_for_large_ones) {
+    cluster.read(list());
+    respond(cluster.take_reads());
+    for (int i = 0; i < 1'000; ++i) {
+        cluster.read(list());
+    }
+    (void)cluster.take_reads();
+    const std::size_t key = cluster.read(key_range("a")), scan = cluster.read(list("y"));
+    for (const auto& [to, read] : cluster.take_reads()) {
+        cluster.answer_read(to, read, ScriptedCluster::value_result("y", "small"), 10, 10);
+    }
+    EXPECT_TRUE(cluster.reads[key] && cluster.reads[scan]);
+}
+
+TEST_F(LargeRead, cancelled_reads_are_not_sent_and_keep_their_share_while_replicas_work_on_them) {
+    std::stop_source stop;
+    for (int i = 0; i < 100; ++i) {
+        cluster.session.read(list(), cluster.now_ms, [](const ReadResult&) {}, {}, {.stop = stop.get_token()});
+    }
+    const Requests sent = cluster.take_reads();
+    stop.request_stop();
+    cluster.advance(10);
+    EXPECT_FALSE(cluster.session.busy());
+    cluster.read(list());
+    const Requests next = cluster.take_reads();
+    EXPECT_EQ(next.size(), 4U);
+    EXPECT_EQ(allowed_bytes(next), 0U);
+    respond(sent);
+    respond(next);
+    respond(cluster.take_reads());
+    EXPECT_EQ(succeeded(), 1U);
+}
+
+TEST_F(LargeRead, a_slow_source_is_still_used) {
+    cluster.read(list());
+    const Requests requests = cluster.take_reads();
+    respond({requests.begin() + 1, requests.end()});
+    cluster.advance(1'000);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    respond({requests.front()});
+    EXPECT_EQ(succeeded(), 1U);
+}
+
+TEST_F(LargeRead, replicas_that_ignore_the_limit_are_understood) {
+    for (int i = 0; i < 10; ++i) {
+        cluster.read(list());
+    }
+    for (auto [to, read] : cluster.take_reads()) {
+        read.result_bytes_max = 0;
+        cluster.answer_read(to, read, large, 10, 10);
+    }
+    EXPECT_EQ(succeeded(), 10U);
+}
+
+TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
+    const std::size_t index = cluster.read(list());
+    const Requests first = cluster.take_reads();
+    for (const auto& [to, read] : first) {
+        cluster.answer_read(to, read, ScriptedCluster::value_result("k", std::string(40'000 + to, 'x')), 10, 10);
+    }
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    const auto ordered = kvstore::decode_operations(envelope.operations, envelope.count).value();
+    EXPECT_EQ(std::get<kvstore::Range>(ordered.front().operation).limit, 1U);
+    const kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0, kvstore::Status::ok, 12);
+    cluster.reply(0, envelope, outcome);
+    cluster.reply(1, envelope, outcome);
+    for (const auto& [to, read] : first) {
+        cluster.answer_read(to, read, other, 10, 10);
+    }
+    EXPECT_FALSE(cluster.reads[index]) << "those replies are not for the chosen revision";
+    for (const auto& [to, read] : cluster.take_reads()) {
+        EXPECT_EQ(std::get<kvstore::Range>(read.query).revision, outcome.revision);
+        cluster.answer_read(to, read, large, 13 + to, 13);
+    }
+    EXPECT_EQ(cluster.reads[index].value().result, large);
+    EXPECT_EQ(cluster.reads[index].value().revision, outcome.revision);
+}
+
+enum class BadSource : std::uint8_t { silent, digest_only, lies, forges, refuses, slow };
+
+class LargeReadFrom : public LargeRead, public testing::WithParamInterface<BadSource> {
+ protected:
+    void misbehave(std::size_t from, const wire::Read& read) {
+        wire::ReadReply forged;
+        forged.nonce = read.nonce;
+        forged.digest = crypto::digest_of("read", kvstore::encode_query_answer({kvstore::Status::ok, large}));
+        forged.result = kvstore::encode_query_answer({kvstore::Status::ok, other});
+        switch (GetParam()) {
+            case BadSource::silent: return;
+            case BadSource::digest_only: return cluster.answer_read(from, read, large, 10, 10, false);
+            case BadSource::slow: cluster.advance(250); return cluster.answer_read(from, read, large, 10, 10);
+            case BadSource::lies: return cluster.answer_read(from, read, other, 10, 10);
+            case BadSource::forges: return cluster.deliver(from, forged);
+            case BadSource::refuses: return cluster.refuse_read(from, read, wire::RefusalCode::busy);
+        }
+    }
+};
+
+TEST_P(LargeReadFrom, a_byzantine_source_delays_one_read_and_is_then_avoided) {
+    const std::uint64_t began_ms = cluster.now_ms;
+    std::size_t chosen = 0;
+    for (int i = 0; i < 80; ++i) {
+        const std::size_t index = cluster.read(list());
+        while (!cluster.reads[index]) {
+            const Requests requests = cluster.take_reads();
+            for (const auto& [to, read] : requests) {
+                if (to == 2 && read.wants(large.size())) {
+                    ++chosen;
+                    misbehave(to, read);
+                } else {
+                    cluster.answer_read(to, read, large, 10, 10);
+                }
+            }
+            cluster.advance(requests.empty() ? 10 : 0);
+        }
+    }
+    EXPECT_EQ(succeeded(), 80U);
+    EXPECT_EQ(chosen, 1U);
+    EXPECT_LE(cluster.now_ms - began_ms, 300U);
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, LargeReadFrom,
+                         testing::Values(BadSource::silent, BadSource::digest_only, BadSource::lies, BadSource::forges,
+                                         BadSource::refuses, BadSource::slow));
+
+}  // namespace
+}  // namespace loyal::client
