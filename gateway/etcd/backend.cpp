@@ -2,6 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
+#include <chrono>
+
 #include "base/big_endian.h"
 
 namespace loyal::gateway {
@@ -61,11 +63,13 @@ void Backend::fill_header(etcd::ResponseHeader& header, kvstore::Revision revisi
 }
 
 void Backend::finish(Call& call, const Message& response) {
+    need_leader_.erase(&call);
     call.send(response);
     call.end({});
 }
 
 void Backend::fail(Call& call, const Ending& ending) {
+    need_leader_.erase(&call);
     ++failures_[ending.code];
     call.end(ending);
 }
@@ -89,31 +93,85 @@ Ending Backend::ending_of(const client::Failure& failure) {
         case kvstore::Status::no_lease: return errors::no_lease.value();
         case kvstore::Status::exists: return errors::lease_exists.value();
         case kvstore::Status::exhausted: return {Code::resource_exhausted, "limit reached: " + failure.why};
-        default: return (client_.session_status().disks_full ? errors::no_space : errors::no_leader).value();
+        default: return unavailable();
+    }
+}
+
+// Returns the error for a request that got no result and changed nothing. If the quorum is working, the request merely
+// waited too long behind others.
+Ending Backend::unavailable() {
+    constexpr std::uint64_t recent_ms = 1'500;  // Somewhat more than the interval between probes.
+    const client::SessionStatus status = client_.session_status();
+    if (status.disks_full) {
+        return errors::no_space.value();
+    }
+    const bool is_overload = has_quorum_ && status.since_quorum_ms.value_or(UINT64_MAX) < recent_ms;
+    return (is_overload ? errors::timed_out : errors::no_leader).value();
+}
+
+void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take) {
+    auto done = [this, take = std::move(take),
+                 began = std::chrono::steady_clock::now()](const client::Answer<kvstore::Revision>& read) {
+        if (read) {
+            return take({});
+        }
+        const auto waited = std::chrono::steady_clock::now() - began;
+        const auto since_ms = client_.session_status().since_quorum_ms;
+        if (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited) {
+            return take({});
+        }
+        take(tl::unexpected(read.error()));
+    };
+    read_revision({probe_timeout_ms}, std::move(done));
+}
+
+void Backend::admit(const CallPtr& call) {
+    if (call->needs_leader && !has_quorum_) {
+        fail(*call, errors::no_leader.value());
+    } else if (call->needs_leader) {
+        need_leader_[call.get()] = call;
+    }
+}
+
+// "No leader" tells an etcd client that it may repeat a write. A unary call is therefore cancelled rather than failed:
+// its handler then learns from the client library whether the write may have been applied, and picks the error.
+void Backend::fail_calls_that_need_leader() {
+    for (const auto& [call, handler] : streams_) {
+        if (need_leader_.contains(call.get()) && !handler.expired()) {
+            fail(*call, errors::no_leader.value());
+        }
+    }
+    for (const auto& [address, weak] : std::map(need_leader_)) {
+        if (const CallPtr call = weak.lock(); call && !call->gone.request_stop()) {
+            fail(*call, errors::timed_out.value());  // Cancelling it at the previous tick did not end it.
+        }
     }
 }
 
 void Backend::tick() {
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
+    std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
+    if (!has_quorum_) {
+        fail_calls_that_need_leader();
+    }
     for (const auto& [call, weak] : streams_) {
-        if (call->needs_leader && !has_quorum_) {
-            fail(*call, errors::no_leader.value());
-        } else if (const auto handler = weak.lock()) {
+        if (const auto handler = weak.lock(); handler && (has_quorum_ || !call->needs_leader)) {
             handler->tick();
         }
     }
     if (std::exchange(probes_, true)) {
         return;
     }
-    read_revision({probe_timeout_ms}, [this](const client::Answer<kvstore::Revision>& read) {
+    check_quorum([this](const client::Answer<void>& works) {
         probes_ = false;
-        if (std::exchange(has_quorum_, read.has_value()) == read.has_value()) {
+        if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
             return;
         }
-        if (read) {
-            return spdlog::info("event=quorum revision={}", read->value);
+        if (works) {
+            return spdlog::info("event=quorum revision={}", newest_.value);
         }
-        spdlog::warn("event=no_quorum why={:?}", read.error().why);
+        spdlog::warn("event=no_quorum why={:?}", works.error().why);
+        fail_calls_that_need_leader();
     });
 }
 

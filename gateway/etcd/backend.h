@@ -70,9 +70,14 @@ class Backend {
         return answer.has_value();
     }
 
-    // Checks with a probe read whether a quorum of replicas responds. If none does, it fails the streams that were
-    // opened with etcd's "require leader" option. Call it every second.
+    // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe times out behind other
+    // requests, the responses to those requests count instead.
+    void check_quorum(std::function<void(const client::Answer<void>&)> take);
+    // Checks the quorum. While there is none, fails the calls that have etcd's "require leader" option. Call it every
+    // second.
     void tick();
+    // Fails a new call if it requires a leader and there is no quorum, or later if the quorum is lost before it ends.
+    void admit(const CallPtr& call);
     void add_stream(const CallPtr& call, const std::shared_ptr<Handler>& handler) {
         streams_.emplace_back(call, handler);
     }
@@ -88,10 +93,14 @@ class Backend {
     std::size_t watches = 0;
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
     std::uint64_t progress_ms = 0;        // Interval between progress notifications for watches that request them.
+    // The last database size that the replicas reported. It is never 0, because etcdctl divides by it.
+    std::int64_t db_bytes = 4096;
 
  private:
     void fill_header(etcd::ResponseHeader& header, kvstore::Revision revision);
     [[nodiscard]] Ending ending_of(const client::Failure& failure);
+    [[nodiscard]] Ending unavailable();
+    void fail_calls_that_need_leader();
 
     client::Client& client_;
     std::function<void(Task)> post_;
@@ -101,10 +110,12 @@ class Backend {
     kvstore::Revision newest_;
     bool has_quorum_ = true, probes_ = false;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
+    std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
     std::map<Code, std::uint64_t> failures_;
 };
 
-// If a probe read gets no result within this time, the gateway considers the quorum lost.
+// If neither a probe read nor any other request reaches a quorum within this time, the gateway considers the quorum
+// lost.
 inline constexpr std::uint64_t probe_timeout_ms = 3'000;
 
 }  // namespace loyal::gateway

@@ -40,22 +40,24 @@ Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::Emp
 Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
     using Replicas = std::vector<client::ReplicaStatus>;
     auto done = [&backend, call](const Replicas& replicas) {
-        backend.read_revision({probe_timeout_ms},
-                              [&backend, call, bytes = median_db_bytes(replicas)](const auto& read) {
-                                  auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
-                                  response.set_version(backend.etcd_version);
-                                  response.set_dbsize(bytes);
-                                  response.set_dbsizeinuse(bytes);
-                                  response.set_raftterm(only_term);
-                                  response.set_raftindex(backend.newest().next().value);
-                                  response.set_raftappliedindex(response.raftindex());
-                                  if (read) {
-                                      response.set_leader(backend.member_id());
-                                  } else {
-                                      response.add_errors(errors::no_leader.value().message);
-                                  }
-                                  backend.finish(*call, response);
-                              });
+        if (const std::int64_t bytes = median_db_bytes(replicas); bytes > 0) {
+            backend.db_bytes = bytes;
+        }
+        backend.check_quorum([&backend, call](const auto& read) {
+            auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
+            response.set_version(backend.etcd_version);
+            response.set_dbsize(backend.db_bytes);
+            response.set_dbsizeinuse(backend.db_bytes);
+            response.set_raftterm(only_term);
+            response.set_raftindex(backend.newest().next().value);
+            response.set_raftappliedindex(response.raftindex());
+            if (read) {
+                response.set_leader(backend.member_id());
+            } else {
+                response.add_errors(errors::no_leader.value().message);
+            }
+            backend.finish(*call, response);
+        });
     };
     backend.client().status(backend.back<Replicas>(done), status_timeout_ms);
     return {};

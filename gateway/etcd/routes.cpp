@@ -99,9 +99,7 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
                     streams = method.streams](CallPtr call) {
         ++count;
         count_by_api_version(*call, streams);
-        if (call->needs_leader && !backend_.has_quorum()) {
-            backend_.fail(*call, errors::no_leader.value());
-        }
+        backend_.admit(call);
         return begin(std::move(call));
     };
     methods_["/" + name] = method;
@@ -138,7 +136,7 @@ void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> don
         done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
                                version.substr(0, version.rfind('.')))});
     } else if (path == "/health") {
-        backend_.read_revision({probe_timeout_ms}, [this, done](const auto& read) {
+        backend_.check_quorum([this, done](const auto& read) {
             const bool is_full = backend_.client().session_status().disks_full || !backend_.manual_alarms.empty();
             const std::string_view reason = !read ? "RAFT NO LEADER" : is_full ? "ALARM NOSPACE" : "";
             done({reason.empty() ? 200U : 503U,
@@ -147,7 +145,7 @@ void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> don
     } else if (path == "/livez") {
         done({200, "ok\n", "text/plain"});
     } else if (path == "/readyz") {
-        backend_.read_revision({probe_timeout_ms}, [done](const auto& read) {
+        backend_.check_quorum([done](const auto& read) {
             done({read ? 200U : 503U, read ? "ok\n" : "no quorum of replicas responds\n", "text/plain"});
         });
     } else if (path == "/metrics") {
