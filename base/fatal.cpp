@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/daemon.h"
+#include "base/safe_text.h"
 
 namespace loyal {
 namespace {
@@ -35,7 +36,7 @@ void print_line(std::string_view name, int code, const std::string& message) noe
         for (const char letter : message) {
             line.push_back(letter == '\n' || letter == '\r' ? ' ' : letter);
         }
-        line.push_back('\n');
+        line = terminal_safe(line, Lines::escaped) + "\n";
         std::fflush(stderr);
         [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
     } catch (...) {  // NOLINT(bugprone-empty-catch): out of memory, so the exit code alone has to report the failure

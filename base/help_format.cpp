@@ -9,6 +9,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/safe_text.h"
+
 namespace loyal {
 namespace {
 
@@ -111,6 +113,9 @@ class HelpFormat final : public CLI::FormatterBase {
 
 void use_help_format(CLI::App& app) {
     app.formatter(std::make_shared<HelpFormat>());
+    app.failure_message([](const CLI::App*, const CLI::Error& error) {
+        return terminal_safe(error.what(), Lines::escaped) + "\nRun with --help for more information.\n";
+    });
 }
 
 }  // namespace loyal

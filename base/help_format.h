@@ -8,7 +8,8 @@ class App;
 
 namespace loyal {
 
-// Makes `app`, and the subcommands that are added to it afterwards, print their `--help` in LoyalKV's layout.
+// Makes `app`, and the subcommands that are added to it afterwards, print their `--help` in LoyalKV's layout, and
+// escape the arguments that a usage error quotes.
 void use_help_format(CLI::App& app);
 
 }  // namespace loyal

@@ -1,12 +1,10 @@
 // Entry point of `loyal`, the command-line client and cluster administration tool.
-#include <cstdio>
-
 #include "base/fast_paths.h"
 #include "cli/command.h"
 
 int main(int argc, char** argv) {
     if (const auto known = loyal::leave_out_fast_paths(); !known) {
-        std::fprintf(stderr, "loyal: %s\n", known.error().message.c_str());
+        loyal::cli::print_error("loyal: " + known.error().message + "\n");
         return static_cast<int>(loyal::cli::Exit::usage);
     }
     return loyal::cli::run(std::vector<std::string>(argv + 1, argv + argc));

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/safe_text.h"
 #include "config/epoch_fetcher.h"
 #include "config/epochs.h"
 #include "config/ports.h"
@@ -46,14 +47,14 @@ class StartCheck {
     }
 
  private:
-    static void ok(const std::string& text) { fmt::print("ok: {}\n", text); }
+    static void ok(const std::string& text) { fmt::print("ok: {}\n", terminal_safe(text, Lines::escaped)); }
     void warning(const std::string& text) {
         ++warnings_;
-        fmt::print("warning: {}\n", text);
+        fmt::print("warning: {}\n", terminal_safe(text, Lines::escaped));
     }
     void error(const StartError& found) {
         code_ = errors_++ == 0 ? static_cast<int>(found.code) : code_;
-        fmt::print("error: {}\n", found.message);
+        fmt::print("error: {}\n", terminal_safe(found.message, Lines::escaped));
     }
 
     void check_cluster_file(const fs::path& path) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "base/safe_text.h"
 #include "cli/terminal/output.h"
 #include "client/recipes/answer.h"
 
@@ -95,6 +96,16 @@ Failure invalid_input(std::string_view why) {
     return {Exit::usage, "bad_input", std::string(why)};
 }
 
+// Indents every line after the first, so that a newline in quoted text cannot start what looks like another message.
+std::string with_indented_lines(std::string_view message) {
+    std::string text;
+    for (const char letter : message) {
+        text += text.ends_with('\n') && letter != ' ' && letter != '\n' ? "  " : "";
+        text += letter;
+    }
+    return text;
+}
+
 std::string_view applied_of(Exit exit) {
     switch (exit) {
         case Exit::not_applied: return "no";
@@ -182,14 +193,16 @@ Answer<void> judge(const client::ReadResult& result) {
 
 std::string describe(const Failure& failure, bool as_json) {
     if (!as_json) {
-        return "loyal: " + failure.message + "\n";
+        return "loyal: " + with_indented_lines(failure.message) + "\n";
     }
     Json error = {{"code", failure.code}, {"message", failure.message}, {"exit", static_cast<int>(failure.exit)}};
     if (const std::string_view applied = applied_of(failure.exit); !applied.empty()) {
         error["applied"] = applied;
     }
     const Json document = {{"error", error}};
-    return document.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+    const std::string text = document.dump(-1, ' ', false, Json::error_handler_t::replace);
+    const bool is_safe = terminal_safe(text, Lines::escaped) == text;  // \uNNNN is JSON, \xNN is not
+    return (is_safe ? text : document.dump(-1, ' ', true, Json::error_handler_t::replace)) + "\n";
 }
 
 }  // namespace loyal::cli

@@ -146,7 +146,7 @@ void print_json(const Json& document) {
 }
 
 void print_error(std::string_view text) {
-    print_control(error_is_terminal() ? terminal_safe(text, Lines::kept) : text);
+    print_control(terminal_safe(text, Lines::kept));
 }
 
 void print_control(std::string_view text) {

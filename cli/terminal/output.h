@@ -36,7 +36,7 @@ enum class TextForm : std::uint8_t { plain, hex, base64 };
 // Encodes bytes as hexadecimal or base64, or returns them unchanged for TextForm::plain.
 [[nodiscard]] std::string text_in_form(ByteView bytes, TextForm form);
 // Encodes bytes for a table cell or message. In plain form, control characters and other bytes that are unsafe on a
-// terminal are escaped as \xNN (see cli/terminal/terminal_text.h).
+// terminal are escaped as \xNN (see base/safe_text.h).
 [[nodiscard]] std::string printable(ByteView bytes, TextForm form);
 
 // The maximum width of a table cell when standard output is a terminal. Longer cells are truncated.
@@ -51,7 +51,8 @@ inline constexpr std::size_t cell_columns_max = 100;
 void print(std::string_view text);
 // Writes a JSON document and a newline to standard output.
 void print_json(const Json& document);
-// Writes to standard error, with the same escaping as print().
+// Writes to standard error. Control characters other than newline and tab are escaped even if it is redirected, because
+// a pipe or a log file usually ends at a terminal too.
 void print_error(std::string_view text);
 // Writes to standard error without escaping, for the program's own terminal control sequences. Never pass it untrusted
 // text.

@@ -1,26 +1,13 @@
-// Escapes untrusted text for a terminal and measures its display width. Stored values and text received from replicas
-// must not be able to move the cursor, change colors or the window title, or reverse the text direction. The functions
-// have no side effects and are thread-safe.
+// Measures and shortens text for a terminal. The functions have no side effects and are thread-safe.
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 #include <string_view>
 
+#include "base/safe_text.h"
+
 namespace loyal::cli {
-
-enum class Lines : std::uint8_t {
-    kept,     // Newlines and tabs are left unchanged, for multi-line text.
-    escaped,  // Newlines and tabs are escaped, for a table cell or a name inside a message.
-};
-
-// Makes untrusted text safe to print on a terminal, by escaping these as \xNN, byte by byte:
-// - control characters (C0, DEL, C1) and other unprintable characters;
-// - invalid UTF-8;
-// - characters that change the text direction;
-// - combining marks beyond the first eight on one character.
-[[nodiscard]] std::string terminal_safe(std::string_view text, Lines lines);
 
 // Returns the display width, in terminal columns, of text produced by terminal_safe(). A combining mark counts as zero
 // columns and a wide character as two.

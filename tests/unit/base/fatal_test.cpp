@@ -27,6 +27,10 @@ TEST(Fatal, a_message_of_several_lines_stays_one) {
     EXPECT_EXIT(fatal(FatalCode::io, "one\ntwo"), testing::ExitedWithCode(69), "one two");
 }
 
+TEST(Fatal, control_characters_are_escaped) {
+    EXPECT_EXIT(fatal(FatalCode::io, "a\x1b[2J\xc2\x9b"), testing::ExitedWithCode(69), "a.x1b.2J.xc2.x9b\n");
+}
+
 TEST(Fatal, codes_and_names_are_distinct_and_no_success) {
     std::set<int> numbers;
     std::set<std::string_view> names;
