@@ -1,12 +1,15 @@
 #include "base/assert.h"
 
-#include <cstdio>
 #include <cstdlib>
+#include <string>
+
+#include "base/last_line.h"
 
 namespace loyal {
 
 void assertion_failed(const char* expression, const char* file, int line, const char* why) noexcept {
-    std::fprintf(stderr, "assertion failed: %s\n  at %s:%d\n  %s\n", expression, file, line, why);
+    write_last_line(std::string("assertion failed: ") + expression + "\n  at " + file + ":" + std::to_string(line) +
+                    "\n  " + why);
     std::abort();
 }
 

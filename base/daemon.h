@@ -1,40 +1,39 @@
-// Process setup that is shared by the daemons loyald and loyal-gateway.
+// Process setup and logging that are shared by the daemons loyald and loyal-gateway.
+//
+// After start_daemon_log(), every spdlog call is rate-limited (base/log_rate_limit.h), escaped (base/safe_text.h) and
+// queued for standard error (base/log_queue.h). The log functions are thread-safe.
 #pragma once
 
-#include <sys/resource.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <csignal>
-#include <cstdlib>
+#include <cstdint>
 #include <string>
+#include <string_view>
 
 namespace loyal {
 
-// Returns the spdlog pattern for log lines. `who` is a field that identifies the process, for example "replica=2".
-[[nodiscard]] inline std::string log_pattern(const std::string& who) {
-    return "time=%Y-%m-%dT%H:%M:%S.%e%z level=%l " + who + " %v";
-}
+// Ignores SIGPIPE, SIGHUP and SIGXFSZ, so that a closed connection, a closed terminal or a log file at its size limit
+// does not kill the process. Raises the limit on open files. Opens /dev/null in place of a closed standard stream, so
+// that no log line is written into a file or socket that took its number. Call it before opening any file.
+void prepare_to_serve();
 
-// Returns true if standard error is connected to the systemd journal. A log line may then start with a priority prefix
-// such as "<4>" (systemd.exec(5), sd-daemon(3)).
-[[nodiscard]] inline bool stderr_is_journal() {
-    const char* journal = ::secure_getenv("JOURNAL_STREAM");
-    struct stat stream {};
-    return journal != nullptr && ::fstat(STDERR_FILENO, &stream) == 0 &&
-           journal == std::to_string(stream.st_dev) + ":" + std::to_string(stream.st_ino);
-}
+// Starts the log. The queued lines are written before the process exits, unless the output is stalled.
+void start_daemon_log();
+// Sets the field that identifies the process in each line, for example "replica=2".
+void set_log_identity(const std::string& field);
+// Call this after standard error has been redirected.
+void log_destination_changed();
 
-// Ignores SIGPIPE and SIGHUP, so that a closed connection or terminal does not kill the process. Also raises the soft
-// limit on open files to the hard limit, because the usual 1024 is too low for many clients.
-inline void prepare_to_serve() {
-    std::signal(SIGPIPE, SIG_IGN);
-    std::signal(SIGHUP, SIG_IGN);
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        ::setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
+// Logs a line regardless of the log level and the rate limit.
+void log_always(std::string_view text);
+// Like log_always, but waits for the write, and returns 0 or its errno value. The line is never dropped or truncated.
+[[nodiscard]] int log_and_wait(std::string_view text);
+// Waits a limited time for the queued lines to be written, before the process kills or replaces itself.
+void drain_log();
+[[nodiscard]] bool log_is_stalled();
+
+struct LogCounts {
+    std::uint64_t dropped = 0;     // Lines that the output did not accept.
+    std::uint64_t suppressed = 0;  // Lines above the rate limit.
+};
+[[nodiscard]] LogCounts log_counts();
 
 }  // namespace loyal

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <ctime>
 
-#include "base/daemon.h"
+#include "base/last_line.h"
 #include "base/safe_text.h"
 
 namespace loyal {
@@ -28,17 +28,14 @@ std::string time_now() {
     return line.data();
 }
 
-// Prints the line with a single write(2), so that lines from different threads do not interleave.
 void print_line(std::string_view name, int code, const std::string& message) noexcept {
     try {
-        std::string line = (stderr_is_journal() ? "<2>" : "") + time_now();
+        std::string line = time_now();
         line.append("fatal: ").append(name).append(" (exit ").append(std::to_string(code)).append("): ");
         for (const char letter : message) {
             line.push_back(letter == '\n' || letter == '\r' ? ' ' : letter);
         }
-        line = terminal_safe(line, Lines::escaped) + "\n";
-        std::fflush(stderr);
-        [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
+        write_last_line(terminal_safe(line, Lines::escaped));
     } catch (...) {  // NOLINT(bugprone-empty-catch): out of memory, so the exit code alone has to report the failure
     }
 }

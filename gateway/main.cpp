@@ -1,6 +1,5 @@
 // loyal-gateway serves the etcd v3 API in front of a LoyalKV cluster. It uses the same log format and exit codes as
 // loyald (base/fatal.h).
-#include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
 #include <CLI/CLI.hpp>
@@ -140,8 +139,8 @@ int main(int argc, char** argv) {
         app.parse(argc, argv);
         loyal::prepare_to_serve();
         loyal::crypto::initialize();
-        spdlog::set_default_logger(spdlog::stderr_logger_mt("gateway"));
-        spdlog::set_pattern(loyal::log_pattern("program=gateway"));
+        loyal::start_daemon_log();
+        loyal::set_log_identity("program=gateway");
         spdlog::set_level(spdlog::level::from_str(arguments.log_level));
         loyal::gateway::serve(arguments);
     } catch (const CLI::ParseError& error) {

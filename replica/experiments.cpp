@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/daemon.h"
 #include "crypto/identity.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/clock.h"
@@ -235,6 +236,7 @@ void Experiments::put_in_force(const faults::Fault& fault, std::unique_ptr<fault
 void Experiments::crash() {
     const faults::Crash told = *crash_;
     spdlog::warn("event=crash fault=\"{}\"", to_string(told));
+    drain_log();
     if (told.kind == faults::Crash::Kind::stop) {
         crash_now();
     }

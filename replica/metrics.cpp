@@ -470,6 +470,10 @@ void add_operations(Page& page, const OperationsReport& report) {
                  "Refused requests and logins that were omitted from the audit log by its rate limit.",
                  report.audit.suppressed);
     page.counter("loyal_audit_lost_total", "Audit log entries that could not be written.", report.audit.lost);
+    page.counter("loyal_logger_lines_dropped_total",
+                 "Log lines that were dropped because the output stalled or failed.", report.log.dropped);
+    page.counter("loyal_logger_lines_suppressed_total", "Log lines that were omitted by the rate limit.",
+                 report.log.suppressed);
 }
 
 }  // namespace

@@ -18,13 +18,12 @@ void PeerLog::up(consensus::ReplicaId peer, const std::string& address) {
 }
 
 void PeerLog::down(consensus::ReplicaId peer, const std::string& why) {
-    spdlog::info("event=peer_down peer={} why=\"{}\"{}", transition_.number_of(peer), why, guest_field(peer));
+    spdlog::info("event=peer_down peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
 }
 
 void PeerLog::unreachable(consensus::ReplicaId peer, const std::string& why) {
     if (unreachable_.is_new(std::to_string(peer.value), why, RefusalLogLimiter::Clock::now())) {
-        spdlog::info("event=peer_unreachable peer={} why=\"{}\"{}", transition_.number_of(peer), why,
-                     guest_field(peer));
+        spdlog::info("event=peer_unreachable peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
     }
 }
 
@@ -41,13 +40,13 @@ void PeerLog::refused(const FailedHandshake& failure) {
     if (callers_refused_.is_new(failure.host, failure.why, RefusalLogLimiter::Clock::now())) {
         // Replicas do not all complete a membership change at the same moment.
         const bool is_usual = reason == Cause::wrong_epoch || node_.standing().change() != nullptr;
-        spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why=\"{}\"",
+        spdlog::log(is_usual ? spdlog::level::info : spdlog::level::warn, "event=peer_refused address={} why={:?}",
                     failure.host, failure.why);
     }
 }
 
 void PeerLog::rejected(consensus::ReplicaId peer, const std::string& why) const {
-    spdlog::debug("event=rejected peer={} why=\"{}\"", transition_.number_of(peer), why);
+    spdlog::debug("event=rejected peer={} why={:?}", transition_.number_of(peer), why);
 }
 
 void PeerLog::check_settings() {

@@ -5,9 +5,9 @@
 
 #include <string>
 
+#include "base/refusal_log_limiter.h"
 #include "replica/epoch_transition.h"
 #include "replica/links/link.h"
-#include "replica/links/refusal_log_limiter.h"
 #include "replica/node/node.h"
 #include "replica/operations/audit_log.h"
 

@@ -7,6 +7,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/daemon.h"
+
 namespace loyal::gateway {
 
 namespace {
@@ -64,6 +66,9 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
         counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls.by_method),
         requests_by_api_version(calls),
         counters("loyal_gateway_failures_total", "Calls that failed, by gRPC status code.", "code", failures),
+        counters("loyal_gateway_log_lines_lost_total",
+                 "Log lines that were dropped because the output stalled or failed, or suppressed by the rate limit.",
+                 "reason", {{"dropped", log_counts().dropped}, {"suppressed", log_counts().suppressed}}),
         gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.watches),
         gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.watches),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",

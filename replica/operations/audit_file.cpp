@@ -7,6 +7,7 @@
 
 #include <cerrno>
 
+#include "base/daemon.h"
 #include "replica/disk/disk_watch.h"
 #include "replica/operations/log.h"
 
@@ -40,7 +41,9 @@ bool AuditFile::ends_within_line() const {
 Result<void> AuditFile::append(const std::vector<std::string>& entries) {
     if (!file_.valid()) {
         for (const std::string& entry : entries) {
-            log_always("event=audit entry=" + entry);
+            if (const int error = log_and_wait("event=audit entry=" + entry); error != 0) {
+                return fail_errno("cannot write to", "the log", error);
+            }
         }
         return {};
     }

@@ -14,6 +14,7 @@ class AuditFile {
     // Opens `path` for appending. If `path` is empty, entries go to the process's log instead.
     [[nodiscard]] static Result<AuditFile> open(const std::filesystem::path& path);
 
+    [[nodiscard]] bool is_process_log() const { return !file_.valid(); }
     // Returns true if the file's disk is so full that a replica on the same disk would soon refuse writes.
     [[nodiscard]] bool is_short_of_room() const;
     // Appends one line per entry. In a dedicated file, the entries are durable on return. After an error, some entries

@@ -10,6 +10,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/daemon.h"
 #include "base/thread_name.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/audit_file.h"
@@ -27,6 +28,8 @@ constexpr std::size_t queued_entry_bytes = 2048;
 constexpr std::size_t audit_text_bytes_max = 256;  // Maximum length of a reason or an admin command.
 // Between two writes, so that a load of audited writes makes few syncs beside those of the consensus log.
 constexpr std::chrono::milliseconds audit_pause{20};
+// At shutdown, the writer thread is abandoned when it has made no progress for this long.
+constexpr std::chrono::seconds audit_stall{3};
 
 std::uint64_t wall_ms_now() {
     const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -46,13 +49,14 @@ AuditFields caller_fields(const std::string& event, const AuditLog::Caller& call
 
 }  // namespace
 
-class AuditLog::Writer {
+class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
  public:
     Writer(std::string replica, std::shared_ptr<const consensus::Roster> founders)
-        : replica_(std::move(replica)), founders_(std::move(founders)), thread_([this] { run(); }) {}
-    ~Writer() { stop(); }
-    Writer(const Writer&) = delete;
-    Writer& operator=(const Writer&) = delete;
+        : replica_(std::move(replica)), founders_(std::move(founders)) {}
+
+    void start() {
+        thread_ = std::thread([self = shared_from_this()] { self->run(); });
+    }
 
     void add(AuditEntry entry) {
         const bool is_essential = entry.is_essential;
@@ -76,14 +80,22 @@ class AuditLog::Writer {
     [[nodiscard]] bool may_tell_of_stranger(const std::string& where) { return take(strangers_, where); }
 
     void stop() {
-        {
-            const std::lock_guard lock(mutex_);
-            stopped_ = true;
+        if (!thread_.joinable()) {
+            return;
         }
+        std::unique_lock lock(mutex_);
+        stopped_ = true;
         wake_.notify_one();
-        if (thread_.joinable()) {
-            thread_.join();
+        while (!finished_ && !is_stalled()) {
+            finish_.wait_for(lock, audit_pause);
         }
+        abandoned_ = !finished_;
+        lock.unlock();
+        if (!abandoned_) {
+            return thread_.join();
+        }
+        thread_.detach();
+        spdlog::error(R"(event=audit_entries_lost why="the audit log is stalled, and the replica is exiting")");
     }
 
     [[nodiscard]] AuditCounts counts() const { return {written_, suppressed_, lost_}; }
@@ -119,9 +131,16 @@ class AuditLog::Writer {
         std::uint64_t wall_ms = 0;
     };
 
+    [[nodiscard]] bool is_stalled() const {
+        return progress_at_.load() <= Clock::now() - audit_stall || (goes_to_log_ && log_is_stalled());
+    }
+
     void push(Task task, std::size_t bytes, bool is_essential, std::size_t entries, std::uint64_t height) {
         const std::lock_guard lock(mutex_);
         if (queued_bytes_ >= (is_essential ? 2 : 1) * audit_queue_bytes_max) {
+            if (not_queued_.entries == 0) {
+                spdlog::error(R"(event=audit_entries_lost why="the audit log is too slow, and its queue is full")");
+            }
             not_queued_.add(entries, height);
             lost_ += entries;
             return;
@@ -169,9 +188,14 @@ class AuditLog::Writer {
             queued_bytes_ = 0;
             untold_.add(std::exchange(not_queued_, {}));
             lock.unlock();
+            progress_at_ = Clock::now();
             write(tasks, is_last);
             tasks.clear();
+            progress_at_ = Clock::time_point::max();
             if (is_last) {
+                lock.lock();
+                finished_ = true;
+                finish_.notify_one();
                 return;
             }
             std::this_thread::sleep_for(audit_pause);
@@ -192,6 +216,7 @@ class AuditLog::Writer {
             } else {
                 flush(false);
                 file_ = std::get<AuditFile>(std::move(task.what));
+                goes_to_log_ = file_.is_process_log();
                 is_short_ = file_.is_short_of_room();
             }
         }
@@ -205,6 +230,7 @@ class AuditLog::Writer {
     }
 
     void add_line(const AuditEntry& entry, std::uint64_t wall_ms) {
+        progress_at_ = Clock::now();
         const auto height = entry.fields.value("height", std::uint64_t{0});
         if (is_short_ && !entry.is_essential) {
             untold_.add(1, height);
@@ -239,7 +265,8 @@ class AuditLog::Writer {
     }
 
     void complain(const std::string& why) {
-        if (!std::exchange(has_complained_, true)) {
+        // An abandoned thread may wake up after spdlog has been destroyed.
+        if (!abandoned_ && !std::exchange(has_complained_, true)) {
             spdlog::error("event=audit_entries_lost why=\"{}\"", why);
         }
     }
@@ -247,14 +274,17 @@ class AuditLog::Writer {
     const std::string replica_;
     const std::shared_ptr<const consensus::Roster> founders_;
     std::atomic<std::uint64_t> written_{0}, suppressed_{0}, lost_{0};
+    // When the writer thread last made progress. The maximum while it is idle.
+    std::atomic<Clock::time_point> progress_at_{Clock::time_point::max()};
+    std::atomic<bool> goes_to_log_{true}, abandoned_{false};
 
     std::mutex mutex_;
-    std::condition_variable wake_;
+    std::condition_variable wake_, finish_;
     std::deque<Task> queue_;
     std::size_t queued_bytes_ = 0;
     LostEntries not_queued_;
     EntryBudget clients_{budgeted_clients, entries_of_client}, strangers_{budgeted_strangers, entries_of_stranger};
-    bool stopped_ = false;
+    bool stopped_ = false, finished_ = false;
 
     // Used only by the writer thread.
     AuditFile file_;
@@ -281,10 +311,14 @@ struct AuditLog::Execution {
 };
 
 AuditLog::AuditLog(std::string replica, std::shared_ptr<const consensus::Roster> founders)
-    : writer_(std::make_unique<Writer>(std::move(replica), std::move(founders))),
-      execution_(std::make_unique<Execution>()) {}
+    : writer_(std::make_shared<Writer>(std::move(replica), std::move(founders))),
+      execution_(std::make_unique<Execution>()) {
+    writer_->start();
+}
 
-AuditLog::~AuditLog() = default;
+AuditLog::~AuditLog() {
+    stop();
+}
 
 Result<void> AuditLog::write_to(const std::filesystem::path& file) {
     AuditFile opened = TRY(AuditFile::open(file));

@@ -27,7 +27,8 @@ class AuditLog final : public ExecutionWitness {
     // previous destination stays in use.
     [[nodiscard]] Result<void> write_to(const std::filesystem::path& file);
     void set_prefixes(std::vector<std::string> prefixes);
-    // Writes the queued entries and stops the writer thread. Later entries are not written.
+    // Writes the queued entries and stops the writer thread. Later entries are not written. If the destination has
+    // stalled, it logs the loss and returns without them.
     void stop();
 
     void begins_at(const kvstore::StateMachine& machine) override;
@@ -62,7 +63,7 @@ class AuditLog final : public ExecutionWitness {
  private:
     class Writer;
     struct Execution;
-    std::unique_ptr<Writer> writer_;
+    std::shared_ptr<Writer> writer_;  // Shared with its thread, which stop() may abandon.
     std::unique_ptr<Execution> execution_;
 };
 

@@ -10,6 +10,7 @@
 #include <sstream>
 #include <utility>
 
+#include "base/daemon.h"
 #include "base/thread_name.h"
 #include "replica/operations/audit_entries.h"
 #include "replica/operations/log.h"
@@ -122,7 +123,8 @@ std::shared_ptr<const LocalSetup> HostServices::setup() const {
 OperationsReport HostServices::report() const {
     const std::shared_ptr<const LocalSetup> now = setup();
     return {now->http->tls ? std::optional(now->http->tls->expiry()) : std::nullopt,
-            key_expiry(now->settings, whose_.key), reload_failed_ || tls_reloader_.has_failed(), audit_.counts()};
+            key_expiry(now->settings, whose_.key), reload_failed_ || tls_reloader_.has_failed(), audit_.counts(),
+            log_counts()};
 }
 
 std::vector<StartError> HostServices::put_in_force(std::shared_ptr<const LocalSetup> setup) {

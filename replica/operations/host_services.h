@@ -32,7 +32,8 @@ class HostServices {
     HostServices(const HostServices&) = delete;
     HostServices& operator=(const HostServices&) = delete;
 
-    // Writes a final audit entry with the reason `why`, and returns once that entry is on disk.
+    // Writes a final audit entry with the reason `why`, and returns once that entry is on disk or the audit log has
+    // stalled.
     void stop(const std::string& why);
 
     // ---- Accessors that may be called from any thread

@@ -1,35 +1,16 @@
 #include "replica/operations/log.h"
 
 #include <fcntl.h>
-#include <spdlog/pattern_formatter.h>
-#include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <cerrno>
 
 #include "base/daemon.h"
 
 namespace loyal::replica {
 namespace {
-
-std::atomic<bool> logs_to_journal{false};
-
-// sd-daemon(3).
-class JournalLevel final : public spdlog::custom_flag_formatter {
- public:
-    void format(const spdlog::details::log_msg& message, const std::tm&, spdlog::memory_buf_t& line) override {
-        constexpr std::string_view prefixes[] = {"<7>", "<7>", "<6>", "<4>", "<3>", "<2>", "<2>"};
-        if (logs_to_journal) {
-            line.append(prefixes[message.level]);
-        }
-    }
-    [[nodiscard]] std::unique_ptr<custom_flag_formatter> clone() const override {
-        return std::make_unique<JournalLevel>();
-    }
-};
 
 bool is_same_file(const struct stat& a, const struct stat& b) {
     return a.st_dev == b.st_dev && a.st_ino == b.st_ino;
@@ -76,22 +57,15 @@ FirstStream& first_stream() {
 
 void start_log() {
     (void)first_stream();
-    logs_to_journal = stderr_is_journal();
-    spdlog::set_default_logger(spdlog::stderr_logger_mt("loyald"));
+    start_daemon_log();
 }
 
 void log_as(const std::string& replica) {
-    auto formatter = std::make_unique<spdlog::pattern_formatter>();
-    formatter->add_flag<JournalLevel>('*').set_pattern("%*" + log_pattern("replica=" + replica));
-    spdlog::set_formatter(std::move(formatter));
+    set_log_identity("replica=" + replica);
 }
 
 void set_log_level(const std::string& level) {
     spdlog::default_logger_raw()->set_level(spdlog::level::from_str(level));
-}
-
-void log_always(const std::string& text) {
-    spdlog::default_logger_raw()->sinks().front()->log({"loyald", spdlog::level::info, text});
 }
 
 Result<void> log_to(const std::filesystem::path& file) {
@@ -102,7 +76,7 @@ Result<void> log_to(const std::filesystem::path& file) {
         named = TRY(open_to_append(file, O_WRONLY));
     }
     ::dup2(file.empty() ? first_stream().file.get() : named.get(), STDERR_FILENO);
-    logs_to_journal = stderr_is_journal();
+    log_destination_changed();
     return {};
 }
 

@@ -1,6 +1,5 @@
-// The process's diagnostic log. Lines go to standard error. If a log file is configured, standard error is redirected
-// to it, so that the message of fatal() also ends up in the file. Under journald, each line carries its priority as a
-// prefix. Thread-safe after start_log().
+// The destination of loyald's log (base/daemon.h). Lines go to standard error. If a log file is configured, standard
+// error is redirected to it, so that the message of fatal() also ends up in the file. Thread-safe after start_log().
 #pragma once
 
 #include <filesystem>
@@ -14,8 +13,6 @@ void start_log();
 // Sets the value of the "replica=" field in every log line.
 void log_as(const std::string& replica);
 void set_log_level(const std::string& level);
-// Logs a line regardless of the configured log level.
-void log_always(const std::string& text);
 
 // Opens or reopens the log file. If `file` is empty, the log goes to the original standard error; if that was a regular
 // file, it is reopened by name to support log rotation. After an error, the previous destination stays in use.

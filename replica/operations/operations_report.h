@@ -1,8 +1,10 @@
-// The metrics about a replica's per-host settings and its audit log.
+// The metrics about a replica's per-host settings, its log and its audit log.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+
+#include "base/daemon.h"
 
 namespace loyal::replica {
 
@@ -15,6 +17,7 @@ struct OperationsReport {
     std::optional<std::int64_t> certificate_expiry_s, key_expiry_s;
     bool reload_failed = false;
     AuditCounts audit;
+    LogCounts log = {};
 };
 
 }  // namespace loyal::replica

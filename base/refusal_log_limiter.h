@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-namespace loyal::replica {
+namespace loyal {
 
 class RefusalLogLimiter {
  public:
@@ -36,4 +36,19 @@ class RefusalLogLimiter {
     Clock::time_point begun_;
 };
 
-}  // namespace loyal::replica
+// Allows one log line per minute, for a condition that lasts, such as a full port.
+class OncePerMinute {
+ public:
+    using Clock = std::chrono::steady_clock;
+
+    [[nodiscard]] bool is_due(Clock::time_point now = Clock::now()) {
+        const bool due = now >= next_;
+        next_ = due ? now + std::chrono::minutes(1) : next_;
+        return due;
+    }
+
+ private:
+    Clock::time_point next_ = Clock::time_point::min();
+};
+
+}  // namespace loyal

@@ -1,8 +1,8 @@
-#include "replica/links/refusal_log_limiter.h"
+#include "base/refusal_log_limiter.h"
 
 #include <gtest/gtest.h>
 
-namespace loyal::replica {
+namespace loyal {
 namespace {
 
 TEST(RefusalLogLimiter, a_reason_is_news_once_until_the_other_side_is_well_again) {
@@ -29,4 +29,4 @@ TEST(RefusalLogLimiter, strangers_cannot_fill_the_log) {
 }
 
 }  // namespace
-}  // namespace loyal::replica
+}  // namespace loyal
