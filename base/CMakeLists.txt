@@ -5,6 +5,6 @@ loyal_library(loyal_base SOURCES assert.cpp bytes.cpp duration.cpp fast_paths.cp
 if(LOYAL_PROGRAMS)
     loyal_library(loyal_help SOURCES help_format.cpp PRIVATE loyal_base CLI11::CLI11)
     # loyal_daemon: the process setup, log and connection limits that loyald and loyal-gateway share.
-    loyal_library(loyal_daemon SOURCES daemon.cpp log_queue.cpp
+    loyal_library(loyal_daemon SOURCES connection_slots.cpp daemon.cpp log_queue.cpp
         PUBLIC loyal_base Threads::Threads PRIVATE spdlog::spdlog)
 endif()

@@ -3,9 +3,13 @@
 #include <spdlog/spdlog.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdlib>
 #include <fstream>
+#include <thread>
 
 #include "base/daemon.h"
+#include "base/descriptor_limit.h"
 #include "base/duration.h"
 #include "base/help_format.h"
 #include "config/address_overrides.h"
@@ -43,9 +47,9 @@ void define(CLI::App& app, Arguments& arguments) {
     app.option_defaults()->always_capture_default();
     app.add_option("--cluster", arguments.cluster, "Path of cluster.toml, or of the directory that contains it")
         ->envname("LOYAL_CLUSTER");
-    CLI::Option* as = app.add_option(
-        "--as", arguments.as,
-        "Name of the LoyalKV client that signs all requests; its key is read from keys/ in the cluster directory");
+    CLI::Option* as = app.add_option("--as", arguments.as,
+                                     "Name of the LoyalKV client that signs all requests; its key is "
+                                     "keys/client-NAME.key or NAME.key in the cluster directory");
     app.add_option("--key", arguments.key, "Client key file to sign all requests with, instead of --as")->excludes(as);
     app.add_option("--connect-to", arguments.connect_to,
                    "Comma-separated addresses at which to reach replicas that have moved or are behind NAT, each as "
@@ -98,6 +102,29 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
     return *ms;
 }
 
+// Returns the number of connections that leaves enough descriptors for the gateway's own files and for the replicas.
+std::size_t connections_allowed(std::size_t replicas) {
+    constexpr std::size_t own = 20, per_replica = 3, connections_min = 4, recommended = 4096;
+    const Descriptors have = process_descriptors();
+    const std::size_t needed = own + per_replica * replicas + connections_min;
+    if (have.usable() < needed) {
+        fatal(FatalCode::system, fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}",
+                                             have.limit, needed, have.advice(recommended)));
+    }
+    const std::size_t spare = have.usable() - needed;
+    const std::size_t for_new_members = std::min(spare / 4, per_replica * limits::replicas_max);
+    return connections_min + spare - for_new_members;
+}
+
+// The file may be a pipe, such as /dev/stdout, whose reader must not hold up the server.
+void write_url_in_background(const std::string& file, const std::string& url) {
+    std::thread([file, url] {
+        if (!(std::ofstream(file) << url << '\n' << std::flush)) {
+            fatal(FatalCode::io, "--url-file: " + file + " cannot be written");
+        }
+    }).detach();
+}
+
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
     const std::string key = arguments.key.empty() ? cluster.client_key_path(arguments.as).string() : arguments.key;
@@ -105,6 +132,8 @@ void serve(const Arguments& arguments) {
     client::ClientOptions options = or_end(client::options_for(cluster, key), FatalCode::key);
     options.connect_to = {arguments.connect_to};
     options.timeout_ms = duration_ms("--timeout", arguments.timeout);
+    ServerOptions serving = arguments.server;
+    serving.connections_max = connections_allowed(cluster.replicas.size());
     const auto client = or_end(client::Client::open(std::move(options)), FatalCode::system);
 
     Server* running = nullptr;
@@ -114,12 +143,12 @@ void serve(const Arguments& arguments) {
     EtcdRoutes routes(backend);
     Server server(routes);
     running = &server;
-    const auto url = server.listen(arguments.server);
+    const auto url = server.listen(serving);
     if (!url) {
         fatal(url.error().code, url.error().message);
     }
-    if (!arguments.url_file.empty() && !(std::ofstream(arguments.url_file) << *url << '\n' << std::flush)) {
-        fatal(FatalCode::io, "--url-file: " + arguments.url_file + " cannot be written");
+    if (!arguments.url_file.empty()) {
+        write_url_in_background(arguments.url_file, *url);
     }
     spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(), key);
     server.run([&backend] { backend.tick(); });

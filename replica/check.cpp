@@ -17,6 +17,7 @@
 #include "kvstore/store/lmdb_version.h"
 #include "replica/disk/key_erasure.h"
 #include "replica/disk/start_plan.h"
+#include "replica/links/descriptor_budget.h"
 
 namespace loyal::replica {
 namespace {
@@ -34,6 +35,7 @@ class StartCheck {
         check_cluster_file(cluster_file);
         find_replica();
         check_other_options();
+        check_descriptors();
         check_data();
         if (!other_.init) {  // --init exits before it reads the local file or opens a port.
             check_local_file();
@@ -173,6 +175,15 @@ class StartCheck {
         const StartMode joins = host_.join.empty() ? StartMode::member : StartMode::learner;
         TRY(plan_start(cluster_, claimed, data_, other_.init ? StartMode::init : joins));
         return {};
+    }
+
+    void check_descriptors() {
+        const DescriptorBudget budget = descriptor_budget(cluster_.replicas.size());
+        if (!budget.is_enough) {
+            error({FatalCode::system, budget.shortage});
+        } else if (!budget.shortage.empty()) {
+            warning(budget.shortage);
+        }
     }
 
     void check_local_file() {

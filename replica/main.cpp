@@ -16,10 +16,12 @@
 #include "base/daemon.h"
 #include "base/fast_paths.h"
 #include "base/help_format.h"
+#include "base/safe_text.h"
 #include "config/resolver.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
+#include "replica/links/descriptor_budget.h"
 #include "replica/operations/log.h"
 #include "replica/replica.h"
 
@@ -248,12 +250,16 @@ int run(const Arguments& arguments) {
     if (const auto sound = check_options(arguments, host.cluster()); !sound) {
         fatal(FatalCode::config, sound.error().message);
     }
+    if (const auto budget = loyal::replica::descriptor_budget(host.cluster().replicas.size()); !budget.is_enough) {
+        fatal(FatalCode::system, budget.shortage);
+    }
     stay_down(arguments);
     // Before the log and the audit log are opened, because their files may be inside the data directory.
     const std::vector<std::string> warnings = or_fatal(loyal::replica::prepare_data_folder(
         host.cluster(), host.birth(), host.data(), host.start_mode(arguments.init)));
     if (arguments.init) {
-        std::printf("created %s for replica %s; start it without --init\n", host.data().c_str(), host.label().c_str());
+        std::printf("created %s for replica %s; start it without --init\n",
+                    loyal::terminal_safe(host.data().string(), loyal::Lines::escaped).c_str(), host.label().c_str());
         return 0;
     }
     const std::unique_ptr<HostServices> services = or_fatal(

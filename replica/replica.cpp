@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/fast_paths.h"
+#include "replica/links/descriptor_budget.h"
 
 namespace loyal::replica {
 namespace {
@@ -190,6 +191,13 @@ Result<void> Replica::begin_first_fault() {
 }
 
 Result<void> Replica::listen() {
+    const DescriptorBudget budget = descriptor_budget(cluster_.replicas.size());
+    if (!budget.shortage.empty()) {
+        spdlog::warn("event=few_descriptors text={:?}", budget.shortage);
+    }
+    peers_.limit_handshakes(budget.peer_handshakes);
+    clients_.limit_connections(budget.clients);
+    http_.limit_connections(budget.http);
     transition_.close_other_ports();
     TRY(peers_.listen(own_, &host_.ports));
     TRY(clients_.listen(own_, &host_.ports));

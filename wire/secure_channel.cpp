@@ -77,6 +77,10 @@ void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> tell) {
     state_->tell = std::move(tell);
 }
 
+Bytes SecureChannel::refusal_frame(const std::string& why) {
+    return opening_frame(kind_refusal, view_of(static_cast<char>(refused_other) + harmless(view_of(why))));
+}
+
 Bytes SecureChannel::start() {
     if (!state_->initiates) {
         return {};

@@ -68,6 +68,8 @@ class SecureChannel {
     // Returns a frame that informs the peer why its handshake was rejected, or no bytes if there is nothing to send.
     // Call it on the accepting side after receive() has failed.
     [[nodiscard]] Bytes take_refusal();
+    // Returns a frame that refuses a connection before its handshake, for a reason that does not concern its key.
+    [[nodiscard]] static Bytes refusal_frame(const std::string& why);
     // Returns the reason why this side rejected the handshake, if it did.
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const;
 

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/descriptor_limit.h"
 #include "base/limits.h"
 #include "cli/bench/bench_report.h"
 #include "cli/bench/stages.h"
@@ -79,6 +80,13 @@ Answer<std::vector<std::filesystem::path>> keys_of(const Globals& globals, const
             "begin with \"bench\"). Add more when you create the cluster: loyal cluster init DIR "
             "--client bench1=read,write --client bench2=read,write ...",
             identities, keys.size()));
+    }
+    // Each client has an event loop and one connection per replica. A watch benchmark opens one more client.
+    constexpr std::size_t of_process = 16, of_event_loop = 3;
+    const std::size_t needed = of_process + (identities + 1) * (of_event_loop + cluster.replicas.size());
+    if (const Descriptors have{descriptor_limit()}; have.limit < needed) {
+        return refuse_input(fmt::format("--identities {} needs {} open files, but the limit is {}; use fewer, or {}",
+                                        identities, needed, have.limit, have.advice(needed)));
     }
     return keys;
 }
@@ -159,6 +167,7 @@ Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& argumen
 }
 
 Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
+    const RaisedDescriptorLimit raised;
     if (arguments.watchers > 0) {
         return bench_watches(globals, arguments);
     }

@@ -7,6 +7,8 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 
+#include "base/refusal_log_limiter.h"
+
 namespace loyal::gateway {
 
 namespace {
@@ -18,15 +20,29 @@ constexpr std::chrono::milliseconds shutdown_linger_time(200);
 // TCP keepalive probes detect a client whose machine has vanished while a call is blocked. etcd uses the same interval.
 constexpr int keepalive_seconds = 30;
 
+// Logs each reason once per host. A connection that sent nothing is a TCP probe, and is not logged.
+void log_failed_handshake(SSL* session, const boost::asio::ip::tcp::socket& socket, const std::string& why) {
+    static RefusalLogLimiter limiter;
+    error_code gone;
+    const boost::asio::ip::address from = socket.remote_endpoint(gone).address();
+    const std::string host = gone ? "unknown" : from.to_string();
+    if (BIO_number_read(SSL_get_rbio(session)) > 0 && limiter.is_new(host, why, RefusalLogLimiter::Clock::now())) {
+        spdlog::info("event=handshake_failed address={} why={:?}", host, why);
+    }
+}
+
 }  // namespace
 
-Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url)
+Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url,
+                       std::unique_ptr<ConnectionSlots::Slot> slot)
     : server_(server),
       socket_(std::move(socket)),
       timer_(socket_.get_executor()),
       protocol_timer_(socket_.get_executor()),
-      line_{server.routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }} {
+      line_{server.routes, server.buffers, std::move(url), [this] { wake(); }, [this] { close_within({}); }},
+      slot_(std::move(slot)) {
     server_.connections.insert(this);
+    slot_->on_eviction([this] { close(); });
 }
 
 Connection::~Connection() {
@@ -53,7 +69,7 @@ void Connection::start() {
         .async_handshake(boost::asio::ssl::stream_base::server, [self = shared_from_this()](error_code error) {
             self->timer_.cancel();
             if (error) {
-                return spdlog::info(R"(event=handshake_failed why="{}")", error.message());
+                return log_failed_handshake(self->tls_->native_handle(), self->socket_, error.message());
             }
             self->is_established_ = true;
             self->check_client();  // The authorities may have changed during the handshake.
@@ -102,6 +118,7 @@ void Connection::received(std::string_view bytes) {
         if (bytes.size() < http2_mark.size()) {
             return;
         }
+        slot_->establish();
         protocol_ = bytes.starts_with(http2_mark) ? speak_grpc(line_) : speak_json(line_);
     }
     protocol_->receive(bytes);
@@ -178,6 +195,7 @@ void Connection::close() {
     timer_.cancel();
     protocol_timer_.cancel();
     protocol_.reset();
+    slot_.reset();
 }
 
 }  // namespace loyal::gateway

@@ -10,6 +10,7 @@
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "base/connection_slots.h"
 #include "config/tls.h"
 #include "gateway/transport/protocol.h"
 
@@ -27,7 +28,8 @@ struct ServerState {
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-    Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url);
+    Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url,
+               std::unique_ptr<ConnectionSlots::Slot> slot);
     ~Connection();
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
@@ -53,6 +55,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     boost::asio::steady_timer timer_, protocol_timer_;
     std::optional<Clock::time_point> protocol_timer_due_;
     Line line_;
+    std::unique_ptr<ConnectionSlots::Slot> slot_;
     std::unique_ptr<Protocol> protocol_;
     std::array<char, 16U << 10U> in_{};
     std::string first_bytes_, out_;

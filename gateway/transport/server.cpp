@@ -8,6 +8,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 
+#include "base/refusal_log_limiter.h"
 #include "config/tls.h"
 #include "gateway/transport/connection.h"
 
@@ -21,6 +22,8 @@ using boost::system::error_code;
 
 // At shutdown, unary calls have this long to finish.
 constexpr std::chrono::seconds drain_time(3);
+// Maximum number of connections that have not sent a request yet.
+constexpr std::size_t pending_connections_max = 1024;
 
 template <class T>
 using Started = tl::expected<T, NoServer>;
@@ -68,6 +71,18 @@ struct Server::Loop {
                            at.port());
     }
 
+    // Returns null if the connection must be closed.
+    [[nodiscard]] std::unique_ptr<ConnectionSlots::Slot> slot_for(const tcp::socket& socket) {
+        error_code gone;
+        const asio::ip::address from = socket.remote_endpoint(gone).address();
+        auto slot = gone ? nullptr : slots.take(from.to_string());
+        if (!slot && !gone && full_warning.is_due()) {
+            spdlog::warn(R"(event=connections_refused why="the limit on open files allows only {} connections; {}")",
+                         slots.total_max(), "raise it with `ulimit -n` or LimitNOFILE=");
+        }
+        return slot;
+    }
+
     void accept() {
         accepts = true;
         acceptor.async_accept([this](error_code error, tcp::socket socket) {
@@ -76,11 +91,18 @@ struct Server::Loop {
             }
             if (error) {  // Usually out of file descriptors. The next tick retries.
                 accepts = false;
-                return spdlog::warn(R"(event=accept_failed why="{}")", error.message());
+                if (accept_warning.is_due()) {
+                    spdlog::warn(R"(event=accept_failed why="{}")", error.message());
+                }
+                return;
+            }
+            auto slot = slot_for(socket);
+            if (!slot) {
+                return accept();
             }
             std::string url = advertise.empty() ? url_of(socket.local_endpoint(error)) : advertise;
             reload_tls();  // As in etcd, a new connection always sees the current files.
-            std::make_shared<Connection>(std::move(socket), state, std::move(url))->start();
+            std::make_shared<Connection>(std::move(socket), state, std::move(url), std::move(slot))->start();
             accept();
         });
     }
@@ -140,6 +162,8 @@ struct Server::Loop {
     tcp::acceptor acceptor{io};
     asio::steady_timer timer{io};
     asio::signal_set signals{io, SIGTERM, SIGINT};
+    ConnectionSlots slots{0, 0};
+    OncePerMinute accept_warning, full_warning;
     bool accepts = false;
 };
 
@@ -171,6 +195,7 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
         loop_->use_tls(std::move(*tls));
     }
     loop_->advertise = options.advertise;
+    loop_->slots.resize(options.connections_max, pending_connections_max);
     tcp::acceptor& acceptor = loop_->acceptor;
     error_code error;
     if (acceptor.open(at.protocol(), error) || acceptor.set_option(tcp::acceptor::reuse_address(true), error) ||

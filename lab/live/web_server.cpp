@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/core/tcp_stream.hpp>
 #include <boost/beast/http.hpp>
@@ -133,7 +134,11 @@ class BeastServer final : public WebServer {
  private:
     void accept() {
         acceptor_.async_accept([this](boost::system::error_code error, tcp::socket socket) {
-            if (!error && site_.use_count() <= connections_max) {  // each exchange holds it
+            if (error) {  // Usually out of file descriptors, in which case an immediate retry would spin.
+                pause_.expires_after(std::chrono::milliseconds(100));
+                return pause_.async_wait([this](boost::system::error_code) { accept(); });
+            }
+            if (site_.use_count() <= connections_max) {  // each exchange holds it
                 std::make_shared<Exchange>(std::move(socket), site_)->begin();
             }
             accept();
@@ -142,6 +147,7 @@ class BeastServer final : public WebServer {
 
     asio::io_context loop_;
     tcp::acceptor acceptor_{loop_};
+    asio::steady_timer pause_{loop_};
     std::shared_ptr<const Site> site_;
 };
 

@@ -2,10 +2,11 @@
 
 #include <utility>
 
+#include "replica/links/descriptor_budget.h"
+
 namespace loyal::replica {
 namespace {
 
-constexpr std::size_t client_handshakes_max = 128;
 // Apart from the ids of peer links, so that both may share one verify pool.
 constexpr std::uint64_t first_link_id = std::uint64_t{1} << 32U;
 

@@ -7,6 +7,8 @@
 #include <set>
 #include <utility>
 
+#include "base/connection_slots.h"
+#include "replica/links/descriptor_budget.h"
 #include "replica/links/listener.h"
 
 namespace loyal::replica {
@@ -17,13 +19,14 @@ namespace beast = boost::beast;
 namespace http = beast::http;
 using asio::ip::tcp;
 
-constexpr std::size_t connections_max = 64;
 constexpr std::size_t connections_of_host_max = 16;  // Does not apply to loopback.
 constexpr std::uint32_t header_bytes_max = 8U << 10U;
 constexpr std::uint64_t body_bytes_max = 1024;
 constexpr std::chrono::seconds request_timeout{10}, tls_handshake_timeout{5};
 // Each TLS handshake costs the event loop one signature.
 constexpr std::chrono::milliseconds tls_handshake_spacing{40};
+// An evicted connection does not give back its turn, so the wait for a turn needs a limit of its own.
+constexpr auto tls_handshake_wait_max = tls_handshake_spacing * static_cast<int>(http_connections_max);
 
 // Returns the bearer token in an Authorization header, or nullopt if there is none.
 std::optional<std::string_view> bearer_of(std::string_view authorization) {
@@ -52,6 +55,7 @@ struct HttpServer::State {
     HttpDoor door;
     const std::shared_ptr<const HttpAccess> for_anybody = std::make_shared<const HttpAccess>();
     std::shared_ptr<Listener> listener;
+    ConnectionSlots slots{http_connections_max, http_connections_max};
     std::multiset<asio::ip::address> connections;
     std::chrono::steady_clock::time_point next_handshake;
     bool stopped = false;
@@ -60,11 +64,15 @@ struct HttpServer::State {
 // Lives as long as an operation of it is under way.
 class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
  public:
-    Connection(std::shared_ptr<State> server, tcp::socket socket, const asio::ip::address& from)
+    Connection(std::shared_ptr<State> server, tcp::socket socket, const asio::ip::address& from,
+               std::unique_ptr<ConnectionSlots::Slot> slot)
         : server_(std::move(server)),
+          slot_(std::move(slot)),
           counted_(server_->connections.insert(from)),
           stream_(std::move(socket)),
-          turn_(server_->loop) {}
+          turn_(server_->loop) {
+        slot_->on_eviction([this] { stream_.close(); });
+    }
     ~Connection() { server_->connections.erase(counted_); }
     Connection(const Connection&) = delete;
     Connection& operator=(const Connection&) = delete;
@@ -82,7 +90,8 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
 
  private:
     void shake_hands() {
-        SSL* const session = server_->stopped ? nullptr : SSL_new(begun_with_->tls->get());
+        SSL* const session =
+            server_->stopped || !stream_.socket().is_open() ? nullptr : SSL_new(begun_with_->tls->get());
         if (session == nullptr) {
             return;
         }
@@ -141,6 +150,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
             return write({401, "text/plain", "a valid bearer token or client certificate is required\n"},
                          request.version(), false, is_head);
         }
+        slot_->progressed();
         HttpAnswer answer{405, "text/plain", "only GET and HEAD requests are supported\n"};
         if (request.method() == http::verb::get || is_head) {
             const std::string target(request.target());
@@ -204,6 +214,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     }
 
     std::shared_ptr<State> server_;
+    std::unique_ptr<ConnectionSlots::Slot> slot_;
     std::multiset<asio::ip::address>::iterator counted_;
     std::shared_ptr<const HttpAccess> begun_with_;
     bool has_served_ = false;
@@ -222,6 +233,10 @@ HttpServer::~HttpServer() {
     stop();
 }
 
+void HttpServer::limit_connections(std::size_t count) {
+    state_->slots.resize(count, count);
+}
+
 Result<void> HttpServer::listen(const std::string& address, std::uint16_t port, KeptPorts* kept) {
     const auto accepted = [weak = std::weak_ptr<State>(state_)](tcp::socket socket) {
         beast::error_code gone;
@@ -230,10 +245,13 @@ Result<void> HttpServer::listen(const std::string& address, std::uint16_t port, 
             from = asio::ip::make_address_v4(asio::ip::v4_mapped, from.to_v6());
         }
         const auto state = weak.lock();
-        if (state && !gone && state->connections.size() < connections_max &&
-            (from.is_loopback() || state->connections.count(from) < connections_of_host_max)) {
+        if (!state || gone || (!from.is_loopback() && state->connections.count(from) >= connections_of_host_max) ||
+            state->next_handshake > std::chrono::steady_clock::now() + tls_handshake_wait_max) {
+            return;
+        }
+        if (auto slot = state->slots.take(from.to_string())) {
             socket.set_option(tcp::no_delay(true), gone);  // by TLS head and body are two writes
-            std::make_shared<Connection>(state, std::move(socket), from)->start();
+            std::make_shared<Connection>(state, std::move(socket), from, std::move(slot))->start();
         }
     };
     state_->listener = TRY(Listener::open(state_->loop, "HTTP", address, port, accepted, kept));

@@ -37,6 +37,8 @@ class HttpServer {
                HttpDoor door = {});
     ~HttpServer();
 
+    // Sets the maximum number of connections. A further connection evicts an idle one (base/connection_slots.h).
+    void limit_connections(std::size_t count);
     [[nodiscard]] Result<void> listen(const std::string& address, std::uint16_t port, KeptPorts* kept = nullptr);
     void stop();
     [[nodiscard]] std::uint16_t port() const;

@@ -123,6 +123,7 @@ void Link::read() {
 
 void Link::on_read(std::size_t bytes) {
     stats_.bytes_in += bytes;
+    has_received_ = true;
     auto received = channel_.receive(ByteView(read_buffer_.get(), bytes));
     if (!received) {
         refuse(received.error());

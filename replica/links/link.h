@@ -95,6 +95,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] std::size_t held_bytes() const {
         return outbound_bytes_ + channel_.buffered_bytes() + unhandled_bytes_;
     }
+    [[nodiscard]] bool has_received() const { return has_received_; }
     [[nodiscard]] const std::string& remote() const { return remote_; }
     [[nodiscard]] std::string remote_host() const { return remote_.substr(0, remote_.rfind(':')); }
 
@@ -136,7 +137,8 @@ class Link : public std::enable_shared_from_this<Link> {
     std::size_t grown_to_ = 0;
     // True while reading from the socket is paused because too many received frames wait to be processed.
     bool backed_up_ = false;
-    bool paused_ = false;  // True while reading is paused by pause().
+    bool paused_ = false;        // True while reading is paused by pause().
+    bool has_received_ = false;  // True once the remote side has sent a byte.
     bool reading_ = false;
     bool writing_ = false;
     bool up_ = false;

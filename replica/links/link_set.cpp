@@ -1,5 +1,7 @@
 #include "replica/links/link_set.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <functional>
@@ -10,7 +12,20 @@
 namespace loyal::replica {
 
 LinkSet::LinkSet(boost::asio::io_context& loop, LinkSetOptions options)
-    : loop_(loop), options_(std::move(options)), next_id_(options_.first_id) {}
+    : loop_(loop),
+      options_(std::move(options)),
+      slots_(options_.links_max, options_.handshakes_max),
+      next_id_(options_.first_id) {}
+
+void LinkSet::limit_connections(std::size_t count) {
+    options_.links_max = count;
+    slots_.resize(options_.links_max, options_.handshakes_max);
+}
+
+void LinkSet::limit_handshakes(std::size_t count) {
+    options_.handshakes_max = count;
+    slots_.resize(options_.links_max, options_.handshakes_max);
+}
 
 Result<void> LinkSet::listen(const std::string& what, const std::string& address, std::uint16_t port, KeptPorts* kept) {
     const auto take = [this](Link::Socket socket) { accepted(std::move(socket)); };
@@ -27,26 +42,53 @@ void LinkSet::stop_listening_elsewhere() {
 }
 
 void LinkSet::accepted(Link::Socket socket) {
-    if (handshakes_.size() >= options_.handshakes_max || links_.size() >= options_.links_max) {
+    boost::system::error_code gone;
+    const std::string from = socket.remote_endpoint(gone).address().to_string();
+    if (gone) {
         ++stats_.refused;
-        return;  // closed with the socket
+        return;
     }
+    std::unique_ptr<ConnectionSlots::Slot> slot = slots_.take(from);
+    if (!slot) {
+        return turn_away(std::move(socket));
+    }
+    slot->on_eviction([this, id = next_id_] { handshakes_.at(id)->close("too many concurrent handshakes"); });
+    slot_of_[next_id_] = std::move(slot);
     // The handshake reports every refused key as unknown, so remember here which ones were banned.
     const auto may_connect = [this, id = next_id_](const crypto::LinkPeer& caller) {
         if (banned(caller.key)) {
             kept_out_.insert(id);
         }
-        return links_.size() < options_.links_max && !banned(caller.key) && admits(caller);
+        const bool may = !banned(caller.key) && admits(caller);
+        if (may) {
+            slot_of_.at(id)->progressed();
+        }
+        return may;
     };
     auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
     if (tell_) {
-        boost::system::error_code gone;
-        channel.answer_strangers([this, id = next_id_, from = socket.remote_endpoint(gone).address()](ByteView asked) {
+        channel.answer_strangers([this, id = next_id_, from](ByteView asked) {
+            slot_of_.at(id)->progressed();
             only_asked_.insert(id);
-            return tell_(asked, from.to_string());
+            return tell_(asked, from);
         });
     }
     begin(std::move(socket), std::move(channel));
+}
+
+// The refusal is short enough for the empty send buffer of a new socket.
+void LinkSet::turn_away(Link::Socket socket) {
+    ++stats_.refused;
+    const std::string why = slot_of_.size() >= options_.links_max
+                                ? "the replica has reached its limit of " + std::to_string(options_.links_max) +
+                                      " connections; close idle clients, or share one client within a program"
+                                : "the replica has too many concurrent handshakes; try again";
+    boost::system::error_code ignored;
+    if (full_warning_.is_due()) {
+        spdlog::warn("event=connections_refused port={} why={:?}", socket.local_endpoint(ignored).port(), why);
+    }
+    socket.non_blocking(true, ignored);
+    socket.write_some(boost::asio::buffer(wire::SecureChannel::refusal_frame(why)), ignored);
 }
 
 std::uint64_t LinkSet::call(Link::Socket socket, const crypto::LinkPeer& callee) {
@@ -67,6 +109,9 @@ std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel) {
 
 void LinkSet::on_up(Link& link) {
     links_.insert(handshakes_.extract(link.id()));
+    if (const auto slot = slot_of_.find(link.id()); slot != slot_of_.end()) {
+        slot->second->establish();
+    }
     if (paused_) {
         link.pause(true);
     }
@@ -74,11 +119,15 @@ void LinkSet::on_up(Link& link) {
 }
 
 void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
+    const bool is_incoming = slot_of_.erase(link.id()) > 0;
     if (handshakes_.erase(link.id()) > 0) {
         if (only_asked_.erase(link.id()) > 0) {
             return;
         }
         ++stats_.refused;
+        if (is_incoming && !link.has_received()) {
+            return;  // A port scan or a load balancer's TCP probe.
+        }
         FailedHandshake failure{link.remote_host(), link.handshake_refusal(), why};
         if (kept_out_.erase(link.id()) > 0) {
             failure.refusal.reason = crypto::HandshakeRefusal::Reason::banned;

@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "base/connection_slots.h"
+#include "base/refusal_log_limiter.h"
 #include "base/result.h"
 #include "crypto/signature.h"
 #include "replica/links/kept_ports.h"
@@ -25,8 +27,9 @@ class Listener;
 struct LinkSetOptions {
     crypto::LinkOptions identity;  // This replica's identity in handshakes.
     LinkLimits limits;
+    // Maximum number of incoming connections, including those whose handshake is in progress.
     std::size_t links_max = std::numeric_limits<std::size_t>::max();
-    // Maximum number of concurrent handshakes. Further connections are closed immediately.
+    // Maximum number of concurrent incoming handshakes. A further connection evicts one (base/connection_slots.h).
     std::size_t handshakes_max = 0;
     // The first connection ID to assign. Peer and client connections need disjoint ID ranges, because they share the
     // signature verification pool, which tells connections apart by ID.
@@ -42,6 +45,9 @@ class LinkSet {
     LinkSet(const LinkSet&) = delete;
     LinkSet& operator=(const LinkSet&) = delete;
 
+    // These two functions replace LinkSetOptions::links_max and handshakes_max. Call them before listening.
+    void limit_connections(std::size_t count);
+    void limit_handshakes(std::size_t count);
     // Writes all frames that were queued since the last call to their sockets.
     void flush();
     // Enforces the memory limit for all connections together, by closing those that hold the most.
@@ -92,11 +98,16 @@ class LinkSet {
 
  private:
     void accepted(Link::Socket socket);
+    void turn_away(Link::Socket socket);
     std::uint64_t begin(Link::Socket socket, wire::SecureChannel channel);
     void on_up(Link& link);
     void on_down(Link& link, const std::string& why, bool hostile);
 
     LinkSetOptions options_;
+    ConnectionSlots slots_;
+    // The slot of each incoming connection, keyed by connection ID.
+    std::map<std::uint64_t, std::unique_ptr<ConnectionSlots::Slot>> slot_of_;
+    OncePerMinute full_warning_;
     Links handshakes_;  // Connections whose handshake is still in progress.
     Links links_;
     // IDs of connections that will not complete the handshake. `kept_out_` holds those from a banned key. `only_asked_`

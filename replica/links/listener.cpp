@@ -1,6 +1,7 @@
 #include "replica/links/listener.h"
 
 #include <fcntl.h>
+#include <spdlog/spdlog.h>
 #include <sys/socket.h>
 
 #include <boost/asio/io_context.hpp>
@@ -98,6 +99,9 @@ void Listener::start() {
             self->accepted_(std::move(socket));
             self->start();
             return;
+        }
+        if (self->failure_warning_.is_due()) {
+            spdlog::warn("event=accept_failed port={} why={:?}", self->port(), error.message());
         }
         self->pause_.expires_after(pause_after_error);
         self->pause_.async_wait([self](const boost::system::error_code& cancelled) {

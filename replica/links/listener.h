@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "base/refusal_log_limiter.h"
 #include "base/result.h"
 #include "replica/links/kept_ports.h"
 
@@ -33,6 +34,7 @@ class Listener : public std::enable_shared_from_this<Listener> {
     boost::asio::ip::tcp::acceptor acceptor_;
     boost::asio::steady_timer pause_;
     std::function<void(Socket)> accepted_;
+    OncePerMinute failure_warning_;
     bool stopped_ = false;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "config/epochs.h"
+#include "replica/links/descriptor_budget.h"
 #include "wire/codec.h"
 
 namespace loyal::replica {
@@ -12,8 +13,6 @@ namespace {
 
 namespace asio = boost::asio;
 using consensus::ReplicaId;
-
-constexpr std::size_t peer_handshakes_max = 64;
 
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,
                             const crypto::SignatureVerifier& verifier, const PeerTransportOptions& options) {

@@ -409,6 +409,18 @@ TEST_F(TransportTest, a_connection_that_is_cut_within_the_handshake_is_forgotten
     still_alive();
 }
 
+TEST_F(TransportTest, idle_connections_do_not_lock_out_a_peer_and_are_not_reported) {
+    start({.handshake_timeout = 1h});
+    callee_->transport.limit_handshakes(3);
+    std::vector<Socket> idle;
+    for (int i = 0; i < 10; ++i) {
+        idle.push_back(connect(port_));
+    }
+    ASSERT_TRUE(until([&] { return callee_->transport.stats().refused == 7; }));
+    still_alive();
+    EXPECT_TRUE(callee_->refused.empty());
+}
+
 TEST_F(TransportTest, a_replayed_frame_ends_the_link) {
     start();
     const auto peer = call(2);
@@ -614,6 +626,7 @@ TEST_F(ClientLinksTest, connections_are_bounded) {
     const auto three = client(101);
     ASSERT_TRUE(until([&] { return three->closed; }));
     EXPECT_FALSE(three->up);
+    EXPECT_NE(three->why.find("limit of 2 connections"), std::string::npos) << three->why;
     EXPECT_EQ(clients_->connections(), 2U);
 }
 

@@ -1,0 +1,113 @@
+"""The gateway and a replica on a host with few descriptors, a stalled log reader or nowhere to write."""
+import contextlib
+import fcntl
+import os
+import socket
+import subprocess
+import tomllib
+
+import pytest
+from rig import ENVIRONMENT, GATEWAY, PATIENCE_S, Endpoint, run, soon
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """The files of a cluster that is not running."""
+    run("loyal", "cluster", "init", tmp_path / "cluster", "--base-port", "0")
+    return tmp_path / "cluster"
+
+
+def limited(files, *words):
+    return ["prlimit", f"--nofile={files}", *words]
+
+
+def start(at_end, words, **streams):
+    process = subprocess.Popen(words, env=ENVIRONMENT, **streams)
+    at_end.callback(process.wait)
+    at_end.callback(process.kill)
+    return process
+
+
+def gateway_words(folder, *more):
+    return [GATEWAY, "--cluster", folder, "--listen=127.0.0.1:0", *more]
+
+
+def start_gateway(at_end, words, url, **streams):
+    process = start(at_end, [*words, f"--url-file={url}"], **streams)
+    return process, Endpoint(soon(lambda: url.exists() and url.read_text().strip()))
+
+
+def replica_port(folder, name):
+    return tomllib.loads((folder / "cluster.toml").read_text())["replica"][0][name]
+
+
+def responds(port, path):
+    with contextlib.suppress(OSError):
+        return Endpoint(f":{port}").http(path).status == 200
+
+
+def full_pipe(at_end):
+    ends = os.pipe()
+    for end in ends:
+        at_end.callback(os.close, end)
+    os.write(ends[1], bytes(fcntl.fcntl(ends[1], fcntl.F_GETPIPE_SZ)))
+    return ends[1]
+
+
+def test_a_limit_that_is_too_low_is_refused_with_its_remedy(folder):
+    replica = ["loyald", "--config", folder, "--id", "0"]
+    for words in (replica, [*replica, "--check"], gateway_words(folder)):
+        assert "ulimit -n" in run(*limited(30, *words), code=71)
+    assert "ulimit -n" in run(*limited(24, "loyal", "--cluster", folder, "bench"), code=2)
+
+
+def test_idle_connections_take_neither_all_descriptors_nor_the_port(folder, tmp_path, at_end):
+    with open(tmp_path / "log", "a") as log:
+        replica = start(at_end, limited(64, "loyald", "--config", folder, "--id", "0"), stderr=log)
+        gateway, endpoint = start_gateway(at_end, limited(64, *gateway_words(folder)), tmp_path / "url", stderr=log)
+    ports = [replica_port(folder, name) for name in ("peer_port", "client_port", "http_port")]
+    soon(lambda: responds(ports[2], "/metrics"))
+    for port in [*ports, endpoint.port]:
+        for _ in range(80):
+            at_end.enter_context(socket.create_connection(("127.0.0.1", port), PATIENCE_S))
+    assert responds(ports[2], "/metrics") and responds(endpoint.port, "/version")
+    assert all(len(os.listdir(f"/proc/{each.pid}/fd")) < 56 for each in (replica, gateway))
+    assert not any(event in (tmp_path / "log").read_text() for event in ("accept_failed", "peer_refused"))
+
+
+def test_a_stalled_reader_holds_up_neither_requests_nor_an_exit(folder, tmp_path, at_end):
+    stalled = full_pipe(at_end)
+    replica = start(at_end, ["loyald", "--config", folder, "--id", "0"], stderr=stalled)
+    gateway, endpoint = start_gateway(at_end, gateway_words(folder), tmp_path / "url", stderr=stalled)
+    failing = start(at_end, ["loyald", "--config", folder, "--id", "9"], stderr=stalled)
+    soon(lambda: responds(replica_port(folder, "http_port"), "/metrics") and responds(endpoint.port, "/version"))
+    replica.terminate()
+    gateway.terminate()
+    assert [each.wait(PATIENCE_S) for each in (replica, gateway, failing)] == [0, 0, 2]
+
+
+def test_a_tcp_probe_is_not_logged_and_a_failed_handshake_only_once(folder, tmp_path, at_end):
+    key, pem = tmp_path / "t.key", tmp_path / "t.pem"
+    run(*f"openssl req -x509 -newkey ed25519 -noenc -subj /CN=t -keyout {key} -out {pem}".split())
+    words = gateway_words(folder, f"--cert-file={pem}", f"--key-file={key}", f"--trusted-ca-file={pem}")
+    gateway, endpoint = start_gateway(at_end, words, tmp_path / "url", stderr=subprocess.PIPE, text=True)
+    for request in [b"", b"GET / HTTP/1.1\r\n\r\n"] * 5:
+        with socket.create_connection(("127.0.0.1", endpoint.port), PATIENCE_S) as link:
+            link.sendall(request)
+            link.shutdown(socket.SHUT_WR)
+            link.makefile("rb").read()
+    gateway.terminate()
+    log = gateway.communicate(timeout=PATIENCE_S)[1]
+    assert log.count("event=handshake_failed") == 1 and "event=stopped" in log
+
+
+def test_text_from_a_file_or_an_argument_is_escaped(folder, tmp_path):
+    sent = tmp_path / "sent.toml"
+    original = (folder / "cluster.toml").read_text()
+    sent.write_text(original.replace('advertise = "127.0.0.1"', r'advertise = "\u001b[2J\u009b\nforged"', 1))
+    option = "--\x1b[2J\x9b\nforged"
+    for words in (["loyald", "--check", "--config", sent], ["loyald", "--config", sent, "--id", "0"],
+                  gateway_words(sent), ["loyal", "--cluster", sent, "get", "k"],
+                  ["loyald", "--config", folder, option], [GATEWAY, option], ["loyal", option]):
+        said = run(*words, code=2)
+        assert r"\x1b[2J\xc2\x9b" in said and not any(raw in said for raw in ("\x1b", "\x9b", "\nforged")), words

@@ -1,0 +1,84 @@
+#include "base/connection_slots.h"
+
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+
+#include <vector>
+
+#include "base/descriptor_limit.h"
+
+namespace loyal {
+namespace {
+
+class ConnectionSlotsTest : public ::testing::Test {
+ protected:
+    // Returns the slot of a connection that adds its name to `evicted_` when it is evicted.
+    std::unique_ptr<ConnectionSlots::Slot> take(const std::string& host, const std::string& name) {
+        auto slot = slots_.take(host, now_);
+        if (slot) {
+            slot->on_eviction([this, name] { evicted_ += name; });
+        }
+        return slot;
+    }
+
+    ConnectionSlots slots_{4, 3};
+    ConnectionSlots::Clock::time_point now_;
+    std::string evicted_;
+};
+
+TEST_F(ConnectionSlotsTest, the_host_with_the_most_pending_connections_loses_its_oldest) {
+    std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
+    held.push_back(take("peer", "p"));
+    for (const char* name : {"a", "b", "c", "d", "e"}) {
+        held.push_back(take("other", name));
+        ASSERT_TRUE(held.back());
+    }
+    EXPECT_EQ(evicted_, "abc");
+}
+
+TEST_F(ConnectionSlotsTest, a_silent_connection_goes_before_an_older_one_that_made_progress) {
+    const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
+    a->progressed(now_);
+    EXPECT_TRUE(take("host", "d"));
+    EXPECT_EQ(evicted_, "b");
+}
+
+TEST_F(ConnectionSlotsTest, a_burst_does_not_evict_itself_but_cannot_keep_out_another_host) {
+    const auto a = take("host", "a"), b = take("host", "b"), c = take("host", "c");
+    for (ConnectionSlots::Slot* each : {a.get(), b.get(), c.get()}) {
+        each->progressed(now_);
+    }
+    EXPECT_FALSE(take("host", "d"));
+    const auto peer = take("peer", "p");
+    EXPECT_EQ(evicted_, "a");
+    now_ += ConnectionSlots::grace;
+    EXPECT_TRUE(take("host", "e"));
+    EXPECT_EQ(evicted_, "ab");
+}
+
+TEST_F(ConnectionSlotsTest, established_connections_stay_and_count) {
+    std::vector<std::unique_ptr<ConnectionSlots::Slot>> held;
+    for (int i = 0; i < 4; ++i) {
+        held.emplace_back(take("host", "x"))->establish();
+    }
+    EXPECT_FALSE(take("peer", "p"));
+    held.pop_back();
+    EXPECT_TRUE(take("peer", "p"));
+    EXPECT_EQ(evicted_, "");
+}
+
+TEST(DescriptorLimit, a_temporary_raise_is_undone) {
+    rlimit original{};
+    ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &original), 0);
+    const rlimit low{100, original.rlim_max};
+    ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &low), 0);
+    {
+        const RaisedDescriptorLimit raised;
+        EXPECT_GT(descriptor_limit(), 100U);
+    }
+    EXPECT_EQ(descriptor_limit(), 100U);
+    ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &original), 0);
+}
+
+}  // namespace
+}  // namespace loyal

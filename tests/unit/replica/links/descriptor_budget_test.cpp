@@ -1,0 +1,37 @@
+#include "replica/links/descriptor_budget.h"
+
+#include <gtest/gtest.h>
+
+#include "base/limits.h"
+
+namespace loyal::replica {
+namespace {
+
+TEST(DescriptorBudget, the_shares_never_exceed_the_limit) {
+    constexpr std::size_t always_open = 24;
+    for (const std::size_t members : {3U, 4U, 7U, 31U}) {
+        for (std::size_t limit = 0; limit < 2'500; ++limit) {
+            const DescriptorBudget got = descriptor_budget(members, {limit, 5});
+            const std::size_t sum = got.storage + got.peers + got.peer_handshakes + got.clients + got.http;
+            ASSERT_EQ(got.is_enough, 5 + always_open + sum <= limit) << members << " members, limit " << limit;
+            ASSERT_EQ(got.shortage.empty(), got.clients == limits::client_connections_max) << limit;
+        }
+    }
+}
+
+TEST(DescriptorBudget, the_usual_limit_leaves_storage_its_full_reserve) {
+    const DescriptorBudget usual = descriptor_budget(4, {1024});
+    EXPECT_EQ(usual.storage, descriptor_budget(4, {1'000'000}).storage);
+    EXPECT_GT(usual.clients, 500U);
+}
+
+TEST(DescriptorBudget, a_limit_that_is_too_low_names_the_remedy) {
+    EXPECT_TRUE(descriptor_budget(4, {48}).is_enough);
+    const DescriptorBudget low = descriptor_budget(4, {47});
+    EXPECT_FALSE(low.is_enough);
+    EXPECT_NE(low.shortage.find("at least 48"), std::string::npos) << low.shortage;
+    EXPECT_NE(low.shortage.find("ulimit -n"), std::string::npos) << low.shortage;
+}
+
+}  // namespace
+}  // namespace loyal::replica
