@@ -40,7 +40,13 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
     if (!overrides) {
         return fail(Errc::invalid_argument, "ClientOptions::connect_to: " + overrides.error().message);
     }
-    auto state = std::make_unique<State>(std::move(options), std::move(*overrides));
+    std::unique_ptr<State> state;
+    try {
+        state = std::make_unique<State>(std::move(options), std::move(*overrides));
+    } catch (const boost::system::system_error& error) {
+        return fail(Errc::system, "cannot create the client's event loop: " + error.code().message() +
+                                      "; close other clients, or raise the limit on open files (`ulimit -n`)");
+    }
     State* running = state.get();
     try {
         state->thread = std::thread([running] {
@@ -51,6 +57,12 @@ Result<std::unique_ptr<Client>> Client::open(ClientOptions options) {
         return fail(Errc::internal, std::string("cannot start the client's thread: ") + error.what());
     }
     return std::unique_ptr<Client>(new Client(std::move(state)));
+}
+
+std::filesystem::path key_path_for(const config::Cluster& cluster, const std::string& name) {
+    const std::filesystem::path made = cluster.client_key_path(name), own = cluster.directory / (name + ".key");
+    std::error_code ignored;
+    return !std::filesystem::exists(made, ignored) && std::filesystem::exists(own, ignored) ? own : made;
 }
 
 Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem::path& key) {
@@ -75,7 +87,7 @@ Result<ClientOptions> options_for(config::Cluster cluster, const std::filesystem
 Result<std::unique_ptr<Client>> Client::open(const std::filesystem::path& cluster, const std::string& name) {
     crypto::initialize();
     const config::Cluster loaded = TRY(config::load_cluster(cluster));
-    ClientOptions options = TRY(options_for(loaded, loaded.client_key_path(name)));
+    ClientOptions options = TRY(options_for(loaded, key_path_for(loaded, name)));
     return open(std::move(options));
 }
 

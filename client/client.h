@@ -56,7 +56,14 @@ struct ClientOptions {
     // Addresses to connect to instead of the advertised ones, for replicas that have moved or are behind NAT. Each is
     // "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]", for example "2@10.0.0.3=10.0.1.3" (docs/operate/addresses.md).
     std::vector<std::string> connect_to = {};
+    // Called on the client's thread, once per membership change, if the client cannot save the change in its cache. The
+    // client keeps working, but after a restart it may not find the cluster. The message names the remedy.
+    std::function<void(const Error&)> on_cache_error = {};
 };
+
+// Returns the key file of the client called `name`: keys/client-NAME.key in the cluster directory, or NAME.key next to
+// the cluster file if only that exists.
+[[nodiscard]] std::filesystem::path key_path_for(const config::Cluster& cluster, const std::string& name);
 
 // Returns default options for `cluster`, with the private key loaded from the file `key`. Fails if the file cannot be
 // read, and with Errc::invalid_argument if it does not hold a client key. `connect_to` is taken from the environment
@@ -76,7 +83,8 @@ struct ReplicaStatus {
 class Client {
  public:
     // Creates a client, starts its thread and begins connecting. Returns without waiting for the connections. Fails
-    // with Errc::invalid_argument if the options are invalid, and with Errc::internal if the thread cannot be started.
+    // with Errc::invalid_argument if the options are invalid, with Errc::system if the process is out of file
+    // descriptors, and with Errc::internal if the thread cannot be started.
     [[nodiscard]] static Result<std::unique_ptr<Client>> open(ClientOptions options);
     // Creates a client from a cluster directory: loads its cluster.toml and the key of the client called `name`.
     [[nodiscard]] static Result<std::unique_ptr<Client>> open(const std::filesystem::path& cluster,

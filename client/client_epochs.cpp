@@ -52,8 +52,10 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
         return;
     }
     const std::uint64_t cached_ms = config::ms_since_epochs_cached(cluster);
-    if (std::exchange(epoch_is_news, false) || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
-        config::cache_epochs(cluster);
+    if (epoch_is_news || cached_ms == 0 || cached_ms > limits::epoch_trusted_ms / 30) {
+        const Result<void> cached = config::cache_epochs(cluster);
+        report_cache_error(cached);
+        epoch_is_news = epoch_is_news && !cached;
     }
     for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
         const auto& said = far_ends[place].welcome;
@@ -65,6 +67,13 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
         }
     }
     in_doubt = false;
+}
+
+// A failed write loses nothing unless the client has learned of a membership change.
+void Client::State::report_cache_error(const Result<void>& written) {
+    if (!written && epoch_is_news && options.on_cache_error && !std::exchange(cache_error_reported, true)) {
+        options.on_cache_error(written.error());
+    }
 }
 
 bool Client::State::hears_of_later_epoch() const {
@@ -105,6 +114,10 @@ void Client::State::enter(config::Cluster later) {
         cluster = std::move(later);
     }
     epoch_is_news = true;
+    cache_error_reported = false;
+    if (options.on_cache_error) {  // A short-lived client may close before a quorum confirms the epoch.
+        report_cache_error(config::check_epoch_cache(cluster));
+    }
     make_links();
     for (auto& link : links) {
         link->start();

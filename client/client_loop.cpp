@@ -4,6 +4,7 @@
 #include <boost/asio/post.hpp>
 
 #include "base/assert.h"
+#include "client/cluster_view.h"
 #include "config/epochs.h"
 #include "crypto/random.h"
 #include "wire/codec.h"
@@ -236,7 +237,8 @@ std::string Client::State::links_text() const {
                errors + ")";
     }
     return std::to_string(up) + " of " + std::to_string(links.size()) + " replicas are reachable, but at least " +
-           std::to_string(membership.quorum().w) + " must be; check that they are running (" + errors + ")";
+           std::to_string(membership.quorum().w) + " must be; check that they are running (" + errors + ")" +
+           (up < membership.quorum().w ? std::string("; ") + stale_members_advice : "");
 }
 
 void Client::State::frame_received(std::uint16_t replica, const Bytes& frame) {

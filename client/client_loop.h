@@ -97,6 +97,7 @@ struct Client::State final : LinkObserver {
     // change.
     [[nodiscard]] bool hears_of_later_epoch() const;
     void enter(config::Cluster later);
+    void report_cache_error(const Result<void>& written);
     [[nodiscard]] Result<consensus::ReplicaId> place_of(consensus::MemberNumber number) const;
     template <class Answer>
     [[nodiscard]] Answer with_numbers(Answer answer) const {
@@ -185,6 +186,7 @@ struct Client::State final : LinkObserver {
     bool in_doubt;
     // True if the client has learned of a new membership epoch and has not yet saved it to its on-disk cache.
     bool epoch_is_news = false;
+    bool cache_error_reported = false;  // Applies to the current epoch.
     // Pending requests to a single replica, such as status requests, keyed by request ID (nonce).
     std::map<std::uint64_t, Ask> asks;
     std::uint64_t next_nonce = first_control_nonce;

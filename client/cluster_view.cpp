@@ -30,7 +30,8 @@ void ClusterView::remove(ReplicaId replica) {
 
 std::string ClusterView::connection_text() const {
     return std::to_string(count_of(connected_)) + " of " + std::to_string(quorum.n) + " replicas connected, " +
-           std::to_string(quorum.q) + " are needed";
+           std::to_string(quorum.q) + " are needed" +
+           (count_of(connected_) < quorum.w ? std::string("; ") + stale_members_advice : "");
 }
 
 void ClusterView::reported(ReplicaId from, consensus::View view, consensus::Hlc hlc) {

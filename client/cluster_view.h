@@ -16,6 +16,10 @@
 
 namespace loyal::client {
 
+// Advice for a client that reaches too few replicas to be sure that an honest one would report a membership change.
+inline constexpr const char* stale_members_advice =
+    "if the membership has changed, get a current cluster file with `loyal members export`";
+
 class ClusterView {
  public:
     explicit ClusterView(const consensus::Membership& cluster);

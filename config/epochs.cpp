@@ -1,14 +1,17 @@
 #include "config/epochs.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cstdlib>
+#include <functional>
 
 #include "base/files.h"
 #include "config/ports.h"
 #include "config/validate.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
+#include "crypto/random.h"
 
 namespace loyal::config {
 namespace {
@@ -23,18 +26,57 @@ Bytes epochs_head(const crypto::Digest& cluster_id) {
     return crypto::CanonicalWriter().raw(view_of(epochs_magic)).number(epochs_version).digest(cluster_id).take();
 }
 
+std::string variable_or_empty(const char* name) {
+    const char* value = ::secure_getenv(name);
+    return value == nullptr ? "" : value;
+}
+
 // Returns the possible cache files, in the order in which they are tried.
 std::vector<fs::path> cache_files(const Cluster& cluster) {
     if (cluster.directory.empty()) {
         return {};
     }
-    std::vector<fs::path> files{cluster.directory / "cluster.epochs"};
-    const char *cache = ::secure_getenv("XDG_CACHE_HOME"), *home = ::secure_getenv("HOME");
-    const fs::path folder = cache != nullptr ? fs::path(cache) : home != nullptr ? fs::path(home) / ".cache" : "";
-    if (folder.is_absolute()) {
-        files.push_back(folder / "loyalkv" / (cluster.cluster_id.hex() + ".epochs"));
+    const std::string name = cluster.cluster_id.hex() + ".epochs";
+    std::vector<fs::path> files;
+    if (const fs::path chosen = variable_or_empty(cache_directory_variable); !chosen.empty()) {
+        files.push_back(chosen / name);
+    }
+    files.push_back(cluster.directory / "cluster.epochs");
+    const std::string of_service = variable_or_empty("CACHE_DIRECTORY");  // A list, separated by colons.
+    const fs::path xdg = variable_or_empty("XDG_CACHE_HOME"), home = variable_or_empty("HOME");
+    for (const fs::path& folder :
+         {fs::path(of_service.substr(0, of_service.find(':'))), (xdg.empty() ? home / ".cache" : xdg) / "loyalkv"}) {
+        if (folder.is_absolute()) {
+            files.push_back(folder / name);
+        }
     }
     return files;
+}
+
+// Calls `write` for each cache file until it succeeds.
+Result<void> write_cache(const Cluster& cluster, const std::function<Result<void>(const fs::path&)>& write) {
+    std::error_code ignored;
+    if (!fs::is_directory(cluster.directory, ignored)) {
+        return {};  // The cluster was not loaded from a file, so nothing would read the cache.
+    }
+    std::vector<fs::path> files = cache_files(cluster);
+    if (!variable_or_empty(cache_directory_variable).empty()) {
+        files.resize(1);
+    }
+    std::string causes;
+    for (const fs::path& file : files) {
+        const Result<void> written = make_folders(file.parent_path()).and_then([&] { return write(file); });
+        if (written) {
+            return {};
+        }
+        causes += (causes.empty() ? "" : "; ") + written.error().message;
+    }
+    return fail(Errc::io, "cannot cache membership changes (" + causes +
+                              "), so this client will not find the cluster after a restart once the members in its "
+                              "cluster file have been replaced; set " +
+                              cache_directory_variable +
+                              " to a writable directory, or replace the cluster file after each membership change "
+                              "with one from `loyal members export`");
 }
 
 }  // namespace
@@ -125,17 +167,22 @@ Cluster with_cached_epochs(const Cluster& cluster) {
 }
 
 // Another client on this machine may have cached a later epoch meanwhile.
-void cache_epochs(const Cluster& cluster) {
+Result<void> cache_epochs(const Cluster& cluster) {
     const consensus::Membership newest = with_cached_epochs(cluster).membership();
-    std::error_code error;
-    if (!fs::is_directory(cluster.directory, error)) {
-        return;
-    }
-    for (const fs::path& file : cache_files(cluster)) {
-        if (make_folders(file.parent_path()) && write_epochs(file, newest)) {
-            return;
+    return write_cache(cluster, [&newest](const fs::path& file) { return write_epochs(file, newest); });
+}
+
+Result<void> check_epoch_cache(const Cluster& cluster) {
+    return write_cache(cluster, [](const fs::path& file) -> Result<void> {
+        std::error_code ignored;
+        if (fs::is_directory(file, ignored)) {
+            return fail_errno("cannot write", file, EISDIR);
         }
-    }
+        const fs::path probe = file.string() + ".probe-" + std::to_string(crypto::random_u64());
+        Result<void> written = replace_file(probe, view_of(epochs_magic), 0644);
+        fs::remove(probe, ignored);
+        return written;
+    });
 }
 
 std::uint64_t ms_since_epochs_cached(const Cluster& cluster) {

@@ -38,14 +38,20 @@ namespace loyal::config {
 
 // ---- The client's epoch cache
 //
-// Returns a copy of `cluster` with the membership changes applied that clients have cached on this machine. The cache
-// is the file cluster.epochs next to cluster.toml. If that is not writable, it is a file under loyalkv/ in the user's
-// cache directory, named after the cluster ID. The cache is only an optimization, so errors in reading or writing it
-// are ignored.
+// The cache is the file cluster.epochs next to cluster.toml. If that is not writable, it is a file named after the
+// cluster ID in systemd's $CACHE_DIRECTORY, or else under loyalkv/ in the user's cache directory. If the environment
+// variable below names a directory, the cache is written only there.
+inline constexpr const char* cache_directory_variable = "LOYAL_CACHE_DIR";
+
+// Returns a copy of `cluster` with the membership changes applied that clients have cached on this machine. A cache
+// file that cannot be read is ignored.
 [[nodiscard]] Cluster with_cached_epochs(const Cluster& cluster);
 // Saves the cluster's membership changes in the client-side cache on this machine. Call it right after a quorum of
-// replicas has confirmed that there is no newer change (protocol rule G13).
-void cache_epochs(const Cluster& cluster);
+// replicas has confirmed that there is no newer change (protocol rule G13). The error names each place that
+// was tried, the consequence and the remedy.
+[[nodiscard]] Result<void> cache_epochs(const Cluster& cluster);
+// Returns the error that cache_epochs would return, without changing the cache or its age.
+[[nodiscard]] Result<void> check_epoch_cache(const Cluster& cluster);
 // Returns the age, in milliseconds, of this machine's client-side cache of membership changes, measured from its last
 // write. Returns 0 if there is no cache.
 [[nodiscard]] std::uint64_t ms_since_epochs_cached(const Cluster& cluster);

@@ -13,6 +13,7 @@
 #include "base/duration.h"
 #include "base/help_format.h"
 #include "config/address_overrides.h"
+#include "config/epochs.h"
 #include "crypto/identity.h"
 #include "gateway/etcd/routes.h"
 #include "gateway/transport/server.h"
@@ -25,6 +26,7 @@ struct Arguments {
     std::string as = "default";
     std::string key;
     std::string connect_to;
+    std::string cache;
     ServerOptions server;
     std::string url_file;
     std::string timeout = "60s";
@@ -55,6 +57,10 @@ void define(CLI::App& app, Arguments& arguments) {
                    "Comma-separated addresses at which to reach replicas that have moved or are behind NAT, each as "
                    "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]")
         ->envname("LOYAL_CONNECT_TO");
+    app.add_option("--cache-dir", arguments.cache,
+                   "Directory in which to remember membership changes across restarts (default: the first writable one "
+                   "of the cluster directory, $CACHE_DIRECTORY and ~/.cache/loyalkv)")
+        ->envname(config::cache_directory_variable);
     app.add_option("--listen", arguments.server.listen,
                    "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires --trusted-ca-file. "
                    "Port 0 picks a free port");
@@ -116,6 +122,10 @@ std::size_t connections_allowed(std::size_t replicas) {
     return connections_min + spare - for_new_members;
 }
 
+void warn_of_cache(const Error& error) {
+    spdlog::warn("event=membership_not_cached why={:?}", error.message);
+}
+
 // The file may be a pipe, such as /dev/stdout, whose reader must not hold up the server.
 void write_url_in_background(const std::string& file, const std::string& url) {
     std::thread([file, url] {
@@ -127,11 +137,16 @@ void write_url_in_background(const std::string& file, const std::string& url) {
 
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
-    const std::string key = arguments.key.empty() ? cluster.client_key_path(arguments.as).string() : arguments.key;
+    const std::string key =
+        arguments.key.empty() ? client::key_path_for(cluster, arguments.as).string() : arguments.key;
     or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
     client::ClientOptions options = or_end(client::options_for(cluster, key), FatalCode::key);
     options.connect_to = {arguments.connect_to};
     options.timeout_ms = duration_ms("--timeout", arguments.timeout);
+    options.on_cache_error = warn_of_cache;
+    if (const Result<void> writable = config::check_epoch_cache(cluster); !writable) {
+        warn_of_cache(writable.error());
+    }
     ServerOptions serving = arguments.server;
     serving.connections_max = connections_allowed(cluster.replicas.size());
     const auto client = or_end(client::Client::open(std::move(options)), FatalCode::system);
@@ -168,6 +183,9 @@ int main(int argc, char** argv) {
         app.parse(argc, argv);
         loyal::prepare_to_serve();
         loyal::crypto::initialize();
+        if (!arguments.cache.empty()) {  // The client library reads the variable. No other thread runs yet.
+            ::setenv(loyal::config::cache_directory_variable, arguments.cache.c_str(), 1);
+        }
         loyal::start_daemon_log();
         loyal::set_log_identity("program=gateway");
         spdlog::set_level(spdlog::level::from_str(arguments.log_level));

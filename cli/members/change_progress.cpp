@@ -113,7 +113,9 @@ class ChangeFollower {
         progress_.confirmed = confirming(outlook.cluster, outlook.members);
         progress_.state = serves && progress_.confirmed.size() >= membership.quorum().q ? "done" : "in_force";
         if (progress_.state == "done") {
-            config::cache_epochs(outlook.cluster);
+            if (const Result<void> cached = config::cache_epochs(outlook.cluster); !cached) {
+                warn_of_cache_error(cached.error());
+            }
         }
         return {};
     }

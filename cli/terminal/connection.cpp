@@ -1,6 +1,7 @@
 #include "cli/terminal/connection.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 
 #include <fmt/format.h>
@@ -46,19 +47,25 @@ std::filesystem::path key_path_of(const Globals& globals, const config::Cluster&
         globals.as.empty() && variable != nullptr && *variable != '\0') {
         return variable;
     }
-    const std::string& name = globals.as.empty() ? fallback : globals.as;
-    const std::filesystem::path made = cluster.client_key_path(name), own = cluster.directory / (name + ".key");
-    std::error_code ignored;
-    return !std::filesystem::exists(made, ignored) && std::filesystem::exists(own, ignored) ? own : made;
+    return client::key_path_for(cluster, globals.as.empty() ? fallback : globals.as);
+}
+
+void warn_of_cache_error(const Error& error) {
+    static std::atomic<bool> warned{false};
+    if (!warned.exchange(true)) {
+        print_error("loyal: warning: " + error.message + "\n");
+    }
 }
 
 Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster, const std::filesystem::path& key) {
-    return client::options_for(cluster, key).map_error([](Error error) {
+    client::ClientOptions options = TRY(client::options_for(cluster, key).map_error([](Error error) {
         if (error.code == Errc::not_found) {
             error.message += "; select a client key with --as NAME or --key FILE";
         }
         return input_failure_of(error);
-    });
+    }));
+    options.on_cache_error = warn_of_cache_error;
+    return options;
 }
 
 Answer<std::unique_ptr<client::Client>> sign_in(const config::Cluster& cluster, const std::filesystem::path& key,

@@ -54,6 +54,9 @@ struct Connection {
 [[nodiscard]] std::filesystem::path key_path_of(const Globals& globals, const config::Cluster& cluster,
                                                 const std::string& fallback);
 
+// Prints a warning, once per process, that a membership change could not be cached.
+void warn_of_cache_error(const Error& error);
+
 [[nodiscard]] Answer<client::ClientOptions> client_options_of(const config::Cluster& cluster,
                                                               const std::filesystem::path& key);
 

@@ -2,12 +2,13 @@
 import contextlib
 import fcntl
 import os
+import shutil
 import socket
 import subprocess
 import tomllib
 
 import pytest
-from rig import ENVIRONMENT, GATEWAY, PATIENCE_S, Endpoint, run, soon
+from rig import ENVIRONMENT, GATEWAY, PATIENCE_S, Endpoint, Running, run, soon
 
 
 @pytest.fixture
@@ -111,3 +112,22 @@ def test_text_from_a_file_or_an_argument_is_escaped(folder, tmp_path):
                   ["loyald", "--config", folder, option], [GATEWAY, option], ["loyal", option]):
         said = run(*words, code=2)
         assert r"\x1b[2J\xc2\x9b" in said and not any(raw in said for raw in ("\x1b", "\x9b", "\nforged")), words
+
+
+def test_a_membership_change_is_cached_or_else_reported(cluster, tmp_path, at_end):
+    etc = tmp_path / "etc"
+    (etc / "cluster.epochs").mkdir(parents=True)  # Not even root can write this cache.
+    shutil.copy(cluster.folder / "cluster.toml", etc)
+    shutil.copy(cluster.folder / "keys/client-default.key", etc / "app.key")
+    with open(tmp_path / "log", "a") as log:
+        start_gateway(at_end, gateway_words(etc, "--as=app"), tmp_path / "url", stderr=log)
+    with Running(*gateway_words(etc, "--as=app", f"--cache-dir={tmp_path}/cache", "--url-file=/dev/stdout")) as other:
+        other.read()
+        soon(lambda: (tmp_path / "log").read_text().count("event=membership_not_cached") == 1)
+        cluster.loyal("members set history_revisions=500000 --as admin --timeout 60s")
+        soon(lambda: any(each.stat().st_size > 200 for each in tmp_path.glob("cache/*.epochs")))  # with a certificate
+        soon(lambda: (tmp_path / "log").read_text().count("event=membership_not_cached") == 2)
+    put = ["loyal", "--cluster", etc, "--as", "app", "put", "k", "v", "--timeout", "60s"]
+    assert "LOYAL_CACHE_DIR" in subprocess.run(put, env=ENVIRONMENT, capture_output=True, text=True, check=True).stderr
+    cluster.loyal("cluster down")
+    assert "`loyal members export`" in run(*put, code=3)

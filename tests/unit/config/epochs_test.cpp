@@ -107,8 +107,10 @@ TEST(Epochs, a_cache_never_goes_back) {
     Cluster first = founded_cluster();
     first.directory = folder.path();
     EXPECT_EQ(ms_since_epochs_cached(first), 0U);
-    cache_epochs(in_epoch(first, later_cluster().membership()));
-    cache_epochs(first);
+    EXPECT_TRUE(check_epoch_cache(first));
+    EXPECT_TRUE(std::filesystem::is_empty(folder.path()));
+    EXPECT_TRUE(cache_epochs(in_epoch(first, later_cluster().membership())));
+    EXPECT_TRUE(cache_epochs(first));
     EXPECT_EQ(with_cached_epochs(first).membership().epoch(), Epoch(1));
     EXPECT_GT(ms_since_epochs_cached(first), 0U);
 }
