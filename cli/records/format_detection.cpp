@@ -38,16 +38,27 @@ bool is_all_tsv_records(const TextFile& text) {
     return false;
 }
 
+bool parses_as_csv(const TextFile& text, RowSyntax syntax) {
+    const auto parses_with = [&](char delimiter) {
+        syntax.delimiter = delimiter;
+        return read_rows(text, syntax, [](const TableRow&) { return Answer<void>(); }).has_value();
+    };
+    return parses_with(',') || parses_with(';');
+}
+
+// Returns true if `told` has an option that applies to tables and not to .env files.
+bool rules_out_env(Dialect told) {
+    told.quotes = told.escapes = told.comments = std::nullopt;
+    return told.speaks_of_table();
+}
+
 // Releases 0.1.0 and 0.2.0 export TSV to a file named *.csv or *.env. This function decides between TSV and the format
 // of the name (`named`) for a file that is valid TSV but whose first line also fits `named`.
 FileFormat tsv_or_named(const TextFile& text, FileFormat named, Reading& reading) {
-    const auto parses_with = [&](char delimiter) {
-        return read_rows(text, {.delimiter = delimiter}, [](const TableRow&) { return Answer<void>(); }).has_value();
-    };
     if (named == FileFormat::env) {
         reading.warnings.emplace_back(
             "every line has one tab, so the file is read as TSV; otherwise give --format env");
-    } else if (parses_with(',') || parses_with(';')) {
+    } else if (parses_as_csv(text, {})) {
         reading.warnings.emplace_back("the file is read as CSV; if `loyal export` wrote it as TSV, give --format tsv");
         return named;
     }
@@ -55,8 +66,8 @@ FileFormat tsv_or_named(const TextFile& text, FileFormat named, Reading& reading
 }
 
 Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name, const std::string& line,
-                                  Reading& reading) {
-    const std::optional<FileFormat> format = format_by(name, line, {});
+                                  const Dialect& told, Reading& reading) {
+    std::optional<FileFormat> format = format_by(name, line, {});
     const bool table_or_env = format == FileFormat::csv || format == FileFormat::env;
     if (const auto extension = unsupported_extension(name); extension && table_or_env) {
         return refuse_input(
@@ -67,12 +78,17 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
     if (table_or_env && has_any_of(line, "\t") && is_all_tsv_records(text)) {
         return tsv_or_named(text, *format, reading);
     }
+    if (format == FileFormat::env && format_of_name(name) != FileFormat::env &&
+        parses_as_csv(text,
+                      {.quotes = told.quotes.value_or(true), .trim = told.trim.value_or(false), .comments = true})) {
+        format = FileFormat::csv;  // Rejected below, unless an option confirms it.
+    }
     if (format == FileFormat::env) {
         reading.warnings.emplace_back(
             "the input is assumed to be a .env file of NAME=VALUE lines; give --format env to confirm that, or another "
             "--format");
     } else if (format == FileFormat::csv && !assigned_name(line).empty()) {
-        if (format_of_name(name) != FileFormat::csv) {
+        if (format_of_name(name) != FileFormat::csv && !rules_out_env(told)) {
             return refuse_in_line(text.lines_before + 1,
                                   "the input could be NAME=VALUE lines, or a table whose keys contain =; give --format "
                                   "env or --format csv");
@@ -92,11 +108,9 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
         "skip title lines, or --format etcdctl if keys and values are on separate lines");
 }
 
-Answer<void> check_options_apply(FileFormat format, Dialect told) {
-    if (format == FileFormat::env) {
-        told.quotes = told.escapes = told.comments = std::nullopt;
-    }
-    if (told.speaks_of_table() && format != FileFormat::tsv && format != FileFormat::csv) {
+Answer<void> check_options_apply(FileFormat format, const Dialect& told) {
+    const bool needs_table = format == FileFormat::env ? rules_out_env(told) : told.speaks_of_table();
+    if (needs_table && format != FileFormat::tsv && format != FileFormat::csv) {
         return refuse_input(
             fmt::format("the input is read as {}, so table options such as --columns do not apply; remove them, or "
                         "give --format csv",
@@ -164,7 +178,7 @@ Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name,
     const std::string head(TRY(chunks.next()));
     const std::string line = first_line_in(LineReader(-1, head));
     const std::optional<FileFormat> given = told.format || told.delimiter ? format_by(name, line, told) : std::nullopt;
-    const FileFormat format = TRY(given ? Answer<FileFormat>(*given) : guessed_format(text, name, line, reading));
+    const FileFormat format = TRY(given ? Answer<FileFormat>(*given) : guessed_format(text, name, line, told, reading));
     TRY(check_options_apply(format, told));
     return format;
 }

@@ -45,7 +45,7 @@ TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
 
 TEST(ForeignFiles, env_files) {
     const Dialect env = with(&Dialect::format, FileFormat::env);
-    EXPECT_THAT(read("HOSTS=a,b\nPORTS=1,2\n"), warns("<HOSTS|a,b><PORTS|1,2>", "--format env"));
+    EXPECT_THAT(read("HOSTS=a,b\nPORT=1\n"), warns("<HOSTS|a,b><PORT|1>", "--format env"));
     EXPECT_THAT(read("# c\nhosts=a,b\n", {}, "app/.env.local"), warns("<hosts|a,b>", "--format env"));
     EXPECT_THAT(read("cn=admin,secret\n"), asks(1, "--format env or --format csv"));
     EXPECT_THAT(read("hosts: a,b\n", {}, "app.yaml"), HasSubstr(".yaml files are not supported"));
@@ -57,6 +57,19 @@ TEST(ForeignFiles, env_files) {
     EXPECT_THAT(read("A=1\nB=\"2\n", env), asks(2, "not closed"));
     EXPECT_THAT(read("A=1\nB\n", env), asks(2, "NAME=VALUE"));
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
+}
+
+TEST(ForeignFiles, assignments_that_also_form_a_table_need_a_name_or_an_option) {
+    for (const char* text : {"CN=alice,admin\nCN=bob,user\n", "CN=alice;admin\n#a;b\nCN=bob;user\n"}) {
+        EXPECT_THAT(read(text, {}, "users.txt"), asks(1, "--format env or --format csv")) << text;
+    }
+    const char* users = "CN=alice,admin\nCN=bob,user\n";
+    const auto is_table = StartsWith("<CN=alice|admin><CN=bob|user>");
+    EXPECT_THAT(read(users, {}, "users.csv"), is_table);
+    EXPECT_THAT(read(users, with(&Dialect::format, FileFormat::csv)), is_table);
+    EXPECT_THAT(read(users, with(&Dialect::header, false)), is_table);
+    EXPECT_THAT(read("A=1,2\nB=3,4\n", {}, "app.env"), StartsWith("<A|1,2><B|3,4>"));
+    EXPECT_EQ(read("A=1,2\nB=3,4\n", with(&Dialect::format, FileFormat::env)), "<A|1,2><B|3,4>");
 }
 
 TEST(ForeignFiles, a_list_of_etcd_keys_does_not_erase_values) {
