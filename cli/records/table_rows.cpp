@@ -3,6 +3,7 @@
 #include <csv.h>
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -17,17 +18,36 @@ namespace {
 constexpr char unused_quote = '\xFF';
 constexpr std::size_t table_columns_max = 16'384;  // as in a spreadsheet
 
+constexpr const char* comment_or_row =
+    "this line could be a comment or a row that starts with #; give --comments to skip such lines, or --no-comments to "
+    "read them as rows";
+
+void open_csv_parser(csv_parser& parser, const RowSyntax& syntax) {
+    ::csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
+    ::csv_set_blk_size(&parser, 64U << 10U);
+    ::csv_set_delim(&parser, static_cast<unsigned char>(syntax.delimiter));
+    ::csv_set_quote(&parser, static_cast<unsigned char>(syntax.quotes ? '"' : unused_quote));
+    ::csv_set_space_func(
+        &parser, syntax.trim ? +[](unsigned char c) { return c == ' ' ? 1 : 0; } : +[](unsigned char) { return 0; });
+}
+
+// Returns the number of fields that `line` has if it is read as a row, or 0 if a quote is misplaced.
+std::size_t columns_in(std::string_view line, const RowSyntax& syntax) {
+    line = line.substr(0, line.find_first_of("\r\n"));
+    csv_parser parser{};
+    open_csv_parser(parser, syntax);
+    std::size_t columns = 1;  // libcsv has not reported the last field when the text ends.
+    const auto count = [](void* /*bytes*/, std::size_t /*size*/, void* sum) { ++*static_cast<std::size_t*>(sum); };
+    const bool parsed = ::csv_parse(&parser, line.data(), line.size(), count, nullptr, &columns) == line.size();
+    ::csv_free(&parser);
+    return parsed ? columns : 0;
+}
+
 class RowParser {
  public:
     RowParser(const RowSyntax& syntax, std::uint64_t first_line, const OnRow& on_row)
         : syntax_(syntax), on_row_(on_row), line_(first_line) {
-        ::csv_init(&parser_, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);
-        ::csv_set_blk_size(&parser_, 64U << 10U);
-        ::csv_set_delim(&parser_, static_cast<unsigned char>(syntax.delimiter));
-        ::csv_set_quote(&parser_, static_cast<unsigned char>(syntax.quotes ? '"' : unused_quote));
-        ::csv_set_space_func(
-            &parser_,
-            syntax.trim ? +[](unsigned char c) { return c == ' ' ? 1 : 0; } : +[](unsigned char) { return 0; });
+        open_csv_parser(parser_, syntax);
     }
     ~RowParser() { ::csv_free(&parser_); }
     RowParser(const RowParser&) = delete;
@@ -68,7 +88,10 @@ class RowParser {
         if (::csv_fini(&parser_, add_field, end_row, this) != 0) {
             return refuse_input("a quote is not closed; check whether the file is truncated");
         }
-        return hand_over();
+        TRY(hand_over());
+        // Without any other row, the comments may be the whole table.
+        return width_ == 0 && !early_comments_.empty() ? refuse_comment(early_comments_.begin()->second)
+                                                       : Answer<void>();
     }
 
     [[nodiscard]] std::uint64_t row_line() const { return row_.line; }
@@ -81,7 +104,7 @@ class RowParser {
         line_ += after_return_ || (piece.back() == '\n' && !ends_crlf) ? 1 : 0;
     }
 
-    [[nodiscard]] Answer<bool> is_comment(std::string_view line) const {
+    [[nodiscard]] Answer<bool> is_comment(std::string_view line) {
         if (!starts_as_comment(line) || syntax_.delimiter == '#') {
             return false;
         }
@@ -97,11 +120,20 @@ class RowParser {
             return false;
         }
         if ((text.front() == ' ' || text.front() == '#') && !(syntax_.expects_header && width_ == 0)) {
-            return true;
+            const std::size_t columns = columns_in(line, syntax_);
+            if (width_ == 0 && columns > 1 && columns <= table_columns_max) {
+                early_comments_.try_emplace(columns, line_);
+            }
+            if (width_ == 0 || columns != width_) {
+                return true;
+            }
         }
-        return refuse_input(
-            "this line could be a comment or a row that starts with #; give --comments to skip such lines, or "
-            "--no-comments to read them as rows");
+        return refuse_input(comment_or_row);
+    }
+
+    [[nodiscard]] Answer<void> refuse_comment(std::uint64_t line) {
+        row_.line = line;
+        return refuse_input(comment_or_row);
     }
 
     static void add_field(void* bytes, std::size_t size, void* self) {
@@ -143,6 +175,9 @@ class RowParser {
                 "this row has {} columns, but earlier rows have {}; put quotes around any field that contains a {}",
                 width, width_, delimiter_name(syntax_.delimiter)));
         }
+        if (const auto comment = early_comments_.find(width); comment != early_comments_.end()) {
+            return refuse_comment(comment->second);
+        }
         width_ = width;
         return {};
     }
@@ -157,6 +192,8 @@ class RowParser {
     bool after_return_ = false;
     bool first_row_quoted_ = false;
     LineTally comments_;
+    // The comments above the first row that could be rows: the first line number for each number of columns.
+    std::map<std::size_t, std::uint64_t> early_comments_;
 };
 
 Answer<void> feed_rows(RowParser& parser, Chunks chunks) {

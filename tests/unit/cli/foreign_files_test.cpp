@@ -29,8 +29,8 @@ TEST(ForeignFiles, a_header_row_is_never_imported_silently) {
 }
 
 TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
-    for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two, three\r\n#\r\na;1\r\n",
-                             "#title\na\t1\n", "key\tvalue\n# b\t2\na\t1\n", "a,1\n  ## end"}) {
+    for (const char* text : {"key,value\n# database, \"production\na,1\n", "# one; two; three, four\r\n#\r\na;1\r\n",
+                             "#title\na\t1\n", "key\tvalue\n# b\t2\t3\na\t1\n", "a,1\n  ## end"}) {
         EXPECT_THAT(read(text), warns("<a|1>", "--no-comments")) << text;
     }
     const char* doubtful = "a;1\n#ff0000;2\n";
@@ -41,6 +41,18 @@ TEST(ForeignFiles, comments_are_skipped_and_doubtful_ones_are_asked_about) {
     EXPECT_THAT(read("# key,value\na,1\n", with(&Dialect::header, true)), asks(1, "--no-comments"));
     EXPECT_THAT(read("#,key,value\n1,a,1\n"), StartsWith("<a|1>"));
     EXPECT_THAT(read("# a\t1\nb\t2\n"), warns("<# a|1><b|2>", "--comments")) << "it may be an export";
+}
+
+TEST(ForeignFiles, a_comment_with_the_columns_of_the_table_may_be_a_row) {
+    const auto asks_in = [](int line) { return AllOf(asks(line, "--comments"), HasSubstr("--no-comments")); };
+    EXPECT_THAT(read("a,1\n# of users,5\n"), asks_in(2));
+    EXPECT_THAT(read("# title\r\n# of users;5\r\na;1\r\n"), asks_in(2));
+    EXPECT_THAT(read("# of users,5"), asks_in(1));
+    EXPECT_THAT(read("a,1\n# of users,\"5,000\"\n"), asks_in(2));
+    EXPECT_THAT(read("key\tvalue\n# of users\t5\n"), asks_in(2));
+    EXPECT_EQ(read("a,1\n# of users,5\n", with(&Dialect::comments, false)), "<a|1><# of users|5>");
+    EXPECT_EQ(read("a,1\n# of users,5\n", with(&Dialect::comments, true)), "<a|1>");
+    EXPECT_THAT(read("# one, two, three\na,1\n# four, five, six\n"), warns("<a|1>", "--no-comments"));
 }
 
 TEST(ForeignFiles, env_files) {
