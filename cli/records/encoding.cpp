@@ -194,27 +194,10 @@ class EncodingDoubts {
     std::optional<bool> was_utf8_;  // decided by the first chunk that is not ASCII
 };
 
-}  // namespace
-
-Answer<std::string> encoding_of(std::string_view head) {
-    for (const Signature& container : containers) {
-        if (head.starts_with(container.bytes)) {
-            return refuse_input(container.meaning);
-        }
-    }
-    for (const Signature& mark : byte_order_marks) {
-        if (head.starts_with(mark.bytes)) {
-            return mark.meaning;
-        }
-    }
-    if (looks_like_utf16(head, 0)) {
-        return "UTF-16LE";
-    }
-    return looks_like_utf16(head, 1) ? "UTF-16BE" : "";
-}
-
-Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading) {
-    const std::string used = code_page_for(encoding);
+// Decodes with the table `used`. `encoding` is the name that the user gave. A failure leaves `reading` unchanged,
+// unless the copy cannot be written.
+Answer<FileHandle> copy_decoded_as(const TextFile& text, const std::string& encoding, const std::string& used,
+                                   Reading& reading) {
     Decoder decoder = TRY(Decoder::open(used));
     EncodingDoubts doubts(encoding, used);
     ScratchFile copy = TRY(ScratchFile::create());
@@ -238,6 +221,36 @@ Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encodin
     doubts.report(reading.warnings);
     reading.as.push_back("encoded as " + used);
     return copy.finish();
+}
+
+}  // namespace
+
+Answer<std::string> encoding_of(std::string_view head) {
+    for (const Signature& container : containers) {
+        if (head.starts_with(container.bytes)) {
+            return refuse_input(container.meaning);
+        }
+    }
+    for (const Signature& mark : byte_order_marks) {
+        if (head.starts_with(mark.bytes)) {
+            return mark.meaning;
+        }
+    }
+    if (looks_like_utf16(head, 0)) {
+        return "UTF-16LE";
+    }
+    return looks_like_utf16(head, 1) ? "UTF-16BE" : "";
+}
+
+Answer<FileHandle> decoded_copy(const TextFile& text, const std::string& encoding, Reading& reading) {
+    const std::string code_page = code_page_for(encoding);
+    Answer<FileHandle> copy = copy_decoded_as(text, encoding, code_page, reading);
+    if (copy || code_page == encoding) {
+        return copy;
+    }
+    // A code page lacks some bytes that its standard has, such as 0x81 in windows-1252.
+    Answer<FileHandle> strict = copy_decoded_as(text, encoding, encoding, reading);
+    return strict ? std::move(strict) : std::move(copy);
 }
 
 bool is_valid_utf8(std::string_view text) {

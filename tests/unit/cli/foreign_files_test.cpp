@@ -120,6 +120,17 @@ TEST(ForeignFiles, the_name_of_a_standard_means_its_windows_code_page) {
     EXPECT_THAT(as("windows-1252", "ü"), HasSubstr("looks like UTF-8"));
 }
 
+TEST(ForeignFiles, the_strict_table_reads_what_the_code_page_cannot) {
+    const Dialect latin1 = with(&Dialect::encoding, "latin1");
+    for (const char byte : std::string("\x81\x8D\x8F\x90\x9D")) {
+        EXPECT_THAT(read(std::string("k,\xFC") + byte + "\n", latin1),
+                    warns(shown("k", std::string("ü\xC2") + byte), "control characters"));
+    }
+    EXPECT_THAT(read("k,\x8E\n", with(&Dialect::encoding, "latin5")), StartsWith("<k|\xC2\x8E>"));
+    EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "windows-1252")), asks(1, "not valid windows-1252"));
+    EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
+}
+
 TEST(ForeignFiles, limits_apply_before_the_input_ends) {
     const std::string limit = std::to_string(limits::value_bytes_max);
     const std::string element = '"' + std::string(10'000, 'x') + "\",";
