@@ -164,13 +164,18 @@ void PeerTransport::dial(ReplicaId id) {
     });
 }
 
-// The peer may have connected in the other direction meanwhile.
+// The peer may have connected in the other direction meanwhile. Only a regular connection ends the regular attempts,
+// because a reverse one may come from a stale copy of the member, and the copy at the advertised address must win.
 void PeerTransport::attempt_failed(ReplicaId id, const std::string& why) {
-    if (!stopped() && link_of(id) == nullptr) {
-        ++peers_[id.value].failures;
-        events_.state(id, false, why);
-        dial_later(id);
+    Peer& peer = peers_[id.value];
+    if (stopped() || (peer.link != nullptr && !(peer.is_reverse && dials(self_, id)))) {
+        return;
     }
+    ++peer.failures;
+    if (peer.link == nullptr) {
+        events_.state(id, false, why);
+    }
+    dial_later(id);
 }
 
 void PeerTransport::dial_later(ReplicaId id) {
@@ -210,10 +215,12 @@ void PeerTransport::link_up(Link& link) {
     if (peer.link != nullptr) {
         peer.link->close("replaced by a newer connection");
     }
-    give_up(peer);
+    if (!is_reverse || link.is_outgoing()) {  // An incoming reverse connection leaves the regular attempts running.
+        give_up(peer);
+        peer.backoff = std::chrono::milliseconds(0);
+    }
     peer.link = &link;
     peer.is_reverse = is_reverse;
-    peer.backoff = std::chrono::milliseconds(0);
     events_.state(id, true, link.remote());
 }
 
@@ -233,9 +240,13 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
         return;  // replaced
     }
     const ReplicaId id = known->second;
-    peers_[id.value].link = nullptr;
+    Peer& peer = peers_[id.value];
+    peer.link = nullptr;
     events_.state(id, false, why);
-    dial_later(id);
+    // Restarting the regular attempts would let a reverse connection that keeps breaking postpone them forever.
+    if (!peer.is_reverse || link.is_outgoing()) {
+        dial_later(id);
+    }
 }
 
 void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& failure) {

@@ -312,7 +312,9 @@ TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
 TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until_a_regular_connection_replaces_it) {
     start({.reverse_after = 1ms});
     cluster_.replicas[0].peer_port = 0;
+    cluster_.replicas[3].advertise = "127.0.0.2";
     caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    caller_->transport.dial_all();
     ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
     callee_->cluster.replicas[0].peer_port = caller_->transport.port();
     callee_->transport.dial_all();
@@ -320,7 +322,7 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     ASSERT_TRUE(until([&] { return link() != nullptr && caller_->transport.links_up() == 1; }));
     EXPECT_TRUE(link()->is_outgoing());
 
-    caller_->transport.dial_all();
+    caller_->transport.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
     ASSERT_TRUE(until([&] { return link() != nullptr && !link()->is_outgoing(); }));
     const std::uint64_t regular = link()->id();
     Caller late(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key,
@@ -330,6 +332,27 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     callee_->transport.flush();
     ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
     EXPECT_EQ(link()->id(), regular);
+}
+
+TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_copy_that_connected_in_reverse) {
+    start();
+    cluster_.replicas[0].peer_port = 0;
+    cluster_.replicas[3].advertise = "127.0.0.2";
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.backoff_min = 5ms, .backoff_max = 5ms});
+    PeerTransport& lower = caller_->transport;
+    ASSERT_TRUE(lower.listen(caller_->cluster.replicas[0]));
+    lower.dial_all();
+    Caller stale(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key, lower.port());
+    ASSERT_TRUE(until([&] { return lower.link_of(ReplicaId(3)) != nullptr; }));
+    const auto downs_of = [&](int id) { return std::ranges::count(caller_->downs, id); };
+    const auto of_member = downs_of(3), of_absent = downs_of(1);
+    ASSERT_TRUE(until([&] { return downs_of(1) >= of_absent + 3; }));
+    EXPECT_EQ(downs_of(3), of_member) << "a failed attempt does not report a connected peer as down";
+
+    lower.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
+    ASSERT_TRUE(until([&] { return stale.closed && callee_->transport.links_up() == 1; }));
+    ASSERT_NE(lower.link_of(ReplicaId(3)), nullptr);
+    EXPECT_TRUE(lower.link_of(ReplicaId(3))->is_outgoing());
 }
 
 TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
