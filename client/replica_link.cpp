@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "config/vanished.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::client {
@@ -25,16 +26,19 @@ constexpr std::uint64_t backoff_first_ms = 20;
 // A connection that breaks sooner than this after it was established counts as another consecutive failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
-// Makes the kernel close the connection if the replica's host vanishes or changes its address. Otherwise the client
-// would keep using the dead connection for a quarter of an hour, or forever while it only watches.
-void detect_vanished_host(tcp::socket& socket) {
-    constexpr int idle_s = 10, interval_s = 2;
-    constexpr unsigned silence_ms = 20'000;
+// A host that vanishes or changes its address is detected after about 20 s: by TCP keepalive if the connection is idle,
+// and otherwise by checking for acknowledgments (config/vanished.h). Without that, the client would keep using the dead
+// connection for a quarter of an hour, or forever while it only watches.
+constexpr auto host_silence_max = std::chrono::seconds(20);
+constexpr auto host_check_interval = std::chrono::seconds(2);
+
+void enable_keepalive(tcp::socket& socket) {
+    constexpr int idle_s = 10, interval_s = 2, probes = 5;
     error_code ignored;
     socket.set_option(asio::socket_base::keep_alive(true), ignored);
     ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
     ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
-    ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof silence_ms);
+    ::setsockopt(socket.native_handle(), IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
 }  // namespace
@@ -123,10 +127,24 @@ void ReplicaLink::connected(const AttemptPtr& attempt) {
     error_code ignored;
     attempt->socket.set_option(tcp::no_delay(true), ignored);
     attempt->socket.non_blocking(true, ignored);
-    detect_vanished_host(attempt->socket);
+    enable_keepalive(attempt->socket);
     attempt->queued = attempt->channel.start();
     write(attempt);
     read(attempt);
+}
+
+void ReplicaLink::watch_host(const AttemptPtr& attempt) {
+    timer_.expires_after(host_check_interval);
+    timer_.async_wait([this, attempt](const error_code& error) {
+        if (error || !is_current(attempt)) {
+            return;
+        }
+        if (!config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
+            return watch_host(attempt);
+        }
+        lose(attempt, address() + ": connection lost: the remote host stopped responding", false);
+        observer_.link_idle();
+    });
 }
 
 void ReplicaLink::read(const AttemptPtr& attempt) {
@@ -157,7 +175,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
     write(attempt);
     if (got->established) {
-        timer_.cancel();
+        watch_host(attempt);
         up_ = true;
         up_since_ = std::chrono::steady_clock::now();
         last_error_.clear();

@@ -71,6 +71,7 @@ class ReplicaLink {
     void begin_attempt();
     void dialed(const AttemptPtr& attempt, Result<config::Dialer::Socket> socket);
     void connected(const AttemptPtr& attempt);
+    void watch_host(const AttemptPtr& attempt);
     void read(const AttemptPtr& attempt);
     void received(const AttemptPtr& attempt, std::size_t size);
     void write(const AttemptPtr& attempt);
@@ -82,7 +83,7 @@ class ReplicaLink {
     boost::asio::io_context& io_;
     ReplicaLinkOptions options_;
     LinkObserver& observer_;
-    // Timer for the connect timeout and, after a failure, for the delay before the next attempt.
+    // Timer for the connect timeout, then for watch_host(), and after a failure for the delay before the next attempt.
     boost::asio::steady_timer timer_;
     config::Dialer dialer_;
     std::size_t failed_attempts_ = 0;  // Never reset. It rotates the addresses of a name.

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "replica/links/vanished.h"
+#include "config/vanished.h"
 
 namespace loyal::replica {
 namespace {
@@ -20,8 +20,8 @@ constexpr std::size_t read_bytes = std::size_t{64} << 10U;
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;
 constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;  // Largest write buffer that is kept for reuse.
 // A peer that disappears silently is detected after about 6 s: by TCP keepalive if the connection is idle, and
-// otherwise by checking for acknowledgments (vanished.h). Reconnecting after a partition is faster than waiting for
-// TCP's exponential retransmission timer.
+// otherwise by checking for acknowledgments (config/vanished.h). Reconnecting after a partition is faster than waiting
+// for TCP's exponential retransmission timer.
 constexpr int keepalive_idle_s = 3, keepalive_interval_s = 1, keepalive_probes = 3;
 constexpr int looks_per_silence = 6;
 
@@ -95,10 +95,7 @@ void Link::watch() {
 }
 
 bool Link::other_side_is_gone() {
-    tcp_info info{};
-    socklen_t size = sizeof info;
-    return ::getsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
-           has_vanished(info, limits_.silence_max);
+    return config::has_vanished(socket_.native_handle(), limits_.silence_max);
 }
 
 void Link::read() {

@@ -1,8 +1,12 @@
 // The client library over real sockets.
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include <atomic>
 #include <chrono>
+#include <filesystem>
 #include <thread>
 
 #include "tests/unit/client/loopback_cluster.h"
@@ -143,6 +147,35 @@ TEST(ClientLinks, overrides_reach_replicas_whose_host_and_port_have_changed) {
     EXPECT_EQ(open(options)->write_sync(put("k")).certainty, Certainty::done);
     options.connect_to = {"127.0.0.1"};
     EXPECT_FALSE(Client::open(options));
+}
+
+// With TCP_USER_TIMEOUT, the kernel would also close the connection to a live replica that is not reading.
+TEST(ClientLinks, a_connection_has_keepalive_and_no_deadline_for_unread_data) {
+    LoopbackCluster cluster;
+    const ClientOptions options = cluster.options();
+    const auto client = open(options);
+    ASSERT_TRUE(client->read_stale_sync(key_range("k"), ReplicaId(0)).ok);
+    int connections = 0;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+        const int descriptor = std::stoi(entry.path().filename().string());
+        sockaddr_in remote{};
+        socklen_t size = sizeof remote;
+        if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&remote), &size) != 0 ||
+            remote.sin_family != AF_INET || ntohs(remote.sin_port) != options.cluster.replicas[0].client_port) {
+            continue;
+        }
+        const auto option = [descriptor](int level, int name) {
+            int value = -1;
+            socklen_t bytes = sizeof value;
+            ::getsockopt(descriptor, level, name, &value, &bytes);
+            return value;
+        };
+        ++connections;
+        EXPECT_EQ(option(SOL_SOCKET, SO_KEEPALIVE), 1);
+        EXPECT_EQ(option(IPPROTO_TCP, TCP_KEEPCNT), 5);
+        EXPECT_EQ(option(IPPROTO_TCP, TCP_USER_TIMEOUT), 0);
+    }
+    EXPECT_EQ(connections, 1);
 }
 
 TEST(ClientLinks, broken_links_come_back_and_nothing_is_lost_or_doubled) {

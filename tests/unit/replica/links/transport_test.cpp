@@ -5,10 +5,10 @@
 #include <memory>
 
 #include "base/limits.h"
+#include "config/vanished.h"
 #include "crypto/identity.h"
 #include "replica/links/client_links.h"
 #include "replica/links/peer_transport.h"
-#include "replica/links/vanished.h"
 #include "tests/unit/config/sample_cluster.h"
 #include "tests/unit/replica/loop_fixture.h"
 #include "wire/framing.h"
@@ -251,7 +251,7 @@ TEST(Vanished, is_who_answers_neither_data_nor_probes) {
         info.tcpi_retransmits = static_cast<std::uint8_t>(repeats);
         info.tcpi_probes = static_cast<std::uint8_t>(probes);
         info.tcpi_last_ack_recv = silence_ms;
-        return has_vanished(info, 6s);
+        return config::has_vanished(info, 6s);
     };
     EXPECT_TRUE(after(5, 0, 6'000));
     EXPECT_TRUE(after(0, 2, 6'000));

@@ -3,11 +3,13 @@
 // still acknowledges data and zero-window probes, whereas a dead host acknowledges neither.
 #pragma once
 
+#include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include <chrono>
 
-namespace loyal::replica {
+namespace loyal::config {
 
 // Minimum number of unanswered TCP retransmissions before the remote host can be considered dead. A long time without
 // an acknowledgment is not enough, because that also occurs on an idle connection that has just lost a packet or two.
@@ -22,4 +24,10 @@ inline constexpr unsigned unanswered_probes_min = 2;
     return unanswered && std::chrono::milliseconds(info.tcpi_last_ack_recv) >= silence_max;
 }
 
-}  // namespace loyal::replica
+[[nodiscard]] inline bool has_vanished(int socket, std::chrono::milliseconds silence_max) {
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    return ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && has_vanished(info, silence_max);
+}
+
+}  // namespace loyal::config
