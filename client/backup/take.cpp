@@ -172,8 +172,8 @@ class Taking {
     Proved proof_;
     consensus::Height executed_max_;   // The highest executed height that any replica reported.
     std::optional<Error> last_error_;  // The most recent error of a request to a replica.
-    std::size_t denials_ = 0;
-    std::set<ReplicaId> liars_;  // Replicas already reported for an invalid signature.
+    std::size_t denials_ = 0;          // Number of replicas that denied the request of the latest poll.
+    std::set<ReplicaId> liars_;        // Replicas already reported for an invalid signature.
     std::uint64_t next_look_ms_ = 0;
     TakeReport report_;
 };
@@ -197,22 +197,24 @@ bool Taking::follow_members() {
 
 template <class Ask, class Take>
 bool Taking::ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms) {
-    (void)mailbox_->answers_within(std::chrono::milliseconds(0));
+    const auto poll = std::make_shared<Mailbox>();  // A late response to an earlier poll must not count in this one.
     denials_ = 0;
     for (std::uint16_t id = 0; id < replicas(); ++id) {
-        ask(number_of(ReplicaId(id)), [mailbox = mailbox_, id](const Result<wire::CheckpointAnswer>& answer) {
-            mailbox->put(ReplicaId(id), answer);
-        });
+        ask(number_of(ReplicaId(id)),
+            [poll, id](const Result<wire::CheckpointAnswer>& answer) { poll->put(ReplicaId(id), answer); });
     }
-    std::size_t answered = 0, succeeded = 0;
+    std::set<ReplicaId> answered;
+    std::size_t succeeded = 0;
     std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
-    while (answered < replicas() && (monotonic_ms() < until_ms)) {
-        auto answers = mailbox_->answers_within(pause);
+    while (answered.size() < replicas() && (monotonic_ms() < until_ms)) {
+        auto answers = poll->answers_within(pause);
         if (follow_members()) {
             return false;
         }
         for (auto& [from, answer] : answers) {
-            ++answered;
+            if (!answered.insert(from).second) {
+                continue;
+            }
             if (!answer) {
                 last_error_ = answer.error();
                 denials_ += answer.error().code == Errc::permission ? 1U : 0U;

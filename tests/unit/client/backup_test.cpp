@@ -288,6 +288,46 @@ TEST_F(Backup, says_why_nobody_could_be_asked) {
     EXPECT_EQ(report.error().code, Errc::permission);
 }
 
+// Replica 0 denies every request twice, and repeats its denial of the previous poll. The other replicas have the
+// snapshot from the third poll on.
+class RepeatedDenials final : public Source {
+ public:
+    explicit RepeatedDenials(MemorySource& honest) : honest_(honest) {}
+    void checkpoint(consensus::ReplicaId replica, OnCheckpoint done) override {
+        honest_.checkpoint(replica, std::move(done));
+    }
+    void part(consensus::ReplicaId replica, consensus::StateRequest request, OnPart done) override {
+        honest_.part(replica, std::move(request), std::move(done));
+    }
+    Result<consensus::Height> keep_state() override { return honest_.keep_state(); }
+    void snapshot(consensus::ReplicaId replica, consensus::Height from, OnCheckpoint done) override {
+        if (replica.value != 0) {
+            return honest_.snapshot(replica, polls_ < 3 ? from.next() : from, std::move(done));
+        }
+        ++polls_;
+        for (const OnCheckpoint& each : {earlier_, done, done}) {
+            if (each) {
+                each(fail(Errc::permission, "denied"));
+            }
+        }
+        earlier_ = std::move(done);
+    }
+
+ private:
+    MemorySource& honest_;
+    OnCheckpoint earlier_;
+    int polls_ = 0;
+};
+
+TEST_F(Backup, counts_each_replica_once_per_poll) {
+    everybody_has(interval + 7, 10);
+    source.kept = consensus::Height(interval + 7);
+    RepeatedDenials denials(source);
+    const auto report = take_backup(options(), denials);
+    ASSERT_TRUE(report) << report.error().message;
+    expect_backup_of(interval + 7, 10);
+}
+
 TEST_F(Backup, gives_up_when_nothing_comes) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t answered) {
