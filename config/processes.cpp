@@ -21,8 +21,6 @@
 #include <fmt/format.h>
 
 #include "base/files.h"
-#include "config/ports.h"
-#include "config/resolver.h"
 
 namespace loyal::config {
 
@@ -317,13 +315,6 @@ std::vector<std::string> last_lines(const fs::path& file, std::size_t count) {
         lines.erase(lines.begin(), lines.end() - static_cast<std::ptrdiff_t>(count));
     }
     return lines;
-}
-
-bool is_local(const ReplicaEntry& replica) {
-    constexpr std::chrono::seconds lookup_timeout{3};
-    const auto found = Resolver::shared().wait_for(replica.advertise, lookup_timeout);
-    return found &&
-           std::ranges::any_of(*found, [](const std::string& address) { return try_to_bind(address, 0) == 0; });
 }
 
 }  // namespace loyal::config

@@ -81,7 +81,4 @@ void remove_pid_file(const FolderReplica& replica);
 
 [[nodiscard]] std::vector<std::string> last_lines(const std::filesystem::path& file, std::size_t count);
 
-// Returns true if the replica's advertised address belongs to this machine.
-[[nodiscard]] bool is_local(const ReplicaEntry& replica);
-
 }  // namespace loyal::config

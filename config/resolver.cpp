@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/thread_name.h"
+#include "config/local_hosts.h"
 #include "config/ports.h"
 
 namespace loyal::config {
@@ -24,7 +25,6 @@ namespace {
 
 constexpr std::size_t addresses_per_name_max = 32;
 constexpr std::size_t remembered_names_max = 4 * Resolver::lookups_max;
-constexpr std::chrono::seconds listen_lookup_timeout{12};
 
 tl::unexpected<Error> unresolved(const std::string& host, const std::string& why) {
     return fail(Errc::not_found, "cannot resolve " + host + ": " + why);
@@ -168,7 +168,7 @@ std::string silent_lookup_text(const std::string& host) {
 }
 
 Result<std::string> address_to_bind(const std::string& host) {
-    const Result<Resolver::Addresses> found = Resolver::shared().wait_for(host, listen_lookup_timeout);
+    const Result<Resolver::Addresses> found = Resolver::shared().wait_for(host, local_lookup_timeout);
     if (!found) {
         return fail(Errc::conflict, found.error().message + "; " + foreign_address_remedy);
     }

@@ -7,13 +7,16 @@
 #include <chrono>
 #include <future>
 #include <memory>
+#include <set>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "base/fatal.h"
 #include "base/nesting.h"
+#include "cli/terminal/output.h"
 #include "cli/terminal/replica_numbers.h"
+#include "config/local_hosts.h"
 #include "config/processes.h"
 #include "crypto/identity.h"
 
@@ -45,13 +48,32 @@ Answer<FolderReplicas> chosen(const config::Cluster& cluster, const std::vector<
     return all;
 }
 
-bool is_to_run(const config::FolderReplica& replica, bool asked_for) {
+bool may_run(const config::FolderReplica& replica, bool asked_for) {
     std::error_code ignored;
     if (replica.standing == FolderStanding::leaver) {  // its key is erased when it retires
         return crypto::read_key_file(replica.key) && config::read_birth(replica.data);
     }
     const bool is_ours = replica.entry.name.empty() || std::filesystem::exists(replica.key, ignored);
-    return replica.standing != FolderStanding::gone && (asked_for || (is_ours && config::is_local(replica.entry)));
+    return replica.standing != FolderStanding::gone && (asked_for || is_ours);
+}
+
+// Removes the members and learners whose address is not one of this machine.
+void keep_local_replicas(FolderReplicas& replicas) {
+    std::set<std::string> hosts;
+    for (const config::FolderReplica& replica : replicas) {
+        if (replica.standing != FolderStanding::leaver) {
+            hosts.insert(replica.entry.advertise);
+        }
+    }
+    const config::LocalHosts found = config::find_local_hosts(hosts, config::LookUntil::all_are_known);
+    for (const std::string& failure : found.failures) {
+        print_error(fmt::format(
+            "warning: {}; replicas with that address are not started; use --only N to start replica N anyway\n",
+            failure));
+    }
+    std::erase_if(replicas, [&found](const auto& each) {
+        return each.standing != FolderStanding::leaver && !found.local.contains(each.entry.advertise);
+    });
 }
 
 // Starts replicas for `cluster up` and monitors them, together with the ones that were already running.
@@ -237,7 +259,10 @@ UpResult Starting::take_result() {
 Answer<UpResult> bring_up(const config::Cluster& cluster, const Globals& globals,
                           const std::vector<std::uint16_t>& only) {
     FolderReplicas wanted = TRY(chosen(cluster, only));
-    std::erase_if(wanted, [&only](const auto& each) { return !is_to_run(each, !only.empty()); });
+    std::erase_if(wanted, [&only](const auto& each) { return !may_run(each, !only.empty()); });
+    if (only.empty()) {
+        keep_local_replicas(wanted);
+    }
     if (wanted.empty()) {
         return refuse_input(
             only.empty()

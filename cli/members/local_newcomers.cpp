@@ -8,7 +8,9 @@
 #include <fmt/ranges.h>
 
 #include "cli/members/own_keys.h"
+#include "cli/terminal/output.h"
 #include "config/data_directory.h"
+#include "config/local_hosts.h"
 #include "config/processes.h"
 
 namespace loyal::cli {
@@ -21,6 +23,18 @@ std::vector<config::FolderReplica> newcomers_here(const config::Cluster& cluster
     std::vector<config::FolderReplica> all = config::replicas_of_folder(cluster);
     std::erase_if(all, [](const auto& each) { return each.standing != config::FolderReplica::Standing::newcomer; });
     return all;
+}
+
+bool has_only_local_hosts(const config::Cluster& cluster) {
+    std::set<std::string> hosts;
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        hosts.insert(replica.advertise);
+    }
+    const config::LocalHosts found = config::find_local_hosts(hosts, config::LookUntil::one_is_not_local);
+    for (const std::string& failure : found.failures) {
+        print_error("warning: " + failure + "\n");
+    }
+    return found.local == hosts;
 }
 
 // Finds free ports that no replica of the cluster is configured to use; a stopped replica's ports would appear free.
@@ -51,8 +65,7 @@ Answer<config::Description> LocalNewcomers::describe(std::uint16_t number) {
     const auto is_here = [&](const config::ReplicaEntry& each) {
         return std::filesystem::exists(cluster_.replica_key_path(each.id), ignored);
     };
-    if (std::none_of(cluster_.replicas.begin(), cluster_.replicas.end(), is_here) ||
-        !std::all_of(cluster_.replicas.begin(), cluster_.replicas.end(), config::is_local)) {
+    if (std::none_of(cluster_.replicas.begin(), cluster_.replicas.end(), is_here) || !has_only_local_hosts(cluster_)) {
         return refuse_input(
             "a new replica can be created automatically only if the whole cluster runs from this directory; run `loyal "
             "key new NAME --host HOST` on the new machine and pass the public description file that it writes");

@@ -12,6 +12,8 @@
 #include <set>
 #include <thread>
 
+#include "config/local_hosts.h"
+
 namespace loyal::config {
 namespace {
 
@@ -120,6 +122,29 @@ TEST_F(DialerTest, nothing_waits_for_a_lookup_when_it_is_destroyed) {
     Dialer dialer(loop, resolver);
     dialer.dial({"b", 1}, 0, [](auto) { ADD_FAILURE(); });
     loop.poll();
+}
+
+TEST_F(DialerTest, local_hosts_are_looked_up_in_parallel_and_a_slow_one_is_awaited) {
+    names_->silence("a");
+    names_->set("b", {"127.0.0.1"});
+    Resolver resolver([names = names_](const std::string& host) {
+        if (host == "b") {
+            names->set("a", {"127.0.0.1"});
+        }
+        return names->look_up(host);
+    });
+    const LocalHosts found = find_local_hosts({"127.0.0.1", "a", "b", "c"}, LookUntil::all_are_known, resolver, 1h);
+    EXPECT_THAT(found.local, ElementsAre("127.0.0.1", "a", "b"));
+    EXPECT_THAT(found.failures, ElementsAre("no such name"));
+}
+
+TEST_F(DialerTest, a_silent_local_host_is_reported_unless_another_host_decides) {
+    names_->silence("a");
+    const LocalHosts found = find_local_hosts({"127.0.0.1", "a"}, LookUntil::all_are_known, resolver_, 1ms);
+    EXPECT_THAT(found.local, ElementsAre("127.0.0.1"));
+    EXPECT_THAT(found.failures, ElementsAre(silent_lookup_text("a")));
+    EXPECT_THAT(find_local_hosts({"a", "c"}, LookUntil::one_is_not_local, resolver_, 1h).failures,
+                ElementsAre("no such name"));
 }
 
 TEST_F(DialerTest, callers_share_one_lookup_of_a_name) {
