@@ -1,6 +1,7 @@
 #include "client/read_replies.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -68,12 +69,15 @@ void ReadReplies::reset(std::size_t n, bool exact_revision) {
     exact_revision_ = exact_revision;
 }
 
-bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply) {
+bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply, bool keep) {
     if (!reply.result || size_of(reply.digest)) {
         return true;  // A second copy is not used, so it need not be hashed.
     }
     if (crypto::digest_of("read", *reply.result) != reply.digest) {
         return false;
+    }
+    if (!keep) {
+        return true;
     }
     Entry& entry = entries_[from.value];
     entry.result_digest = reply.digest;
@@ -81,6 +85,14 @@ bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply) {
     auto answer = kvstore::decode_query_answer(*reply.result);
     entry.result = answer ? std::optional(std::move(*answer)) : std::nullopt;
     return true;
+}
+
+void ReadReplies::drop_results() {
+    for (Entry& entry : entries_) {
+        entry.result_digest.reset();
+        entry.result_bytes = 0;
+        entry.result.reset();
+    }
 }
 
 void ReadReplies::add_vote(ReplicaId from, const wire::ReadReply& reply, std::uint64_t now_ms) {
@@ -110,6 +122,19 @@ std::vector<ReadVote> ReadReplies::votes() const {
     return all;
 }
 
+std::optional<std::uint64_t> ReadReplies::voted_since_ms(std::size_t q) const {
+    if (count_of(voters_) < q) {
+        return std::nullopt;
+    }
+    std::vector<std::uint64_t> arrivals;
+    arrivals.reserve(entries_.size());
+    for (const Entry& entry : entries_) {
+        arrivals.push_back(entry.arrived_ms);  // 0 if the replica has not voted.
+    }
+    std::sort(arrivals.begin(), arrivals.end(), std::greater<>());
+    return arrivals[q - 1];
+}
+
 std::optional<ReadReplies::Agreement> ReadReplies::agreement(const consensus::Quorum& quorum, bool stale) const {
     if (count_of(voters_) < (stale ? 1 : quorum.q)) {
         return std::nullopt;
@@ -119,10 +144,9 @@ std::optional<ReadReplies::Agreement> ReadReplies::agreement(const consensus::Qu
     if (!digest) {
         return std::nullopt;
     }
-    Agreement agreed{{}, 0, UINT64_MAX};
+    Agreement agreed;
     for (const ReadVote& vote : all) {
         const Entry& entry = entries_[vote.replica.value];
-        agreed.oldest_ms = std::min(agreed.oldest_ms, entry.arrived_ms);
         if (vote.digest == *digest) {
             agreed.content = entry.content;
             agreed.replicas |= bit_of(vote.replica);

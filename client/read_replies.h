@@ -16,18 +16,24 @@ class ReadReplies {
     struct Agreement {
         crypto::Digest content;  // The hash of the result.
         ReplicaSet replicas = 0;
-        std::uint64_t oldest_ms = 0;  // When the oldest of all votes arrived.
     };
 
     // Discards all responses. With `exact_revision`, two votes match only if their revisions are also equal.
     void reset(std::size_t n, bool exact_revision);
-    // Keeps the full result in `reply`, if it has one. Returns false if that result contradicts the reply's digest.
-    [[nodiscard]] bool add_result(consensus::ReplicaId from, const wire::ReadReply& reply);
+    // Checks the full result in `reply`, if it has one, and stores it if `keep` is set. Returns false if that result
+    // contradicts the reply's digest.
+    [[nodiscard]] bool add_result(consensus::ReplicaId from, const wire::ReadReply& reply, bool keep);
+    // Frees all full results. The votes remain.
+    void drop_results();
+    // Returns the size of the full result that is stored for this replica, or 0.
+    [[nodiscard]] std::size_t bytes_from(consensus::ReplicaId from) const { return entries_[from.value].result_bytes; }
     // Records a replica's vote, replacing its earlier one.
     void add_vote(consensus::ReplicaId from, const wire::ReadReply& reply, std::uint64_t now_ms);
 
     [[nodiscard]] std::vector<ReadVote> votes() const;
     [[nodiscard]] ReplicaSet voters() const { return voters_; }
+    // Returns the latest time since which `q` replicas have voted, or nullopt if fewer have voted.
+    [[nodiscard]] std::optional<std::uint64_t> voted_since_ms(std::size_t q) const;
     // Returns nullopt if the votes do not suffice. For a stale read, one vote does.
     [[nodiscard]] std::optional<Agreement> agreement(const consensus::Quorum& quorum, bool stale) const;
     // Returns the size of the result with this hash, or nullopt if no replica has sent it.

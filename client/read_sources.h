@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 
+#include "client/read_window.h"
 #include "client/replica_set.h"
 
 namespace loyal::client {
@@ -40,35 +42,56 @@ class ReadSources {
         return best;
     }
 
-    // Records how long a replica took to deliver a large result.
-    void delivered(consensus::ReplicaId replica, std::uint64_t took_ms) {
-        sources_.at(replica.value).took_ms = took_ms;
+    // Records how long a replica took to deliver a large result that the client accepted.
+    void delivered(consensus::ReplicaId replica, std::uint64_t took_ms, std::size_t bytes) {
+        Source& source = sources_.at(replica.value);
+        source.took_ms = took_ms;
+        source.bytes = bytes;
     }
-    // Returns how long to wait for a large result, which is between 1 and 16 times `least_ms`. It follows the fastest
-    // replica, so that a slow Byzantine replica cannot raise it.
-    [[nodiscard]] std::uint64_t wait_ms(std::uint64_t least_ms) const {
-        std::uint64_t fastest_ms = UINT64_MAX;
-        for (const Source& source : sources_) {
-            fastest_ms = std::min(fastest_ms, source.took_ms);
-        }
-        return fastest_ms == UINT64_MAX ? least_ms : std::clamp(4 * fastest_ms, least_ms, 16 * least_ms);
+    // Returns how long to wait for a result of `bytes` (0 if unknown), which is between 1 and 16 times `least_ms`. It
+    // follows the (f+1)-th slowest replica, and a replica without a delivery counts as fast. So f Byzantine replicas
+    // can neither raise it above the slowest correct replica, nor lower it once f+1 correct ones have delivered.
+    [[nodiscard]] std::uint64_t wait_ms(std::uint64_t least_ms, std::size_t bytes, std::size_t f) const {
+        std::array<std::uint64_t, limits::replicas_max> times{};
+        std::transform(sources_.begin(), sources_.end(), times.begin(), [&](const Source& source) -> std::uint64_t {
+            return bytes == 0 || source.bytes == 0 ? source.took_ms : source.took_ms * bytes / source.bytes;
+        });
+        std::sort(times.begin(), times.end(), std::greater<>());
+        return std::clamp(4 * times.at(f), least_ms, 16 * least_ms);
     }
 
-    void replied(consensus::ReplicaId replica, std::uint64_t now_ms) { sources_.at(replica.value).replied_ms = now_ms; }
-    // Returns the replicas that have responded to any read after `since_ms`.
-    [[nodiscard]] ReplicaSet serving(std::uint64_t since_ms) const {
+    // Records a replica's first response to a pending request. `sequence` numbers rounds in the order of sending.
+    void replied(consensus::ReplicaId replica, ReadLane lane, std::uint64_t sequence, std::uint64_t now_ms) {
+        Progress& progress = sources_.at(replica.value).lanes.at(static_cast<std::size_t>(lane));
+        progress = {std::max(progress.sequence, sequence), now_ms};
+    }
+    // Returns the replicas that are still working toward the round `sequence`: they have responded to an older round
+    // after `since_ms`, and to no newer one in its lane. Lanes are separate because cheap reads overtake costly ones.
+    [[nodiscard]] ReplicaSet serving(ReadLane lane, std::uint64_t sequence, std::uint64_t since_ms) const {
+        const auto is_working = [&](const Progress& each) {
+            return each.replied_ms > since_ms && each.sequence < sequence;
+        };
         ReplicaSet replicas = 0;
-        for (std::uint16_t id = 0; id < sources_.size(); ++id) {
-            replicas |= sources_.at(id).replied_ms > since_ms ? bit_of(consensus::ReplicaId(id)) : 0;
+        for (std::size_t id = 0; id < sources_.size(); ++id) {
+            const auto& lanes = sources_.at(id).lanes;
+            if (lanes.at(static_cast<std::size_t>(lane)).sequence <= sequence &&
+                std::any_of(lanes.begin(), lanes.end(), is_working)) {
+                replicas |= ReplicaSet{1} << id;
+            }
         }
         return replicas;
     }
 
  private:
+    struct Progress {
+        std::uint64_t sequence = 0;  // The newest round that the replica has responded to.
+        std::uint64_t replied_ms = 0;
+    };
     struct Source {
         std::uint64_t avoided_until_ms = 0;
-        std::uint64_t took_ms = UINT64_MAX;
-        std::uint64_t replied_ms = 0;
+        std::uint64_t took_ms = 0;  // The duration and size of the last delivery.
+        std::size_t bytes = 0;
+        std::array<Progress, read_lanes.size()> lanes{};
     };
     std::array<Source, limits::replicas_max> sources_{};
 };

@@ -67,8 +67,8 @@ void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
 void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
     const kvstore::Outcome& outcome = agreed.outcome;
     stream.last_used_ms = cluster_.now_ms();
-    // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of submission counts.
-    cluster_.quorum_worked(operation.asked.patience.deadline_ms - operation.asked.patience.timeout_ms);
+    // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
+    cluster_.quorum_worked(envelope.first_sent_ms);
     switch (outcome.status) {
         case Status::ok:
         case Status::not_found:

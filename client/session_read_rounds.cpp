@@ -37,7 +37,13 @@ wire::ReadReply answer_of(const wire::Refusal& denial) {
 std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
     const std::uint64_t least_ms = round_retries * options_.retry_ms;
     const std::uint64_t backoff_ms = least_ms << std::min(read.round.timeouts, wait_doublings_max);
-    return read.large ? std::max(backoff_ms, sources_.wait_ms(least_ms)) : backoff_ms;
+    if (!read.large) {
+        return backoff_ms;
+    }
+    // In the other lanes, the allowance is not an estimate of the result's size.
+    const std::size_t bytes = read.share.lane == ReadLane::large ? read.share.allowance : 0;
+    return std::max(backoff_ms,
+                    std::min(sources_.wait_ms(least_ms, bytes, cluster_.quorum.f), read.patience.timeout_ms / 2));
 }
 
 void SessionReads::wait(PendingRead& read, std::uint64_t ms) {
@@ -97,6 +103,7 @@ void SessionReads::begin_round(PendingRead& read) {
     const std::uint64_t nonce = round.nonce;
     round = {};
     round.nonce = nonce;
+    round.sequence = ++rounds_begun_;
     round.began_ms = cluster_.now_ms();
     wait(read, wait_ms(read));
     if (read.stale_from) {
@@ -175,18 +182,17 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
     const bool is_source = round.source && round.source->replica == from && round.source->nonce == reply.nonce;
     if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
         read.large = true;
-        if ((round.sources & bit_of(from)) != 0) {
-            const std::uint64_t took_ms =
-                cluster_.now_ms() - (is_source ? round.source->asked_ms : round.first_source_ms);
-            sources_.delivered(from, took_ms);
-            if (took_ms > sources_.wait_ms(options_.retry_ms)) {  // Not late, but much slower than another replica.
-                sources_.avoid(bit_of(from), cluster_.now_ms() + ReadSources::differed_ms);
-            }
+        const bool is_first = std::none_of(round.deliveries.begin(), round.deliveries.end(),
+                                           [&](const Delivery& each) { return each.replica == from; });
+        if ((round.sources & bit_of(from)) != 0 && is_first) {
+            const std::uint64_t asked_ms = is_source ? round.source->asked_ms : round.first_source_ms;
+            round.deliveries.push_back({from, reply.digest, cluster_.now_ms() - asked_ms});
         }
     }
     if (!is_source || round.source->state != SourceRequest::State::awaited) {
         return;
     }
+    sources_.replied(from, read.share.lane, round.sequence, cluster_.now_ms());
     if (reply.result) {
         round.source->state = is_valid ? SourceRequest::State::delivered : SourceRequest::State::failed;
     } else {
@@ -197,7 +203,6 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
 
 // Every request of a read was sent after the read began, so the response to any of them is a valid vote (R4).
 void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
-    sources_.replied(from, cluster_.now_ms());
     window_.replied(reply.nonce, from);
     PendingRead* read = find(reply.nonce);
     if (read == nullptr || (read->pin && reply.nonce == read->id)) {
@@ -210,12 +215,13 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
         (read->stale_from && *read->stale_from != from)) {
         return;
     }
-    const bool is_valid = read->replies.add_result(from, reply);
+    const bool is_valid = read->replies.add_result(from, reply, admit_result(*read, from, reply));
     note_source(*read, from, reply, is_valid);
     if (!is_valid) {
         sources_.avoid(bit, cluster_.now_ms() + ReadSources::failed_ms);
     } else if (is_current ? (round.voted & bit) == 0 : (read->replies.voters() & bit) == 0) {
         read->replies.add_vote(from, reply, cluster_.now_ms());
+        sources_.replied(from, read->share.lane, round.sequence, cluster_.now_ms());
         round.voted |= is_current ? bit : 0;
         round.withheld |= is_current && !reply.result ? round.asked_in_full & bit : 0;
     }
@@ -260,6 +266,9 @@ void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
 
 // Re-evaluates a read after new information: accepts a result, keeps waiting, or sends further requests.
 void SessionReads::judge(PendingRead& read) {
+    if (const auto since_ms = read.replies.voted_since_ms(cluster_.quorum.q); since_ms && !read.stale_from) {
+        cluster_.quorum_worked(*since_ms);
+    }
     const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
     if (!agreed) {
         read.disagreed = read.disagreed || count_of(read.replies.voters()) >= cluster_.quorum.q;
@@ -269,9 +278,6 @@ void SessionReads::judge(PendingRead& read) {
         return;
     }
     read.disagreed = false;
-    if (!read.stale_from) {
-        cluster_.quorum_worked(agreed->oldest_ms);
-    }
     if (const auto bytes = read.replies.size_of(agreed->content)) {
         accept(read, *agreed, *bytes);
     } else if (read.is_direct()) {
@@ -286,7 +292,7 @@ void SessionReads::all_responded(PendingRead& read) {
     if (read.stale_from || ask_rest(read) || count_of(round.asked) < cluster_.quorum.q) {
         return;
     }
-    if (count_of(read.replies.voters()) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
+    if (count_of(round.voted) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
         return next_round(read);
     }
     // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause.
@@ -346,6 +352,9 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
 }
 
 void SessionReads::timed_out(PendingRead& read) {
+    if (is_overdue(read)) {
+        return order(read);
+    }
     Round& round = read.round;
     ++round.timeouts;
     if (read.stale_from) {
@@ -371,9 +380,9 @@ void SessionReads::timed_out(PendingRead& read) {
     if (needs_consensus(read)) {
         return order(read);
     }
-    // The request or the response may have been lost. At the first timeout, a replica that is responding to other reads
+    // The request or the response may have been lost. At the first timeout, a replica that is responding to older reads
     // is presumed to be working through its queue.
-    const ReplicaSet working = round.timeouts == 1 ? sources_.serving(round.wait_began_ms) & ~round.finished : 0;
+    const ReplicaSet working = round.timeouts == 1 ? serving(read) & ~round.finished : 0;
     const ReplicaSet again = cluster_.connected() & ~round.voted & ~working;
     round.finished &= ~again;
     wait(read, wait_ms(read));
@@ -396,9 +405,27 @@ bool SessionReads::needs_consensus(const PendingRead& read) const {
     if (round.timeouts < timeouts_if_silent) {
         return false;
     }
-    // A Byzantine replica can respond to all reads but this one, so a read waits for at most half of its timeout.
-    return read.disagreed || count_of(voters | sources_.serving(round.wait_began_ms)) < cluster_.quorum.q ||
-           cluster_.now_ms() - read.asked_ms >= read.patience.timeout_ms / 2;
+    return read.disagreed || count_of(voters | serving(read)) < cluster_.quorum.q;
+}
+
+ReplicaSet SessionReads::serving(const PendingRead& read) const {
+    return sources_.serving(read.share.lane, read.round.sequence, read.round.wait_began_ms);
+}
+
+// Leaves half of the remaining time for consensus. A read that has spent most of its time in the queue still gets one
+// wait, because ordering it would add to the load that delayed it.
+void SessionReads::limit_wait_for_votes(PendingRead& read) {
+    const std::uint64_t now_ms = cluster_.now_ms();
+    const std::uint64_t left_ms = std::max(read.patience.deadline_ms, now_ms) - now_ms;
+    const std::uint64_t least_ms = std::min(round_retries * options_.retry_ms, read.patience.timeout_ms / 2);
+    read.order_at_ms = now_ms + std::max(left_ms / 2, least_ms);
+}
+
+// Returns true if the read must be ordered regardless of how busy the missing replicas seem to be.
+bool SessionReads::is_overdue(const PendingRead& read) const {
+    return read.is_direct() && !read.stale_from && read.order_at_ms <= cluster_.now_ms() &&
+           count_of(read.replies.voters() | read.round.finished) >= cluster_.quorum.w &&
+           !read.replies.agreement(cluster_.quorum, false);
 }
 
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).

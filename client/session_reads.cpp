@@ -70,6 +70,7 @@ void SessionReads::enqueue(PendingRead& read, const ReadShare& share) {
     if (!std::exchange(read.queued, true)) {
         window_.release(read.share);
     }
+    read.replies.drop_results();
     read.share = share;
     read.large = read.large || share.lane == ReadLane::large;
     waiting_.at(static_cast<std::size_t>(share.lane)).push_back(read.id);
@@ -117,6 +118,7 @@ bool SessionReads::start_first(ReadLane lane) {
     }
     window_.take(read->share);
     read->queued = false;
+    limit_wait_for_votes(*read);
     const auto agreed = read->stale_from ? std::nullopt : read->replies.agreement(cluster_.quorum, false);
     if (!agreed || !replace_source(*read, *agreed)) {
         if (read->round.asked != 0) {
@@ -142,6 +144,39 @@ std::uint64_t SessionReads::new_nonce(PendingRead& read) {
 
 void SessionReads::discard_replies(PendingRead& read) {
     read.replies.reset(cluster_.quorum.n, read.exact_revision && !read.pin);
+}
+
+// Returns true if the read may keep the full result in `reply` (R5). Releases up to 0.2.0 ignore the size limit in a
+// request, so each replica has a separate budget for results that exceed it. A dropped result can be fetched again.
+bool SessionReads::admit_result(const PendingRead& read, ReplicaId from, const wire::ReadReply& reply) {
+    if (!reply.result || read.replies.size_of(reply.digest)) {
+        return false;
+    }
+    if (const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
+        agreed && agreed->content == reply.digest) {
+        return true;
+    }
+    const bool is_source = (read.round.sources & bit_of(from)) != 0;
+    if (read.queued || (!is_source && (read.round.asked_in_full & bit_of(from)) == 0)) {
+        return false;
+    }
+    std::size_t bytes = reply.result->size();
+    if (bytes <= options_.read_small_bytes || (is_source && bytes <= read.share.allowance)) {
+        return true;
+    }
+    auto& holders = oversized_.at(from.value);
+    std::erase_if(holders, [&](std::uint64_t id) {
+        const PendingRead* holder = find(id);
+        return holder == nullptr || id == read.id || holder->replies.bytes_from(from) <= options_.read_small_bytes;
+    });
+    for (const std::uint64_t id : holders) {
+        bytes += reads_.at(id).replies.bytes_from(from);
+    }
+    if (!holders.empty() && bytes > options_.read_bytes_max) {
+        return false;
+    }
+    holders.push_back(read.id);
+    return true;
 }
 
 // ---- Events
@@ -171,7 +206,7 @@ void SessionReads::tick() {
             late.push_back(id);
         } else if (read.is_direct() && read.round.rest_at_ms != 0 && read.round.rest_at_ms <= cluster_.now_ms()) {
             (void)ask_rest(read);
-        } else if (read.is_direct() && read.round.wait_ends_ms <= cluster_.now_ms()) {
+        } else if ((read.is_direct() && read.round.wait_ends_ms <= cluster_.now_ms()) || is_overdue(read)) {
             over.push_back(id);
         }
     }
@@ -254,6 +289,7 @@ void SessionReads::pinned(PendingRead& read, const WriteResult& result) {
     if (read.share.allowance == 0) {
         enqueue(read, window_.outgrown(read.query, 0));
     } else {
+        limit_wait_for_votes(read);
         begin_round(read);
     }
 }
@@ -284,6 +320,15 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
     }
     if (withholders != 0) {
         sources_.avoid(withholders, cluster_.now_ms() + ReadSources::failed_ms);
+    }
+    for (const Delivery& each : read.round.deliveries) {
+        if (each.content != agreed.content) {
+            continue;
+        }
+        sources_.delivered(each.replica, each.took_ms, bytes);
+        if (each.took_ms > sources_.wait_ms(options_.retry_ms, bytes, cluster_.quorum.f)) {  // Much slower than others.
+            sources_.avoid(bit_of(each.replica), cluster_.now_ms() + ReadSources::differed_ms);
+        }
     }
     large_results_ += is_small ? 0 : 1;
     window_.learn(read.query, bytes);

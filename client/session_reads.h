@@ -71,9 +71,16 @@ class SessionReads {
         enum class State : std::uint8_t { awaited, delivered, withheld, failed };
         State state = State::awaited;
     };
+    // A large result that a source sent. Its duration counts only if that result is accepted.
+    struct Delivery {
+        consensus::ReplicaId replica;
+        crypto::Digest content;
+        std::uint64_t took_ms = 0;
+    };
     // The state that is reset when a round begins.
     struct Round {
         std::uint64_t nonce = 0;
+        std::uint64_t sequence = 0;  // Numbers the rounds of all reads in the order in which they began.
         std::uint64_t began_ms = 0;
         // The current wait for responses, and the number of waits that have timed out in this round.
         std::uint64_t wait_began_ms = 0, wait_ends_ms = 0;
@@ -93,7 +100,8 @@ class SessionReads {
         std::optional<SourceRequest> source;  // The latest such request.
         ReplicaSet sources = 0;               // The replicas that have been the source in this round.
         std::uint64_t first_source_ms = 0;
-        bool awaits_source = false;  // True once the votes agree, and only the source's bytes are missing.
+        std::vector<Delivery> deliveries;  // At most one per replica.
+        bool awaits_source = false;        // True once the votes agree, and only the source's bytes are missing.
     };
     // The point in the history that consensus chose for a large read (R4).
     struct Pin {
@@ -115,6 +123,7 @@ class SessionReads {
         bool large = false;   // True if the result seems to be large.
         unsigned number = 1;  // The number of the round: 1 or 2 for direct reads, and 3 for consensus.
         Round round;
+        std::uint64_t order_at_ms = 0;  // The time at which the read stops waiting for missing votes.
         std::vector<std::uint64_t> later_nonces;
         consensus::Height executed_min;
         std::optional<Pin> pin;
@@ -139,6 +148,7 @@ class SessionReads {
     [[nodiscard]] PendingRead* find(std::uint64_t nonce);
     [[nodiscard]] std::uint64_t new_nonce(PendingRead& read);
     void discard_replies(PendingRead& read);
+    [[nodiscard]] bool admit_result(const PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply);
     void accept(PendingRead& read, const Agreement& agreed, std::size_t bytes);
     void order(PendingRead& read);
     void ordered_answer(PendingRead& read, const WriteResult& result);
@@ -164,6 +174,9 @@ class SessionReads {
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
     void timed_out(PendingRead& read);
     [[nodiscard]] bool needs_consensus(const PendingRead& read) const;
+    [[nodiscard]] ReplicaSet serving(const PendingRead& read) const;
+    void limit_wait_for_votes(PendingRead& read);
+    [[nodiscard]] bool is_overdue(const PendingRead& read) const;
     void next_round(PendingRead& read);
 
     const SessionOptions& options_;
@@ -176,10 +189,13 @@ class SessionReads {
     std::array<std::deque<std::uint64_t>, read_lanes.size()> waiting_;
     ReadWindow window_;
     ReadSources sources_;
+    // By replica index, the IDs of the reads that may hold a larger result from that replica than they permitted.
+    std::array<std::vector<std::uint64_t>, limits::replicas_max> oversized_;
     // Countdown of reads that must still be sent to all replicas. Once it reaches 0, the client saves work by sending
     // each read to only a quorum.
     std::uint64_t of_all_;
     std::uint64_t next_nonce_ = 1;
+    std::uint64_t rounds_begun_ = 0;
     std::uint64_t large_results_ = 0;
 };
 

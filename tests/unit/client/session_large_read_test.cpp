@@ -119,6 +119,61 @@ TEST_F(LargeRead, replicas_that_ignore_the_limit_are_understood) {
     EXPECT_EQ(succeeded(), 10U);
 }
 
+TEST_F(LargeRead, junk_that_arrives_quickly_does_not_make_slow_sources_late) {
+    std::size_t replacements = 0;
+    for (int i = 0; i < 5; ++i) {
+        cluster.read(list());
+        Requests requests = cluster.take_reads();
+        respond({requests.begin() + 1, requests.end()});
+        if (requests.front().first == 1) {
+            cluster.answer_read(1, requests.front().second, other, 10, 10);
+            requests = cluster.take_reads();
+        }
+        cluster.advance(1'000);
+        replacements = cluster.take_reads().size();
+        respond({requests.at(0)});
+    }
+    EXPECT_EQ(succeeded(), 5U);
+    EXPECT_EQ(replacements, 0U);
+}
+
+TEST_F(LargeRead, an_unrequested_result_is_kept_only_if_it_is_the_agreed_one) {
+    cluster.read(list());
+    const Requests requests = cluster.take_reads();
+    auto [from, unrequested] = requests.back();
+    ASSERT_FALSE(unrequested.want_result);
+    unrequested.want_result = true;
+    cluster.answer_read(from, unrequested, large, 10, 10);
+    respond({requests[1], requests[2]});
+    EXPECT_EQ(succeeded(), 0U);
+    cluster.answer_read(from, unrequested, large, 10, 10);
+    EXPECT_EQ(succeeded(), 1U);
+}
+
+TEST_F(LargeRead, results_above_the_requested_size_are_bounded_for_each_replica) {
+    const Bytes huge = ScriptedCluster::value_result("k", std::string(900'000, 'v'));
+    const auto completed = [&] {
+        return std::count_if(cluster.reads.begin(), cluster.reads.end(),
+                             [](const auto& read) { return read && read->ok; });
+    };
+    for (int i = 0; i < 48; ++i) {
+        cluster.read(key_range("k"));
+    }
+    Requests requests = cluster.take_reads();
+    std::stable_partition(requests.begin(), requests.end(), [](const auto& each) { return each.first == 1; });
+    for (auto [to, read] : requests) {
+        read.result_bytes_max = 0;
+        cluster.answer_read(to, read, huge, 10, 10, to == 1);
+    }
+    EXPECT_LE(completed(), 19) << "18 fit in 16 MiB, and one more had an allowance";
+    for (requests = cluster.take_reads(); !requests.empty(); requests = cluster.take_reads()) {
+        for (const auto& [to, read] : requests) {
+            cluster.answer_read(to, read, huge, 10, 10);
+        }
+    }
+    EXPECT_EQ(completed(), 48);
+}
+
 TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
     const std::size_t index = cluster.read(list());
     const Requests first = cluster.take_reads();
@@ -141,6 +196,17 @@ TEST_F(LargeRead, if_replicas_differ_consensus_only_chooses_the_revision) {
     }
     EXPECT_EQ(cluster.reads[index].value().result, large);
     EXPECT_EQ(cluster.reads[index].value().revision, outcome.revision);
+}
+
+TEST(ReadSources, the_wait_scales_with_size_and_f_replicas_do_not_control_it) {
+    ReadSources sources;
+    sources.delivered(ReplicaId(0), 100'000, 40'000);
+    sources.delivered(ReplicaId(1), 200, 1'000'000);
+    EXPECT_EQ(sources.wait_ms(300, 1'000'000, 1), 800U);
+    sources.delivered(ReplicaId(2), 200, 1'000'000);
+    sources.delivered(ReplicaId(0), 0, 40'000);
+    EXPECT_EQ(sources.wait_ms(300, 1'000'000, 1), 800U);
+    EXPECT_EQ(sources.wait_ms(300, 4'000'000, 1), 3'200U);
 }
 
 enum class BadSource : std::uint8_t { silent, digest_only, lies, forges, refuses, slow };

@@ -1,0 +1,112 @@
+// When a read is ordered (R4), and what counts as proof that a quorum works.
+#include <gtest/gtest.h>
+
+#include "tests/unit/client/scripted_cluster.h"
+
+namespace loyal::client {
+namespace {
+
+using namespace test;
+
+class ReadFallback : public testing::Test {
+ protected:
+    // Starts a read, and returns its request.
+    wire::Read start(std::uint64_t timeout_ms) {
+        cluster.session.read(key_range("k"), cluster.now_ms, [](const ReadResult&) {}, {}, {.timeout_ms = timeout_ms});
+        return cluster.take_reads().back().second;
+    }
+    void vote(const wire::Read& read, std::initializer_list<std::size_t> replicas) {
+        for (const std::size_t from : replicas) {
+            cluster.answer_read(from, read, ScriptedCluster::value_result("k", "v"), 10, 10);
+        }
+    }
+    void disagree(wire::Read read) {
+        read.want_result = true;  // Digests alone would suggest a large result.
+        for (std::size_t from = 0; from < 4; ++from) {
+            cluster.answer_read(from, read, ScriptedCluster::value_result("k", std::to_string(from)), 10, 10);
+        }
+    }
+    [[nodiscard]] std::size_t ordered() const {
+        return cluster.session.status().waiting + cluster.session.status().in_flight;
+    }
+
+    ScriptedCluster cluster;
+};
+
+TEST_F(ReadFallback, responses_that_disagree_prove_a_quorum) {
+    cluster.connect_all();
+    const wire::Read read = start(5'000);
+    vote(read, {0, 1});
+    EXPECT_FALSE(cluster.session.status().since_quorum_ms);
+    disagree(start(5'000));
+    cluster.advance(50);
+    EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
+}
+
+TEST_F(ReadFallback, a_write_proves_a_quorum_from_when_it_left_the_queue) {
+    cluster.write(put("k"));
+    cluster.advance(2'000);
+    cluster.connect_all();
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    cluster.advance(50);
+    cluster.reply_all_operations(0, envelope);
+    cluster.reply_all_operations(1, envelope);
+    EXPECT_EQ(cluster.session.status().since_quorum_ms, 50U);
+}
+
+TEST_F(ReadFallback, a_withheld_vote_costs_at_most_half_of_the_timeout) {
+    cluster.connect_all();
+    for (const std::uint64_t timeout_ms : {200U, 2'000U, 4'000U}) {
+        const std::size_t before = ordered();
+        vote(start(timeout_ms), {0, 1});
+        cluster.advance(timeout_ms / 2 - 10);
+        EXPECT_EQ(ordered(), before) << timeout_ms;
+        cluster.advance(10);
+        EXPECT_EQ(ordered(), before + 1) << timeout_ms;
+        cluster.advance(timeout_ms);
+    }
+}
+
+TEST_F(ReadFallback, unknown_nonces_and_newer_reads_do_not_excuse_a_withheld_vote) {
+    cluster.connect_all();
+    vote(start(60'000), {0, 1});
+    wire::Read unknown;
+    unknown.nonce = 1'000'000;
+    for (int i = 0; i < 21; ++i) {
+        vote(unknown, {2});
+        wire::Read newer = start(60'000);
+        newer.want_result = true;
+        vote(newer, {3, 0, 1});
+        cluster.advance(100);
+    }
+    EXPECT_EQ(ordered(), 1U);
+}
+
+TEST_F(ReadFallback, a_replica_that_works_through_older_reads_is_waited_for) {
+    cluster.connect_all();
+    std::vector<wire::Read> older;
+    older.reserve(30);
+    for (int i = 0; i < 30; ++i) {
+        older.push_back(start(60'000));
+    }
+    vote(start(60'000), {0, 1});
+    for (const wire::Read& read : older) {
+        cluster.advance(100);
+        vote(read, {2});
+    }
+    EXPECT_EQ(ordered(), 0U);
+}
+
+TEST_F(ReadFallback, busy_replicas_do_not_end_the_second_round) {
+    cluster.connect_all();
+    disagree(start(5'000));
+    for (const auto& [to, read] : cluster.take_reads()) {
+        cluster.refuse_read(to, read, wire::RefusalCode::busy);
+    }
+    EXPECT_EQ(ordered(), 0U);
+    cluster.advance(100);
+    EXPECT_EQ(cluster.take_reads().size(), 4U);
+}
+
+}  // namespace
+}  // namespace loyal::client
