@@ -16,7 +16,7 @@ loyal_library(loyal_replica
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         replica_report.cpp report.cpp stage_times.cpp workers.cpp
         disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/disk_watch.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
-        disk/key_erasure.cpp disk/start_plan.cpp disk/state_folder.cpp
+        disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_folder.cpp
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_transport.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
