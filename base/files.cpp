@@ -28,10 +28,17 @@ Errc errc_of(int error) noexcept {
     }
 }
 
+std::filesystem::path temporary_path(const std::filesystem::path& path) {
+    static std::atomic<unsigned> counter{0};
+    std::filesystem::path temporary = path;
+    temporary += ".tmp-" + std::to_string(::getpid()) + "-" + std::to_string(counter.fetch_add(1));
+    return temporary;
+}
+
 // Creates a temporary file, and removes it on destruction unless it was renamed.
 class TemporaryFile {
  public:
-    explicit TemporaryFile(std::filesystem::path path) : path_(std::move(path)) {}
+    TemporaryFile() = default;
     ~TemporaryFile() {
         if (created_) {
             ::unlink(path_.c_str());
@@ -40,8 +47,15 @@ class TemporaryFile {
     TemporaryFile(const TemporaryFile&) = delete;
     TemporaryFile& operator=(const TemporaryFile&) = delete;
 
-    [[nodiscard]] Result<void> create(ByteView content, mode_t mode) {
-        FileHandle file(::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode));
+    [[nodiscard]] Result<void> create(const std::filesystem::path& target, ByteView content, mode_t mode) {
+        // Process IDs repeat, and in a container it is always 1. So a name may be taken, by a killed process or by a
+        // live one in another container.
+        int descriptor = -1;
+        do {
+            path_ = temporary_path(target);
+            descriptor = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
+        } while (descriptor < 0 && errno == EEXIST);
+        const FileHandle file(descriptor);
         if (!file.valid()) {
             return fail_errno("cannot create", path_, errno);
         }
@@ -75,13 +89,6 @@ class TemporaryFile {
     std::filesystem::path path_;
     bool created_ = false;
 };
-
-std::filesystem::path temporary_path(const std::filesystem::path& path) {
-    static std::atomic<unsigned> counter{0};
-    std::filesystem::path temporary = path;
-    temporary += ".tmp-" + std::to_string(::getpid()) + "-" + std::to_string(counter.fetch_add(1));
-    return temporary;
-}
 
 Result<void> check_readable(const std::filesystem::path& path, const struct stat& status, std::size_t size_max,
                             Secrecy secrecy) {
@@ -187,8 +194,8 @@ int write_all(int descriptor, ByteView content) noexcept {
 }
 
 Result<void> write_new_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    TemporaryFile temporary(temporary_path(path));
-    TRY(temporary.create(content, mode));
+    TemporaryFile temporary;
+    TRY(temporary.create(path, content, mode));
     TRY(temporary.rename_to(path));
     auto synced = sync_folder_of(path);
     if (!synced) {
@@ -198,8 +205,8 @@ Result<void> write_new_file(const std::filesystem::path& path, ByteView content,
 }
 
 Result<void> replace_file(const std::filesystem::path& path, ByteView content, mode_t mode) {
-    TemporaryFile temporary(temporary_path(path));
-    TRY(temporary.create(content, mode));
+    TemporaryFile temporary;
+    TRY(temporary.create(path, content, mode));
     TRY(temporary.replace(path));
     return sync_folder_of(path);
 }

@@ -186,6 +186,12 @@ void remove_temporary_files_of(const fs::path& file) {
     }
 }
 
+void remove_temporary_files_in(const fs::path& data) {
+    for (const std::string_view name : data_file_names) {
+        remove_temporary_files_of(data / name);
+    }
+}
+
 bool is_unused_directory(const fs::path& data) {
     std::error_code error;
     return !fs::exists(fs::symlink_status(data, error)) || is_empty_but_for(data, {});

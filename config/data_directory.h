@@ -23,6 +23,8 @@ namespace loyal::config {
 
 // Deletes the temporary files that interrupted writes of `file` have left next to it.
 void remove_temporary_files_of(const std::filesystem::path& file);
+// Deletes the temporary files of all of loyald's files in `data`. The caller must hold the data directory's lock.
+void remove_temporary_files_in(const std::filesystem::path& data);
 
 // True if `data` does not exist, or is a directory that is empty apart from volume entries and the temporary files of
 // an interrupted initialization.

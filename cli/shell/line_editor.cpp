@@ -13,8 +13,6 @@
 #include <cstring>
 #include <iostream>
 
-#include <fmt/format.h>
-
 #include "base/files.h"
 #include "cli/shell/words.h"
 #include "cli/terminal/output.h"
@@ -167,8 +165,8 @@ void LineEditor::State::save_history() {
     if (history_file.empty()) {
         return;
     }
-    const std::string fresh = fmt::format("{}.{}", history_file.string(), ::getpid());
-    const int descriptor = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    std::string fresh = history_file.string() + ".XXXXXX";
+    const int descriptor = ::mkostemp(fresh.data(), O_CLOEXEC);
     OpenFile file(descriptor < 0 ? nullptr : ::fdopen(descriptor, "w"));
     HistEvent event{};
     const bool written =

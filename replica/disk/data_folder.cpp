@@ -132,6 +132,7 @@ StartResult<OpenedData> open_data_folder(const config::Cluster& cluster, const c
     const auto begun = std::chrono::steady_clock::now();
     std::vector<std::string> warnings = TRY(prepare_data_folder(cluster, birth, path, StartMode::member));
     kvstore::DataLock lock = TRY(lock_directory(path));
+    config::remove_temporary_files_in(path);
     OpenedData data{path, std::move(lock)};
     data.witness = witness;
     data.warnings = std::move(warnings);

@@ -43,6 +43,18 @@ TEST(WriteNewFile, does_the_same_where_renames_know_no_flags) {
     EXPECT_EQ(entries_in(folder.path()), 1U);
 }
 
+TEST(WriteNewFile, skips_the_temporary_files_of_a_process_with_the_same_id) {
+    const TemporaryFolder folder;
+    const std::string stem = "a.tmp-" + std::to_string(::getpid()) + "-";
+    constexpr std::size_t taken = 500;  // More than the other tests in this process use.
+    for (std::size_t counter = 0; counter < taken; ++counter) {
+        write_text(folder / (stem + std::to_string(counter)), "");
+    }
+    ASSERT_TRUE(write_new_file(folder / "a", view_of("content"), 0600));
+    EXPECT_EQ(read_text(folder / "a"), "content");
+    EXPECT_EQ(entries_in(folder.path()), taken + 1);
+}
+
 TEST(WriteNewFile, names_the_folder_that_is_missing) {
     const TemporaryFolder folder;
     const auto written = write_new_file(folder / "missing" / "a", view_of("x"), 0600);

@@ -124,5 +124,16 @@ TEST_F(StartPlanTest, a_state_in_another_lmdb_format_is_refused_and_kept) {
     EXPECT_TRUE(loyal::test::read_text(data_ / "state.1/data.mdb") == next_format);
 }
 
+TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
+    ASSERT_TRUE(prepare(StartMode::init));
+    for (const char* name : {"running.tmp-1-3", "state.lost.tmp-1-0", "notes.tmp-1-0"}) {
+        loyal::test::write_text(data_ / name, "");
+    }
+    ASSERT_FALSE(opens_as_amnesiac());
+    EXPECT_FALSE(fs::exists(data_ / "running.tmp-1-3"));
+    EXPECT_FALSE(fs::exists(data_ / "state.lost.tmp-1-0"));
+    EXPECT_TRUE(fs::exists(data_ / "notes.tmp-1-0"));
+}
+
 }  // namespace
 }  // namespace loyal::replica
