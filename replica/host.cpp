@@ -234,6 +234,7 @@ const crypto::Identity* Host::next_key() {
 
 void Host::take_next_key() {
     if (next_key() != nullptr && last_as(next_key_->public_key())) {
+        old_keys_.push_back(key_.public_key());
         key_ = *std::exchange(next_key_, std::nullopt);
         key_is_next_ = true;
     }
@@ -253,7 +254,7 @@ void Host::enter(config::Cluster cluster) {
     if (!std::exchange(key_is_next_, false)) {
         return;
     }
-    if (const Result<void> replaced = replace_key_by_next(key_path_)) {
+    if (const Result<void> replaced = replace_key_by_next(key_path_, old_keys_)) {
         spdlog::info("event=key_replaced file={}", key_path_.string());
     } else {
         spdlog::warn("event=key_not_erased text=\"the next key is active, but {}\"", replaced.error().message);
@@ -268,6 +269,7 @@ bool Host::is_long_gone() const {
 
 std::string Host::retire() {
     (void)replace_file(data_ / "retired", {}, 0600);  // the key's note and the handovers say the same
+    old_keys_.push_back(key_.public_key());
     std::vector<fs::path> keys{key_path_};
     // The key in use is still in this file if it could not be renamed after a rotation.
     const auto next = crypto::read_key_file(next_key_path(key_path_));
@@ -276,7 +278,7 @@ std::string Host::retire() {
     }
     std::string text = retired_text(key_path_);
     for (const fs::path& key : keys) {
-        if (const Result<void> erased = erase_key(key); !erased) {
+        if (const Result<void> erased = erase_key(key, old_keys_); !erased) {
             text += ". Warning: " + erased.error().message;
         }
     }

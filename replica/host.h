@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "config/cluster.h"
 #include "config/description.h"
@@ -83,6 +84,7 @@ class Host {
     config::Cluster cluster_;
     crypto::Identity key_;
     std::optional<crypto::Identity> next_key_;
+    std::vector<crypto::PublicKey> old_keys_;  // The keys that this process has given up, and may erase.
     // True if the replica already uses its new key after a key rotation, but the old key file has not been replaced
     // yet.
     bool key_is_next_ = false;

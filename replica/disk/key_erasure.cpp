@@ -3,13 +3,16 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <string>
 #include <string_view>
 
 #include "base/files.h"
+#include "crypto/identity.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,17 +25,33 @@ constexpr std::string_view erased_note = "loyal-key erased: it is no member of i
 constexpr std::size_t erased_bytes = 1024;  // more than a key file has
 constexpr std::string_view key_file_start = "loyal-key ";
 
-// Checks the content, because a symbolic link may have been redirected since the key was read.
-Result<FileHandle> open_to_erase(const fs::path& key) {
+// Checks the content of the opened file, because the path may lead to another file than when the key was read. Fails
+// with Errc::conflict if it holds none of `keys`.
+Result<FileHandle> open_to_erase(const fs::path& key, std::span<const crypto::PublicKey> keys) {
     FileHandle file(::open(key.c_str(), O_RDWR | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
     if (!file.valid()) {
         return fail_errno("cannot write to", key, errno);
     }
-    std::array<std::uint8_t, key_file_start.size()> start{};
-    if (::pread(file.get(), start.data(), start.size(), 0) < 0 || text_of(start) != key_file_start) {
-        return fail(Errc::conflict, key.string() + " is not a key file");
+    std::array<std::uint8_t, erased_bytes> content{};
+    if (::pread(file.get(), content.data(), content.size(), 0) < 0) {
+        return fail_errno("cannot read", key, errno);
+    }
+    const std::string_view text = text_of(content);
+    const bool is_expected =
+        text.starts_with(key_file_start) && std::ranges::any_of(keys, [text](const auto& each) {
+            return text.find("\npublic: " + crypto::to_base64(each.bytes) + "\n") != std::string_view::npos;
+        });
+    ::explicit_bzero(content.data(), content.size());
+    if (!is_expected) {
+        return fail(Errc::conflict, key.string() + " holds something other than the old key, and was not overwritten");
     }
     return file;
+}
+
+// Also works on a read-only file, which open_to_erase() cannot examine.
+bool holds_another_key(const fs::path& key, std::span<const crypto::PublicKey> keys) {
+    const auto there = crypto::read_key_file(key);
+    return there && std::ranges::find(keys, there->identity.public_key()) == keys.end();
 }
 
 // Writes in place, so that the secret's blocks are overwritten on file systems that allow it.
@@ -59,8 +78,16 @@ fs::path next_key_path(const fs::path& key) {
     return key.string() + ".next";
 }
 
-Result<void> erase_key(const fs::path& key) {
-    return overwrite_key(open_to_erase(key), key).map_error([&](const Error& why) { return not_erased(key, why); });
+Result<void> erase_key(const fs::path& key, std::span<const crypto::PublicKey> old_keys) {
+    if (is_erased_key(key)) {
+        return {};
+    }
+    if (holds_another_key(key, old_keys)) {
+        return fail(Errc::conflict, key.string() + " holds another key, and was kept; erase any copy of the old key");
+    }
+    return overwrite_key(open_to_erase(key, old_keys), key).map_error([&](const Error& why) {
+        return not_erased(key, why);
+    });
 }
 
 bool is_erased_key(const fs::path& key) {
@@ -68,12 +95,17 @@ bool is_erased_key(const fs::path& key) {
     return read_file(key, text, Secrecy::open_to_all) && text_of(text).starts_with(erased_note);
 }
 
-Result<void> replace_key_by_next(const fs::path& key) {
+Result<void> replace_key_by_next(const fs::path& key, std::span<const crypto::PublicKey> old_keys) {
     const fs::path next = next_key_path(key);
     std::error_code ignored;
+    if (holds_another_key(key, old_keys) || fs::equivalent(key, next, ignored)) {
+        return fail(Errc::conflict, key.string() + " was replaced in the meantime, and was kept; make sure that it " +
+                                        "holds the new key without a link to " + next.string() +
+                                        ", remove that file, and erase any copy of the old key");
+    }
     const fs::path target = fs::canonical(key, ignored);
     const bool is_link = fs::is_symlink(key, ignored);
-    const Result<FileHandle> old = open_to_erase(key);
+    const Result<FileHandle> old = open_to_erase(key, old_keys);
     if (std::rename(next.c_str(), key.c_str()) != 0) {
         const Error why = fail_errno("cannot replace", key, errno).value();
         return fail(why.code, why.message + "; store the content of " + next.string() + " as " + key.string() +

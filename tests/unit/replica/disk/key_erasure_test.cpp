@@ -14,7 +14,7 @@ class KeyErasureTest : public ::testing::Test {
     // Provides a key as a Kubernetes Secret does: behind a symbolic link.
     KeyErasureTest() {
         crypto::initialize();
-        (void)write_key(target_);
+        old_.push_back(write_key(target_));
         std::filesystem::create_symlink("..data/a.key", key_);
     }
     static crypto::PublicKey write_key(const std::filesystem::path& path) {
@@ -26,23 +26,24 @@ class KeyErasureTest : public ::testing::Test {
     loyal::test::TemporaryFolder folder_;
     loyal::test::Unprivileged user_{folder_.path()};
     std::filesystem::path key_ = folder_ / "a.key", target_ = folder_ / "..data/a.key";
+    std::vector<crypto::PublicKey> old_;
 };
 
 TEST_F(KeyErasureTest, the_target_of_a_link_is_erased) {
-    ASSERT_TRUE(erase_key(key_));
+    ASSERT_TRUE(erase_key(key_, old_));
     EXPECT_TRUE(is_erased_key(key_));
     EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
 }
 
 TEST_F(KeyErasureTest, a_link_that_was_redirected_to_another_file_erases_nothing) {
     loyal::test::write_text(target_, "someone's notes");
-    EXPECT_FALSE(erase_key(key_));
+    EXPECT_FALSE(erase_key(key_, old_));
     EXPECT_EQ(loyal::test::read_text(target_), "someone's notes");
 }
 
 TEST_F(KeyErasureTest, a_rotation_erases_the_old_secret_behind_a_link) {
     const crypto::PublicKey next = write_key(next_key_path(key_));
-    ASSERT_TRUE(replace_key_by_next(key_));
+    ASSERT_TRUE(replace_key_by_next(key_, old_));
     EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), next);
     EXPECT_TRUE(is_erased_key(target_));
 }
@@ -54,12 +55,29 @@ TEST_F(KeyErasureTest, a_read_only_key_is_kept_and_reported) {
     (void)write_key(next_key_path(key_));
     std::filesystem::permissions(target_, std::filesystem::perms(0440));
     std::filesystem::permissions(folder_.path(), std::filesystem::perms(0500));
-    const Result<void> erased = erase_key(key_), replaced = replace_key_by_next(key_);
+    const Result<void> erased = erase_key(key_, old_), replaced = replace_key_by_next(key_, old_);
     std::filesystem::permissions(folder_.path(), std::filesystem::perms(0700));
     ASSERT_FALSE(erased || replaced);
     EXPECT_NE(erased.error().message.find("could not be erased"), std::string::npos) << erased.error().message;
     EXPECT_NE(replaced.error().message.find("a.key.next"), std::string::npos) << replaced.error().message;
     EXPECT_TRUE(crypto::read_key_file(key_));
+}
+
+TEST_F(KeyErasureTest, the_key_of_a_successor_at_the_same_path_is_kept) {
+    std::filesystem::remove(target_);
+    const crypto::PublicKey successor = write_key(target_);
+    (void)write_key(next_key_path(key_));
+    EXPECT_FALSE(erase_key(key_, old_));
+    EXPECT_FALSE(replace_key_by_next(key_, old_));
+    EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), successor);
+}
+
+TEST_F(KeyErasureTest, the_new_key_is_kept_if_both_names_lead_to_it) {
+    std::filesystem::remove(target_);
+    const crypto::PublicKey next = write_key(target_);
+    std::filesystem::create_symlink(target_, next_key_path(key_));
+    EXPECT_FALSE(replace_key_by_next(key_, old_));
+    EXPECT_EQ(crypto::read_key_file(key_).value().identity.public_key(), next);
 }
 
 }  // namespace
