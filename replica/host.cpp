@@ -241,6 +241,9 @@ void Host::take_next_key() {
 }
 
 Result<void> Host::keep(const consensus::Membership& membership) {
+    if (std::error_code error; !fs::exists(config::epochs_file(data_), error)) {
+        kept_ = consensus::Epoch(0);  // A recovery has set the file aside since it was read.
+    }
     if (membership.epoch() > kept_) {
         TRY(config::write_epochs(config::epochs_file(data_), membership));
         kept_ = membership.epoch();

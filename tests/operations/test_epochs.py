@@ -187,3 +187,13 @@ def test_a_client_that_was_long_away_believes_only_a_quorum(tmp_path, cluster):
     cluster.loyal(f"cluster up {WAIT}")
     assert run(f"{loyal} get a {WAIT}").strip() == "1"
     assert cache.stat().st_mtime > long_ago + 1
+
+
+def test_a_recovery_keeps_the_epoch_change_certificates(tmp_path, at_end, cluster):
+    cluster.loyal(f"members set window=4 {WAIT}")
+    all_vote_in(cluster, 1)
+    cluster.loyal("cluster down")
+    data = cluster.folder / "data/replica-1"
+    (data / "birth").unlink()
+    start_alone(cluster, at_end, tmp_path / "alone", "replica-1").says("event=start")
+    assert (data / "epochs").read_bytes() == (data / "damaged.1/epochs").read_bytes()
