@@ -6,6 +6,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,7 +19,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-enum class DirectoryKind : std::uint8_t { data, set_aside, log, state };
+enum class DirectoryKind : std::uint8_t { data, set_aside, log, state, set_aside_store };
 
 constexpr std::string_view set_aside_prefix = "damaged.";
 constexpr std::array<std::string_view, 13> data_file_names{"birth",   "nonce",  "epochs",    "retired", "lock",
@@ -42,15 +43,18 @@ bool is_own_file(DirectoryKind parent, std::string_view name) {
     if (parent == DirectoryKind::state) {
         return of_lmdb;
     }
-    if (parent == DirectoryKind::log) {
+    if (parent == DirectoryKind::log || parent == DirectoryKind::set_aside_store) {
         return of_lmdb || name == "records.new" || name == "records.doubt" || is_numbered(name, "records.");
     }
     return std::ranges::find(data_file_names, name) != data_file_names.end();
 }
 
 std::optional<DirectoryKind> own_directory_kind(DirectoryKind parent, std::string_view name) {
-    if (parent == DirectoryKind::log || parent == DirectoryKind::state) {
+    if (parent == DirectoryKind::set_aside_store) {
         return std::nullopt;
+    }
+    if (parent == DirectoryKind::log || parent == DirectoryKind::state) {
+        return is_numbered(name, set_aside_prefix) ? std::optional(DirectoryKind::set_aside_store) : std::nullopt;
     }
     if (name == "log" || name == "log.damaged") {  // releases up to 0.2.0 created the latter
         return DirectoryKind::log;
@@ -99,8 +103,16 @@ Result<DirectoryContent> list_content(const fs::path& root, DirectoryKind root_k
     return content;
 }
 
+bool is_set_aside(const fs::path& relative) {
+    return std::any_of(relative.begin(), relative.end(),
+                       [](const fs::path& part) { return is_numbered(part.native(), set_aside_prefix); });
+}
+
 Result<void> remove_own_content(const fs::path& root, DirectoryKind kind) {
-    const DirectoryContent content = TRY(list_content(root, kind));
+    DirectoryContent content = TRY(list_content(root, kind));
+    if (kind == DirectoryKind::state) {  // Files that were set aside outlive their state generation.
+        std::erase_if(content.own_files, is_set_aside);
+    }
     for (const fs::path& file : content.own_files) {
         if (::unlink((root / file).c_str()) != 0 && errno != ENOENT) {
             return fail_errno("cannot remove", root / file, errno);
@@ -128,13 +140,33 @@ Result<fs::path> make_set_aside_directory(const fs::path& data) {
     }
 }
 
-Result<void> move_durably(const fs::path& from, const fs::path& to) {
+// Moves `file`, which is relative to `data`, below `aside`. If the file's directory is on another file system, the file
+// goes to a damaged.N in that directory instead. `elsewhere` maps such directories to their damaged.N.
+Result<void> move_aside(const fs::path& data, const fs::path& file, const fs::path& aside,
+                        std::map<fs::path, fs::path>& elsewhere) {
+    const fs::path from = data / file, directory = from.parent_path();
+    fs::path to = aside / file;
     TRY(make_folders(to.parent_path()));
-    if (const int error = rename_to_new(from, to); error != 0) {
+    int error = rename_to_new(from, to);
+    if (error != 0 && file.has_parent_path()) {
+        (void)::rmdir(to.parent_path().c_str());
+    }
+    if (error == EXDEV && file.has_parent_path()) {
+        if (!elsewhere.contains(directory)) {
+            elsewhere[directory] = TRY(make_set_aside_directory(directory));
+        }
+        to = elsewhere[directory] / file.filename();
+        error = rename_to_new(from, to);
+    }
+    if (error != 0) {
         return fail_errno("cannot move aside", from, error);
     }
     TRY(sync_folder_of(to));
-    return sync_folder_of(from);
+    TRY(sync_folder(directory));
+    if (file.has_parent_path()) {
+        (void)::rmdir(directory.c_str());  // succeeds after its last file
+    }
+    return {};
 }
 
 // True if `data` is a directory that holds only volume entries, temporary identity files, and the file `also`.
@@ -212,28 +244,35 @@ Result<void> check_no_foreign_content(const fs::path& data) {
                     "Nothing was changed. Check the path given to --data, or move the other files out of it");
 }
 
-Result<fs::path> set_data_aside(const fs::path& data, std::string_view only) {
+Result<std::string> set_data_aside(const fs::path& data, std::string_view only) {
     DirectoryContent content = TRY(list_content(data, DirectoryKind::data));
     std::vector<fs::path>& files = content.own_files;
     std::erase_if(files, [only](const fs::path& file) {
         const std::string first = file.begin()->string();
-        return first == "lock" || first.starts_with(set_aside_prefix) || (!only.empty() && first != only);
+        return first == "lock" || is_set_aside(file) || (!only.empty() && first != only);
     });
     if (files.empty()) {
-        return fs::path();
+        return std::string();
     }
     // data.mdb goes last: while log/data.mdb exists, half-copied record files beside it are not taken for the log.
     const auto rank = [](const fs::path& file) { return file == "birth" ? 0 : file.filename() == "data.mdb" ? 2 : 1; };
     std::ranges::sort(files, {}, rank);
-    fs::path aside = TRY(make_set_aside_directory(data));
-    for (const fs::path& file : files) {
-        TRY(move_durably(data / file, aside / file));
-        if (file.has_parent_path()) {
-            (void)::rmdir((data / file.parent_path()).c_str());  // succeeds after its last file
+    const fs::path aside = TRY(make_set_aside_directory(data));
+    std::map<fs::path, fs::path> elsewhere;
+    Result<void> moved;
+    for (auto file = files.begin(); moved && file != files.end(); ++file) {
+        moved = move_aside(data, *file, aside, elsewhere);
+    }
+    // Removes the directories that stayed empty, so that failing starts do not pile them up.
+    std::string places = ::rmdir(aside.c_str()) == 0 ? "" : aside.string();
+    for (const auto& each : elsewhere) {
+        if (::rmdir(each.second.c_str()) != 0) {
+            places += (places.empty() ? "" : " and ") + each.second.string();
         }
     }
+    TRY(std::move(moved));
     TRY(sync_folder(data));
-    return aside;
+    return places;
 }
 
 Result<void> remove_data_directory(const fs::path& data) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <filesystem>
+#include <string>
 #include <string_view>
 
 #include "base/result.h"
@@ -36,13 +37,13 @@ void remove_temporary_files_in(const std::filesystem::path& data);
 // one such file.
 [[nodiscard]] Result<void> check_no_foreign_content(const std::filesystem::path& data);
 
-// Moves loyald's files out of the way, into a new subdirectory DATA/damaged.N. Returns that path, or an empty path if
-// there was nothing to move. The caller must hold the data directory's lock.
+// Moves loyald's files out of the way, into a new subdirectory DATA/damaged.N. Returns their new location for a
+// message, or an empty string if there was nothing to move. The caller must hold the data directory's lock.
+// - If the log or a state is on another file system, its files stay there, for example in DATA/log/damaged.N.
 // - If the argument `only` names a subdirectory of `data`, just the files in that subdirectory are moved.
 // - The lock file and earlier damaged.N directories stay in place.
 // - The identity file is moved first, so that a half-moved directory is never mistaken for an intact one.
-[[nodiscard]] Result<std::filesystem::path> set_data_aside(const std::filesystem::path& data,
-                                                           std::string_view only = {});
+[[nodiscard]] Result<std::string> set_data_aside(const std::filesystem::path& data, std::string_view only = {});
 
 // Writes the identity file `birth` into an existing data directory. Unlike write_birth(), it accepts a directory that
 // is not empty. It never replaces an existing identity file.

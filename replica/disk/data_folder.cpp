@@ -66,12 +66,12 @@ enum class PriorVotes : std::uint8_t { possible, none };
 StartResult<std::string> reinitialize(const config::DataDirIdentity& birth, const fs::path& path, PriorVotes votes) {
     TRY(make_directory_if_missing(path));
     const kvstore::DataLock lock = TRY(lock_directory(path));
-    const fs::path aside = TRY(or_refuse(config::set_data_aside(path)));
+    const std::string aside = TRY(or_refuse(config::set_data_aside(path)));
     if (votes == PriorVotes::possible) {
         TRY(set_mark(path, "opened"));
     }
     TRY(or_refuse(config::write_birth_file(path, birth)));
-    return aside.empty() ? std::string() : "; its old files were moved to " + aside.string();
+    return aside.empty() ? std::string() : "; its old files were moved to " + aside;
 }
 
 // Gives a learner a fresh data directory, and returns the warning for the log.

@@ -120,8 +120,8 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
     if (may_not_return(cluster)) {
         return refuse(FatalCode::corrupted, "the consensus log is corrupt: " + damage);
     }
-    const fs::path aside = TRY(or_refuse(config::set_data_aside(data.path, "log")));
-    data.warnings.push_back("the consensus log is corrupt and was moved to " + aside.string() + ": " + damage);
+    const std::string aside = TRY(or_refuse(config::set_data_aside(data.path, "log")));
+    data.warnings.push_back("the consensus log is corrupt and was moved to " + aside + ": " + damage);
     return true;
 }
 

@@ -68,6 +68,9 @@ StartResult<void> check_store_access(const fs::path& store) {
 
 StartResult<void> check_initialized(const fs::path& path) {
     TRY(or_refuse(supported_rules(path), FatalCode::data_foreign));
+    if (std::error_code error; fs::is_symlink(path / "log", error)) {
+        TRY(check_location(path / "log"));
+    }
     TRY(check_store_access(path / "log"));
     TRY(check_access(path / "state", R_OK, "cannot read"));
     if (const auto generation = generation_in_force(path); generation && *generation) {

@@ -2,6 +2,7 @@
 #include "replica/disk/start_plan.h"
 
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include "config/data_directory.h"
 #include "config/folder_rules.h"
@@ -133,6 +134,31 @@ TEST_F(StartPlanTest, a_start_removes_only_its_own_temporary_files) {
     EXPECT_FALSE(fs::exists(data_ / "running.tmp-1-3"));
     EXPECT_FALSE(fs::exists(data_ / "state.lost.tmp-1-0"));
     EXPECT_TRUE(fs::exists(data_ / "notes.tmp-1-0"));
+}
+
+TEST_F(StartPlanTest, a_log_and_a_state_on_another_file_system_are_set_aside_there) {
+    const fs::path disk = fs::temp_directory_path() / (folder_.path().filename().string() + "-disk");
+    struct stat here {
+    }, there{};
+    ASSERT_EQ(::stat(folder_.path().c_str(), &here) | ::stat(disk.parent_path().c_str(), &there), 0);
+    if (here.st_dev == there.st_dev) {
+        GTEST_SKIP() << "needs two file systems";
+    }
+    ASSERT_TRUE(prepare(StartMode::init));
+    for (const char* name : {"log", "state.1"}) {
+        fs::create_directories(disk / name);
+        fs::create_directory_symlink(disk / name, data_ / name);
+    }
+    EXPECT_FALSE(opens_as_amnesiac());
+    for (const char* aside : {"damaged.1", "damaged.2"}) {
+        fs::remove(data_ / "birth");
+        EXPECT_TRUE(opens_as_amnesiac());
+        EXPECT_TRUE(fs::exists(disk / "log" / aside / "records.1"));
+    }
+    EXPECT_TRUE(config::remove_state_directory(data_ / "state.1"));
+    EXPECT_TRUE(fs::exists(disk / "state.1/damaged.1/data.mdb"));
+    fs::remove_all(disk);
+    expect_refusal(StartMode::member, FatalCode::data_foreign, "which does not exist");
 }
 
 }  // namespace
