@@ -1,5 +1,9 @@
 #include "replica/disk/data_folder.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <system_error>
@@ -46,14 +50,30 @@ StartResult<kvstore::DataLock> lock_directory(const fs::path& path) {
     return or_refuse(kvstore::DataLock::acquire(path), FatalCode::data_in_use);
 }
 
-StartResult<void> make_directory_if_missing(const fs::path& path) {
-    std::error_code error;
-    if (fs::exists(path, error)) {
-        return {};
+// Syncs the directories above `path`, in which an interrupted attempt may have created entries. It cannot have done so
+// beyond a mount point or without write access. A directory that may not be read cannot be synced, and is skipped.
+StartResult<void> sync_parents(const fs::path& path) {
+    for (fs::path at = path; at.has_relative_path(); at = at.parent_path()) {
+        const fs::path parent = at.parent_path();
+        struct stat inner {
+        }, outer{};
+        if (::lstat(at.c_str(), &inner) != 0 || ::stat(parent.c_str(), &outer) != 0 || inner.st_dev != outer.st_dev ||
+            ::faccessat(AT_FDCWD, parent.c_str(), W_OK, AT_EACCESS) != 0) {
+            break;
+        }
+        if (const Result<void> synced = sync_folder(parent); !synced && synced.error().code != Errc::permission) {
+            return refuse(synced.error());
+        }
     }
-    TRY(or_refuse(make_folders(path.parent_path())));
-    TRY(or_refuse(make_folder(path, 0700)));
-    return or_refuse(sync_folder_of(path));
+    return {};
+}
+
+StartResult<void> make_directory_if_missing(const fs::path& path) {
+    if (std::error_code error; !fs::exists(path, error)) {
+        TRY(or_refuse(make_folders(path.parent_path())));
+        TRY(or_refuse(make_folder(path, 0700)));
+    }
+    return sync_parents(path);
 }
 
 enum class PriorVotes : std::uint8_t { possible, none };
@@ -104,6 +124,7 @@ StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster&
         case StartPlan::Step::keep:
             if (mode == StartMode::init) {  // The earlier --init may have been interrupted before its last sync.
                 TRY(or_refuse(sync_folder(path)));
+                TRY(sync_parents(path));
             }
             break;
         case StartPlan::Step::initialize:

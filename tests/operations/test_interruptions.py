@@ -38,6 +38,15 @@ def test_loyald_init(tmp_path):
         shutil.rmtree(tmp_path / "data")
 
 
+def test_a_repeated_init_syncs_the_directories_that_the_first_one_created(tmp_path):
+    run("loyal cluster init c --base-port 0", cwd=tmp_path)
+    (tmp_path / "srv/data").mkdir(parents=True)
+    for _ in range(2):
+        run("strace -y -e trace=fsync -o trace loyald --init --config c --id 2 --data srv/data", cwd=tmp_path)
+        for parent in (tmp_path, tmp_path / "srv"):
+            assert f"<{parent.resolve()}>" in (tmp_path / "trace").read_text()
+
+
 def test_key_new(tmp_path):
     line = "loyal key new a --host 127.0.0.1 --out own"
     for _ in interruptions(line, tmp_path):
