@@ -99,6 +99,11 @@ class StartCheck {
             if (!next && next.error().code != Errc::not_found) {
                 warning(next.error().message);
             }
+            if (const Result<void> valid =
+                    file_is_sound_ && !other_.init ? other_.validate_fault(*found) : Result<void>();
+                !valid) {
+                error({FatalCode::config, valid.error().message});
+            }
             if (found->is_long_gone() && !other_.init) {
                 error({FatalCode::retired, "this replica was removed from the cluster; a start would erase its key"});
             }
@@ -154,11 +159,18 @@ class StartCheck {
             return {};
         }
         TRY(find_crash(cluster_, data_));
-        const std::string loss = TRY(find_lost_log(cluster_, data_));
-        if (!loss.empty()) {
-            warning(loss + "; loyald will recover from the peers before it votes");
+        std::string loss = TRY(find_lost_log(cluster_, data_));
+        const std::string damage = TRY(find_corrupt_log(cluster_, data_, StoreAccess::look_only));
+        if (!damage.empty()) {
+            loss = "the consensus log is corrupt: " + damage;
         }
-        return {};
+        if (!loss.empty()) {
+            warning(loss +
+                    (mode_ == StartMode::learner
+                         ? "; starting with --join will set the old files aside and initialize the directory again"
+                         : "; loyald will recover from the peers before it votes"));
+        }
+        return check_state_settings(cluster_, data_);
     }
 
     // Without the replica's identity, this checks the directory against the identity that the directory itself claims.
@@ -190,7 +202,7 @@ class StartCheck {
         if (key_.empty() && local_.file.empty()) {
             return;
         }
-        LocalSetup setup = read_local_setup(local_, config::local_file_of(cluster_, key_));
+        LocalSetup setup = read_local_setup(local_, config::local_file_of(cluster_, key_), data_);
         if (own_) {
             judge_http(setup, *own_, setup.settings.http_listen);
             http_host_ = http_host_of(*own_, setup.settings.http_listen);

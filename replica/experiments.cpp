@@ -93,7 +93,34 @@ Result<void> add_accomplices(const faults::Fault& fault, const Host& host, fault
     return {};
 }
 
+Result<void> check_crash_recovery(const faults::Fault& fault, const config::Cluster& cluster) {
+    const auto* crash = std::get_if<faults::Crash>(&fault);
+    if (crash == nullptr || crash->kind != faults::Crash::Kind::recovery) {
+        return {};
+    }
+    if (cluster.fault_model == consensus::FaultModel::crash && cluster.crash_mode == config::CrashMode::stop) {
+        return refuse_order(
+            "crash-recovery is not possible with crash_mode = \"stop\", where a crashed replica cannot rejoin; use "
+            "crash-stop, or a cluster created with --crash-mode recovery");
+    }
+    if (crash->every_ms < crash_every_ms_min) {
+        return refuse_order("crash-recovery --every " + std::to_string(crash->every_ms) +
+                            "ms is too short: the minimum is " + std::to_string(crash_every_ms_min) +
+                            "ms, so that the replica can still be reached to clear the fault");
+    }
+    return {};
+}
+
 }  // namespace
+
+Result<void> check_first_fault(std::string_view line, const Host& host) {
+    const faults::Fault fault = TRY(faults::parse_fault(line));
+    const consensus::Membership membership = host.cluster().membership();
+    const crypto::Ed25519Verifier signatures{};
+    const consensus::MessageVerifier verifier(membership, signatures);
+    TRY(make_fault_model(fault, host, verifier, membership.place_of(host.key().public_key())));
+    return check_crash_recovery(fault, host.cluster());
+}
 
 Result<std::unique_ptr<faults::FaultModel>> make_fault_model(const faults::Fault& fault, const Host& host,
                                                              const consensus::MessageVerifier& verifier,
@@ -183,22 +210,9 @@ Result<void> Experiments::begin(const faults::Fault& fault, std::unique_ptr<faul
 }
 
 Result<void> Experiments::check_crash(const faults::Fault& fault) const {
+    TRY(check_crash_recovery(fault, host_.cluster()));
     const auto* crash = std::get_if<faults::Crash>(&fault);
-    if (crash == nullptr || crash->kind != faults::Crash::Kind::recovery) {
-        return {};
-    }
-    if (host_.cluster().fault_model == consensus::FaultModel::crash &&
-        host_.cluster().crash_mode == config::CrashMode::stop) {
-        return refuse_order(
-            "crash-recovery is not possible with crash_mode = \"stop\", where a crashed replica cannot rejoin; use "
-            "crash-stop, or a cluster created with --crash-mode recovery");
-    }
-    if (crash->every_ms < crash_every_ms_min) {
-        return refuse_order("crash-recovery --every " + std::to_string(crash->every_ms) +
-                            "ms is too short: the minimum is " + std::to_string(crash_every_ms_min) +
-                            "ms, so that the replica can still be reached to clear the fault");
-    }
-    if (arguments_.empty()) {
+    if (crash != nullptr && crash->kind == faults::Crash::Kind::recovery && arguments_.empty()) {
         return refuse_order("crash-recovery is not possible because this process's command line is unknown");
     }
     return {};

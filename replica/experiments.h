@@ -27,6 +27,9 @@ namespace loyal::replica {
                                                                            const consensus::MessageVerifier& verifier,
                                                                            consensus::ReplicaId self);
 
+// Fails if the replica could not start with the fault that `line` describes. Injects nothing.
+[[nodiscard]] Result<void> check_first_fault(std::string_view line, const Host& host);
+
 struct ExperimentHooks {
     std::function<void()> begin_input;   // Called before a delayed request is delivered to the node.
     std::function<void()> flush;         // Called after delayed frames were queued, to write them to the sockets.

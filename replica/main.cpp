@@ -21,6 +21,7 @@
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
+#include "replica/experiments.h"
 #include "replica/links/descriptor_budget.h"
 #include "replica/operations/log.h"
 #include "replica/replica.h"
@@ -140,6 +141,10 @@ loyal::Result<void> check_options(const Arguments& arguments, const loyal::confi
                     " requires a cluster that allows experiments (see `loyal cluster init --experiments`)");
         }
     }
+    if (const auto down = loyal::faults::parse_duration_ms(arguments.start_after);
+        !down && !arguments.start_after.empty()) {
+        return loyal::fail(down.error().code, "--start-after: " + down.error().message);
+    }
     return check_upgrade(arguments.upgrade, cluster);
 }
 
@@ -156,24 +161,32 @@ T or_fatal(loyal::replica::StartResult<T> result, HostServices* running = nullpt
     }
 }
 
+struct FirstFault {
+    std::string line, source;
+};
+
 // Returns the initial fault and a description of its source. The command line takes precedence over a fault stored in
 // the data directory, which takes precedence over cluster.toml.
-std::pair<std::string, std::string> choose_fault(const Arguments& arguments, const Host& host) {
+loyal::Result<FirstFault> choose_fault(const Arguments& arguments, const Host& host) {
     if (!arguments.fault.empty()) {
-        return {arguments.fault, "--fault"};
+        return FirstFault{arguments.fault, "--fault"};
     }
     if (!host.cluster().experiments) {
-        return {"none", ""};
+        return FirstFault{"none", ""};
     }
-    const auto kept = loyal::replica::kept_fault(host.data());
-    if (!kept) {
-        fatal(FatalCode::config, kept.error().message);
-    }
-    if (!kept->empty()) {
-        return {*kept, (host.data() / "fault").string()};
+    const std::string kept = TRY(loyal::replica::kept_fault(host.data()));
+    if (!kept.empty()) {
+        return FirstFault{kept, (host.data() / "fault").string()};
     }
     const std::string own = host.entry().fault;
-    return {own.empty() ? "none" : own, "[[replica]] " + host.label() + " fault in " + arguments.config};
+    return FirstFault{own.empty() ? "none" : own, "[[replica]] " + host.label() + " fault in " + arguments.config};
+}
+
+loyal::Result<void> check_fault(const Arguments& arguments, const Host& host) {
+    const FirstFault first = TRY(choose_fault(arguments, host));
+    return loyal::replica::check_first_fault(first.line, host).map_error([&](const loyal::Error& why) {
+        return loyal::Error{why.code, first.source + ": " + why.message};
+    });
 }
 
 // Simulates a powered-off machine for --start-after. Nothing is open yet, and SIGTERM has its default effect.
@@ -181,13 +194,10 @@ void stay_down(const Arguments& arguments) {
     if (arguments.start_after.empty()) {
         return;
     }
-    const auto down_ms = loyal::faults::parse_duration_ms(arguments.start_after);
-    if (!down_ms) {
-        fatal(FatalCode::config, "--start-after: " + down_ms.error().message);
-    }
+    const std::uint64_t down_ms = loyal::faults::parse_duration_ms(arguments.start_after).value_or(0);
     (void)::prctl(PR_SET_NAME, "loyald");  // after execve of /proc/self/exe it would be "exe"
-    spdlog::info("event=down for_ms={}", *down_ms);
-    std::this_thread::sleep_for(std::chrono::milliseconds(*down_ms));
+    spdlog::info("event=down for_ms={}", down_ms);
+    std::this_thread::sleep_for(std::chrono::milliseconds(down_ms));
 }
 
 [[noreturn]] void end(const Host& host, HostServices& services, FatalCode code, const std::string& why) {
@@ -198,7 +208,11 @@ void stay_down(const Arguments& arguments) {
 
 // Runs one Replica per epoch until the process is stopped.
 void serve(const Arguments& arguments, Host& host, HostServices& services, loyal::replica::OpenedData& data) {
-    auto [fault, source] = choose_fault(arguments, host);
+    const auto first = choose_fault(arguments, host);
+    if (!first) {
+        fatal(FatalCode::config, first.error().message);
+    }
+    auto [fault, source] = *first;
     // Resolves the names to listen on while SIGTERM still ends the process, because a lookup can take seconds.
     for (const std::string& listen : {host.entry().listen, services.http_host(host.entry())}) {
         if (const auto found = loyal::config::address_to_bind(listen); !found) {
@@ -243,7 +257,8 @@ int run(const Arguments& arguments) {
     if (arguments.check) {
         return loyal::replica::check_start(
             arguments.config, arguments.host, arguments.local,
-            {arguments.init, [&](const loyal::config::Cluster& cluster) { return check_options(arguments, cluster); }});
+            {arguments.init, [&](const loyal::config::Cluster& cluster) { return check_options(arguments, cluster); },
+             [&](const Host& host) { return check_fault(arguments, host); }});
     }
     Host host = or_fatal(Host::find(load(arguments), arguments.host));
     log_as(host.label());

@@ -8,7 +8,6 @@
 #include "config/data_directory.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
-#include "kvstore/store/store_check.h"
 #include "replica/disk/disk_reserve.h"
 #include "replica/disk/faulty_log_records.h"
 #include "replica/disk/folder_formats.h"
@@ -17,20 +16,6 @@ namespace loyal::replica {
 namespace {
 
 namespace fs = std::filesystem;
-
-// Checks the structure of an LMDB file in a child process, because corrupt pages can crash LMDB. Returns a description
-// of the corruption, or an empty string if the file is intact or missing.
-StartResult<std::string> structure_of(const fs::path& environment, std::vector<std::string> tables) {
-    std::error_code error;
-    if (!fs::exists(environment / "data.mdb", error)) {
-        return std::string();
-    }
-    const auto found = kvstore::check_store({environment, std::move(tables), {}});
-    if (!found) {
-        return refuse(found.error());
-    }
-    return found->value_or("");
-}
 
 // ---- The log
 
@@ -97,7 +82,7 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
     if (!kvstore::has_released_log(folder)) {
         return false;
     }
-    const auto damage = TRY(structure_of(folder, kvstore::ConsensusLog::log_tables()));
+    const auto damage = TRY(find_corrupt_log(cluster, data.path, StoreAccess::repair));
     if (damage.empty() && rules == 0) {
         return false;  // A rollback to that release is still possible.
     }
@@ -116,9 +101,6 @@ StartResult<bool> take_over_log(const config::Cluster& cluster, OpenedData& data
                 "; free some space and restart this replica");
         }
         return false;
-    }
-    if (may_not_return(cluster)) {
-        return refuse(FatalCode::corrupted, "the consensus log is corrupt: " + damage);
     }
     const std::string aside = TRY(or_refuse(config::set_data_aside(data.path, "log")));
     data.warnings.push_back("the consensus log is corrupt and was moved to " + aside + ": " + damage);
@@ -204,8 +186,8 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     if (!data.recovered.state_lost.empty() && !there) {
         return {};
     }
-    const auto damage =
-        TRY(structure_of(generation_path(data.path, data.state.generation), kvstore::StateMachine::state_tables()));
+    const auto damage = TRY(find_corruption(generation_path(data.path, data.state.generation),
+                                            kvstore::StateMachine::state_tables(), StoreAccess::repair));
     if (!damage.empty()) {
         data.recovered.state_lost =
             "the state store has corrupt pages: " + damage;  // Unusable even for a state transfer.

@@ -9,9 +9,11 @@
 #include "base/files.h"
 #include "config/data_directory.h"
 #include "config/folder_rules.h"
+#include "kvstore/log/consensus_log.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/lmdb_version.h"
+#include "kvstore/store/store_check.h"
 #include "replica/disk/folder_formats.h"
 #include "replica/disk/state_folder.h"
 
@@ -164,6 +166,49 @@ StartResult<std::string> find_lost_log(const config::Cluster& cluster, const fs:
         return refuse(FatalCode::data_missing, gone + ", and with crash_mode = \"stop\" it cannot rejoin the cluster");
     }
     return gone;
+}
+
+StartResult<std::string> find_corruption(const fs::path& environment, std::vector<std::string> tables,
+                                         StoreAccess access) {
+    std::error_code error;
+    if (!fs::exists(environment / "data.mdb", error)) {
+        return std::string();
+    }
+    const auto found = kvstore::check_store({environment, std::move(tables), {}, access == StoreAccess::look_only});
+    if (!found) {
+        return refuse(found.error());
+    }
+    return found->value_or("");
+}
+
+StartResult<std::string> find_corrupt_log(const config::Cluster& cluster, const fs::path& path, StoreAccess access) {
+    std::string damage = TRY(find_corruption(path / "log", kvstore::ConsensusLog::log_tables(), access));
+    if (!damage.empty() && may_not_return(cluster)) {
+        return refuse(FatalCode::corrupted, "the consensus log is corrupt: " + damage);
+    }
+    return damage;
+}
+
+// Any other failure, and a crash of the child, means that the state is corrupt, which does not prevent a start.
+StartResult<void> check_state_settings(const config::Cluster& cluster, const fs::path& path) {
+    const auto named = generation_in_force(path);
+    const std::optional<std::uint64_t> generation = named && *named ? *named : newest_generation(path);
+    const StateSetup setup = state_setup(cluster, path, nullptr);
+    if (!generation || !setup.checkpoints.grid.any()) {
+        return {};
+    }
+    const fs::path state = generation_path(path, *generation);
+    const auto open = [&](const kvstore::Say& say) {
+        if (const auto store = kvstore::open_read_only(state, kvstore::StateMachine::state_tables())) {
+            const auto opened = kvstore::Checkpoints::open(**store, setup.checkpoints);
+            if (!opened && opened.error().code == Errc::conflict) {
+                say(opened.error().message);
+            }
+        }
+    };
+    std::string conflict;
+    TRY(or_refuse(kvstore::run_in_child(open, [&](std::string_view line) { conflict = line; })));
+    return conflict.empty() ? StartResult<void>() : refuse(FatalCode::config, conflict);
 }
 
 }  // namespace loyal::replica

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "config/cluster.h"
 #include "replica/disk/start_error.h"
@@ -39,12 +40,27 @@ struct StartPlan {
 // True if a replica that has crashed or lost data must not run again (crash_mode = "stop").
 [[nodiscard]] bool may_not_return(const config::Cluster& cluster);
 
-// The next two functions examine an initialized data directory. Their results hold only while no other process has
+// With `repair`, the page check may fix harmless traces of a crash (kvstore/store/page_walk.h).
+enum class StoreAccess : std::uint8_t { look_only, repair };
+
+// Checks the structure of an LMDB file in a child process, because corrupt pages can crash LMDB. Returns a description
+// of the corruption, or an empty string if the file is intact or missing.
+[[nodiscard]] StartResult<std::string> find_corruption(const std::filesystem::path& environment,
+                                                       std::vector<std::string> tables, StoreAccess access);
+
+// Fails if the state in the data directory `path` was created with another checkpoint_interval than the cluster's.
+[[nodiscard]] StartResult<void> check_state_settings(const config::Cluster& cluster, const std::filesystem::path& path);
+
+// The next three functions examine an initialized data directory. Their results hold only while no other process has
 // locked it. Each fails instead if the finding means that the replica may not return.
 //
 // Returns true if the previous process did not shut down cleanly.
 [[nodiscard]] StartResult<bool> find_crash(const config::Cluster& cluster, const std::filesystem::path& path);
 // Returns a description of the loss if the replica has run before but has no consensus log, or else an empty string.
 [[nodiscard]] StartResult<std::string> find_lost_log(const config::Cluster& cluster, const std::filesystem::path& path);
+// Returns a description of the corruption if the log has the format of release 0.1.0 and is corrupt, or else an empty
+// string.
+[[nodiscard]] StartResult<std::string> find_corrupt_log(const config::Cluster& cluster,
+                                                        const std::filesystem::path& path, StoreAccess access);
 
 }  // namespace loyal::replica

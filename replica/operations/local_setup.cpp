@@ -39,11 +39,27 @@ Result<crypto::Digest> read_token(const fs::path& file) {
     return HttpAccess::digest_of_token(token);
 }
 
-Result<void> check_appendable(const fs::path& file) {
+// True if `path` is missing, and is `future_directory` or one of its parents.
+bool will_be_created(const fs::path& path, const fs::path& future_directory) {
+    std::error_code error;
+    if (future_directory.empty() || fs::exists(path, error)) {
+        return false;
+    }
+    const auto resolve = [&error](const fs::path& given) {
+        return fs::weakly_canonical(fs::absolute(given, error), error);
+    };
+    const fs::path below = resolve(future_directory).lexically_relative(resolve(path));
+    return !below.empty() && *below.begin() != "..";
+}
+
+Result<void> check_appendable(const fs::path& file, const fs::path& future_directory) {
     std::error_code ignored;
     const fs::path folder = file.has_parent_path() ? file.parent_path() : ".";
-    if (fs::is_directory(file, ignored)) {
+    if (fs::is_directory(file, ignored) || will_be_created(file, future_directory)) {
         return fail_errno("cannot write to", file, EISDIR);
+    }
+    if (will_be_created(folder, future_directory)) {
+        return {};
     }
     if (::access((fs::exists(file, ignored) ? file : folder).c_str(), W_OK) != 0) {
         return fail_errno("cannot write to", file, errno);
@@ -115,7 +131,8 @@ std::shared_ptr<const HttpAccess> read_http_access(LocalSetup& setup) {
 
 }  // namespace
 
-LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default_file) {
+LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default_file,
+                            const fs::path& future_directory) {
     LocalSetup setup;
     setup.file = options.file.empty() ? default_file : options.file;
     std::error_code ignored;
@@ -138,9 +155,9 @@ LocalSetup read_local_setup(const LocalOptions& options, const fs::path& default
         settings.log_file = {options.log_file, 0};
     }
     NamedFiles files(setup);
-    files.use(options.log_file.empty() ? "[log] file" : "--log-file", settings.log_file, FatalCode::config,
-              check_appendable);
-    files.use("[audit] file", settings.audit_file, FatalCode::config, check_appendable);
+    const auto appendable = [&](const fs::path& file) { return check_appendable(file, future_directory); };
+    files.use(options.log_file.empty() ? "[log] file" : "--log-file", settings.log_file, FatalCode::config, appendable);
+    files.use("[audit] file", settings.audit_file, FatalCode::config, appendable);
     setup.http = read_http_access(setup);
     return setup;
 }

@@ -27,7 +27,9 @@ struct LocalSetup {
     std::vector<std::string> warnings;
 };
 
-[[nodiscard]] LocalSetup read_local_setup(const LocalOptions& options, const std::filesystem::path& default_file);
+// `future_directory` is a directory that will have been created, with its parents, before the settings are used.
+[[nodiscard]] LocalSetup read_local_setup(const LocalOptions& options, const std::filesystem::path& default_file,
+                                          const std::filesystem::path& future_directory = {});
 
 // Returns the address that the HTTP port binds. `chosen` is the `listen` value in the [http] table of the per-host
 // settings file, or empty if that is not set.

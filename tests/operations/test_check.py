@@ -46,7 +46,10 @@ def test_its_exit_code_is_that_of_a_start(tmp_path, at_end):
     for options, code in [("--key cluster/keys/replica-1.key", 5), ("--data cluster/data/replica-1", 66),
                           ("--local none.toml", 2), ("--local open.toml", 2), ("--local token.toml", 5),
                           ("--upgrade-without 9", 2), ("--data open.toml/data", 66),
-                          ("--init --data cluster", 66), ("--init --local none.toml", 0)]:
+                          ("--init --data cluster", 66), ("--init --local none.toml", 0),
+                          ("--fault nonsense", 2), ("--fault 'byzantine collude=9'", 2),
+                          ("--fault 'crash-recovery --every 1ms'", 2), ("--start-after soon", 2),
+                          ("--data a --log-file a/b/log", 2), ("--data b/c --log-file b", 2)]:
         for check in ("--check", ""):
             run(f"loyald {check} --config cluster --id 0 {options}", code, tmp_path)
     assert "--init" in run("loyald --check --config cluster --id 0 --data new", cwd=tmp_path)
@@ -61,6 +64,27 @@ def test_it_predicts_that_a_crashed_replica_may_not_return(tmp_path, at_end):
     replica.kill()
     for check in ("--check", ""):
         run(f"loyald {check} --config cluster --id 0", 70, tmp_path)
+
+
+def test_it_predicts_what_a_corrupt_log_of_the_first_release_leads_to(tmp_path, at_end):
+    Cluster(tmp_path / "cluster", at_end, "--replicas 3 --fault-model crash --crash-mode stop", up=False)
+    log = tmp_path / "cluster/data/replica-0/log"
+    log.mkdir()
+    (log / "data.mdb").write_text("x" * 16384)
+    for check in ("--check", ""):
+        assert "the consensus log is corrupt" in run(f"loyald {check} --config cluster --id 0", 6, tmp_path)
+
+
+def test_it_predicts_that_a_learner_without_its_log_starts_over(tmp_path, at_end):
+    Cluster(tmp_path / "cluster", at_end, up=False)
+    run("loyal key new heir --host 127.0.0.1 --base-port 0", cwd=tmp_path)
+    options = "--config cluster --join heir.toml --key heir.key --data srv/heir/ --log-file srv/heir/loyald.log"
+    run(f"loyald --check {options}", cwd=tmp_path)  # The start creates the log file's directory.
+    heir = Running(f"loyald {options}", tmp_path / "log", at_end)
+    soon((tmp_path / "srv/heir/running").exists, "the start")
+    heir.kill()
+    shutil.rmtree(tmp_path / "srv/heir/log")
+    assert "initialize the directory again" in run(f"loyald --check {options}", cwd=tmp_path)
 
 
 def test_a_replaced_disk_may_hold_the_log_file(tmp_path, at_end):

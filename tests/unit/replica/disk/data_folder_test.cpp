@@ -96,7 +96,9 @@ TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_o
         ASSERT_TRUE(kvstore::write_progress(**txn, progress));
         ASSERT_TRUE((*txn)->commit(kvstore::Durability::synced));
     }
+    EXPECT_TRUE(check_state_settings(cluster_, data()));
     cluster_.checkpoint_interval = 2 * begun_with;
+    EXPECT_FALSE(check_state_settings(cluster_, data())) << "--check predicts it";
     const StartError error = failure();
     EXPECT_EQ(error.code, FatalCode::config) << "a supervisor waits for the operator";
     EXPECT_NE(error.message.find("set it back to " + std::to_string(begun_with)), std::string::npos) << error.message;
