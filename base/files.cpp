@@ -90,6 +90,17 @@ class TemporaryFile {
     bool created_ = false;
 };
 
+// True if the file's directory is shared with the file's group (setgid and group-writable). Kubernetes (fsGroup) sets a
+// volume up that way, and makes every file in it group-writable at each mount. The group gains nothing by that, because
+// it could replace the file anyway.
+bool is_in_directory_of_its_group(const std::filesystem::path& path, const struct stat& file) {
+    std::error_code ignored;
+    struct stat directory {};
+    return ::stat(std::filesystem::canonical(path, ignored).parent_path().c_str(), &directory) == 0 &&
+           directory.st_gid == file.st_gid &&
+           (directory.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP);
+}
+
 Result<void> check_readable(const std::filesystem::path& path, const struct stat& status, std::size_t size_max,
                             Secrecy secrecy) {
     if (!S_ISREG(status.st_mode)) {
@@ -98,8 +109,9 @@ Result<void> check_readable(const std::filesystem::path& path, const struct stat
     // Kubernetes (fsGroup) grants access to a secret through its group, and systemd through an ACL, whose mask shows as
     // the group's permissions. So the group may read, and an ACL that lets anyone write is refused like a group that
     // may.
-    constexpr mode_t forbidden = S_IWGRP | S_IRWXO;
-    if (secrecy == Secrecy::owner_only && (status.st_mode & forbidden) != 0) {
+    if (secrecy == Secrecy::owner_only &&
+        ((status.st_mode & S_IRWXO) != 0 ||
+         ((status.st_mode & S_IWGRP) != 0 && !is_in_directory_of_its_group(path, status)))) {
         const char* problem = (status.st_mode & S_IRWXO) != 0 ? " is accessible to all users" : " is group-writable";
         return fail(Errc::permission, path.string() + problem + "; make it private with: chmod 600 " + path.string() +
                                           " (for a Kubernetes Secret, set defaultMode: 0440)");

@@ -67,8 +67,8 @@ enum class Secrecy { open_to_all, owner_only };
 // Reads a whole file into `buffer` and returns its size. The errors include:
 // - Errc::invalid_argument: the file is larger than the buffer, or is not a regular file.
 // - Errc::corrupted: the disk reported an I/O error.
-// - Errc::permission: with Secrecy::owner_only, the file is group-writable or accessible to all users. A symbolic
-//   link is judged by its target.
+// - Errc::permission: with Secrecy::owner_only, the file is accessible to all users, or is group-writable outside a
+//   setgid directory that the same group may write to. A symbolic link is judged by its target.
 [[nodiscard]] Result<std::size_t> read_file(const std::filesystem::path& path, std::span<std::uint8_t> buffer,
                                             Secrecy secrecy);
 

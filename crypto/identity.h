@@ -2,7 +2,7 @@
 //
 // A key file is a text file with a header line, the kind (replica or client), the name, the public key and the secret
 // seed in base64, and a checksum. It is written atomically (temporary file, fsync, rename, directory fsync), with mode
-// 0600 in a directory of mode 0700. Reading it fails if it is group-writable or accessible to all users. Secrets are
+// 0600 in a directory of mode 0700. Reading it fails if its mode is too open (see base/files.h). Secrets are
 // kept in memory that is locked where the system allows it and is wiped when freed, and they are compared in constant
 // time.
 #pragma once
@@ -56,10 +56,10 @@ struct KeyFile {
 [[nodiscard]] bool is_valid_key_name(std::string_view name) noexcept;
 // Writes a new key file. It never overwrites, and returns Errc::conflict if the file exists. It creates the file's
 // directory with mode 0700 if that is missing, but not the directory's parents. It fails if the directory is writable
-// by group or others.
+// by all users and has no sticky bit.
 [[nodiscard]] Result<void> write_key_file(const std::filesystem::path& path, const KeyFile& key);
-// Reads a key file, following symbolic links. Returns Errc::not_found if it is missing, Errc::permission if it is
-// group-writable or accessible to all users, and Errc::corrupted if it is corrupt, was edited, or is not a key file.
+// Reads a key file, following symbolic links. Returns Errc::not_found if it is missing, Errc::permission if its mode is
+// too open (see read_file in base/files.h), and Errc::corrupted if it is corrupt, was edited, or is not a key file.
 [[nodiscard]] Result<KeyFile> read_key_file(const std::filesystem::path& path);
 
 // Initializes libsodium, and aborts if that fails. Call it once before using anything else in crypto/.

@@ -75,9 +75,10 @@ Result<void> prepare_folder(const std::filesystem::path& folder) {
     if (!S_ISDIR(status.st_mode)) {
         return fail(Errc::invalid_argument, folder.string() + " is not a directory");
     }
-    // Other users with write access to the directory could replace the key with their own.
-    if ((status.st_mode & (S_IWGRP | S_IWOTH)) != 0 && (status.st_mode & S_ISVTX) == 0) {
-        return fail(Errc::permission, "group or others may write to " + folder.string() +
+    // Any user with write access to the directory could replace the key. The group is trusted, as it is for reading:
+    // Kubernetes (fsGroup) gives a pod access to its volume that way.
+    if ((status.st_mode & S_IWOTH) != 0 && (status.st_mode & S_ISVTX) == 0) {
+        return fail(Errc::permission, "all users may write to " + folder.string() +
                                           "; keep keys in a private directory: chmod 700 " + folder.string());
     }
     return {};

@@ -85,12 +85,27 @@ TEST(KeyFile, is_not_written_through_a_symbolic_link) {
 
 TEST(KeyFile, is_not_put_where_others_may_write) {
     const TemporaryFolder folder;
-    ASSERT_EQ(::chmod(folder.path().c_str(), 0770), 0);
+    ASSERT_EQ(::chmod(folder.path().c_str(), 0777), 0);
     const auto written = write_key_file(folder / "a.key", sample_key());
     ASSERT_FALSE(written);
     EXPECT_EQ(written.error().code, Errc::permission);
     EXPECT_NE(written.error().message.find("chmod 700"), std::string::npos);
     EXPECT_EQ(entries_in(folder.path()), 0U);
+}
+
+TEST(KeyFile, is_written_and_read_on_a_volume_that_is_shared_with_a_group) {
+    const TemporaryFolder folder;
+    const auto path = folder / "a.key";
+    ASSERT_EQ(::chmod(folder.path().c_str(), 02775), 0);
+    ASSERT_TRUE(write_key_file(path, sample_key()));
+    EXPECT_EQ(mode_of(path), 0600U);
+    ASSERT_EQ(::chmod(path.c_str(), 0660), 0);  // as Kubernetes does at the next mount
+    EXPECT_TRUE(read_key_file(path));
+    ASSERT_EQ(::chmod(path.c_str(), 0664), 0);
+    EXPECT_FALSE(read_key_file(path));
+    ASSERT_EQ(::chmod(path.c_str(), 0660), 0);
+    ASSERT_EQ(::chmod(folder.path().c_str(), 02755), 0);
+    EXPECT_FALSE(read_key_file(path));
 }
 
 // The disk refuses in the middle of the write, as a full one does.
