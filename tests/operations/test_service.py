@@ -1,9 +1,11 @@
 """loyald-setup and the command of the unit, moved into a folder. tests/package/service has them under systemd."""
 import getpass
+import os
 import re
 import shlex
 import shutil
 
+import pytest
 from rig import ROOT, Cluster, Running, run
 
 DEBIAN = ROOT / "script/debian"
@@ -52,3 +54,37 @@ def test_it_serves_a_number_a_name_and_a_newcomer(tmp_path, at_end):
         replica.stop()
         assert not re.search("lost votes|votes may have been lost", replica.log.read_text())
         assert (root / f"var/lib/loyalkv/{name}/birth").exists()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the owner of a file")
+def test_it_gives_the_service_user_only_the_files_of_the_replica(tmp_path, at_end):
+    setup = moved((DEBIAN / "loyald-setup").read_text(), tmp_path)
+    (tmp_path / "setup").write_text(setup.replace("user=loyalkv", "user=daemon"))
+    Cluster(tmp_path / "cluster", at_end, up=False)
+    link, other, data = tmp_path / "var/lib/loyalkv/replica-2", tmp_path / "other", tmp_path / "cluster/data/replica-2"
+    link.parent.mkdir(parents=True)
+    other.mkdir()
+
+    def refusal(target, owner="root"):
+        link.symlink_to(target)
+        run(f"chown -h {owner} {link}")
+        said = run("bash setup --returning cluster 2", 2, tmp_path)
+        link.unlink()
+        assert target.owner() == "root"
+        return said
+
+    assert "root did not create" in refusal(other, "daemon")
+    for name in ("notes", "data.mdb"):
+        (other / name).touch()
+    assert "not a replica's data directory" in refusal(other)
+    assert "another cluster or replica" in refusal(data.with_name("replica-1"))
+
+    (data / "log").mkdir()
+    for name in ("log/records.1", "notes"):
+        (data / name).touch()
+    (data / "state.1").symlink_to(other)
+    os.link(other / "notes", data / "nonce")
+    link.symlink_to(data)
+    run("bash setup --returning cluster 2", cwd=tmp_path)
+    assert {(data / name).owner() for name in (".", "birth", "log", "log/records.1")} == {"daemon"}
+    assert {each.owner() for each in (data / "notes", other, *other.iterdir())} == {"root"}
