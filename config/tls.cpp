@@ -53,8 +53,6 @@ TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_server_method()), SSL_CTX_fr
     if (!context_) {
         throw std::bad_alloc();
     }
-    static constexpr unsigned char sessions[] = "loyalkv";  // Needed to resume sessions with client certificates.
-    SSL_CTX_set_session_id_context(get(), sessions, sizeof(sessions));
     SSL_CTX_set_min_proto_version(get(), TLS1_2_VERSION);
     SSL_CTX_set_options(get(), SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_max_cert_list(get(), client_chain_bytes_max);
@@ -111,6 +109,10 @@ Result<void> TlsContext::verify_clients(const std::filesystem::path& authorities
         return unfit_file(authorities, "a CA certificate");
     }
     X509_STORE_set_flags(SSL_CTX_get_cert_store(get()), X509_V_FLAG_PARTIAL_CHAIN);
+    // A resumed session lacks the client's chain, which trusts_client() needs after a reload.
+    SSL_CTX_set_options(get(), SSL_OP_NO_TICKET);
+    SSL_CTX_set_num_tickets(get(), 0);
+    SSL_CTX_set_session_cache_mode(get(), SSL_SESS_CACHE_OFF);
     const int strictly = wanted == ClientCertificate::required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(get(), SSL_VERIFY_PEER | strictly, nullptr);
     return {};
@@ -150,6 +152,9 @@ std::shared_ptr<const TlsContext> TlsReloader::poll(const TlsContext* current) {
         has_failed_ = false;
         return nullptr;
     }
+    if (refused_ == on_disk) {
+        return nullptr;
+    }
     const auto& files = current->files_;
     const auto load = [&]() -> Result<std::shared_ptr<const TlsContext>> {
         for (std::size_t i = 0; i < files.size(); ++i) {
@@ -170,10 +175,9 @@ std::shared_ptr<const TlsContext> TlsReloader::poll(const TlsContext* current) {
         spdlog::info("event=tls_reloaded certificate={:?}", files[TlsContext::certificate_file].string());
         return *next;
     }
-    if (std::exchange(refused_, on_disk) != on_disk) {
-        spdlog::warn("event=tls_reload_failed why={:?}",
-                     next.error().message + "; the previous certificate, key and authorities stay in use");
-    }
+    refused_ = on_disk;
+    spdlog::warn("event=tls_reload_failed why={:?}",
+                 next.error().message + "; the previous certificate, key and authorities stay in use");
     return nullptr;
 }
 

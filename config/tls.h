@@ -33,7 +33,7 @@ class TlsContext {
     // Loads the private key, which must not have a passphrase. Call it after use_certificate().
     [[nodiscard]] Result<void> use_key(const std::filesystem::path& file);
     // Enables client certificate verification. The handshake fails if the client's certificate is not signed by one of
-    // the CAs in the file `authorities`. An intermediate CA is trusted without its root.
+    // the CAs in the file `authorities`. An intermediate CA is trusted without its root. Sessions cannot be resumed.
     [[nodiscard]] Result<void> verify_clients(const std::filesystem::path& authorities, ClientCertificate wanted);
 
     // Returns the earliest expiry time in the certificate chain, in seconds since 1970. A certificate must have been
@@ -59,7 +59,7 @@ class TlsContext {
 };
 
 // Loads a context's files again when their contents change. It therefore does not matter whether a file is rewritten,
-// renamed or reached through a new symbolic link. The new context cannot resume the sessions of the old one.
+// renamed or reached through a new symbolic link.
 class TlsReloader {
  public:
     // Returns the context that replaces `current`. Returns null if `current` is null, if its files are unchanged, or if

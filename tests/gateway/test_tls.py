@@ -106,7 +106,7 @@ def test_an_intermediate_authority_is_trusted_until_it_is_removed(cluster):
     assert removed.metrics(old) and staying.metrics(kept)
     session = old.sock.session
     resumed = removed.connect(session)
-    assert removed.metrics(resumed) and resumed.sock.session_reused
+    assert removed.metrics(resumed) and not resumed.sock.session_reused
 
     shutil.copy("ca-b.pem", "new.pem")
     os.rename("new.pem", "trusted.pem")
