@@ -91,6 +91,7 @@ class Backend {
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;
     std::size_t watches = 0;
+    std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
     std::uint64_t progress_ms = 0;        // Interval between progress notifications for watches that request them.
     // The last database size that the replicas reported. It is never 0, because etcdctl divides by it.

@@ -35,6 +35,7 @@ class Waiter final : public QueueFollower {
     void take(const Message& message) override {
         if (campaigns_) {
             request_ = static_cast<const etcd::CampaignRequest&>(message);
+            request_.DiscardUnknownFields();
         } else {
             request_.set_name(static_cast<const etcd::LockRequest&>(message).name());
             request_.set_lease(static_cast<const etcd::LockRequest&>(message).lease());
@@ -64,7 +65,7 @@ class Waiter final : public QueueFollower {
     void join() {
         etcd::PutRequest entry;
         entry.set_key(fmt::format("{}/{:x}", request_.name(), request_.lease()));
-        entry.set_value(request_.value());
+        entry.mutable_value()->swap(*request_.mutable_value());  // A waiting call does not keep the value.
         entry.set_lease(request_.lease());
         const Reply<kvstore::Put> put = translate(entry);
         if (!backend().goes_on(call(), put)) {

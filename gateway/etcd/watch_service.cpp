@@ -15,6 +15,28 @@ constexpr std::int64_t no_watch = -1;
 constexpr std::size_t response_bytes_target = 1U << 20U;
 // Limits on the events that one watch, and all watches together, collect for a single response while they catch up.
 constexpr std::size_t batch_bytes_max = 16U << 20U, all_batches_bytes_max = 64U << 20U;
+constexpr std::size_t all_requests_max = 4 * limits::watches_per_link_max;  // Waiting requests of all streams.
+
+// Returns a copy of `request` without the parts that have no effect, so that its size is bounded while it waits.
+etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
+    etcd::WatchRequest trimmed = request;
+    trimmed.DiscardUnknownFields();
+    if (trimmed.has_create_request()) {
+        etcd::WatchCreateRequest& create = *trimmed.mutable_create_request();
+        create.set_key(create.key().substr(0, 2 * limits::key_bytes_max));
+        create.set_range_end(create.range_end().substr(0, 2 * limits::key_bytes_max));
+        create.clear_filters();
+        const auto& filters = request.create_request().filters();
+        for (const auto filter : {etcd::WatchCreateRequest::NOPUT, etcd::WatchCreateRequest::NODELETE}) {
+            if (std::find(filters.begin(), filters.end(), filter) != filters.end()) {
+                create.add_filters(filter);
+            }
+        }
+    }
+    etcd::WatchRequest small;  // Shortened fields keep their memory, and a copy does not.
+    small.CopyFrom(trimmed);
+    return small;
+}
 
 struct EtcdWatch {
     etcd::WatchCreateRequest request;
@@ -42,16 +64,18 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
  public:
     WatchStream(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
     ~WatchStream() override {
+        backend_.watch_requests -= requests_.size();
         while (!watches_.empty()) {
             remove(watches_.begin()->first);
         }
     }
 
     void take(const Message& message) override {
-        if (requests_.size() == limits::watches_per_link_max) {
+        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests == all_requests_max) {
             return backend_.fail(*call_, errors::too_many_requests.value());
         }
-        requests_.push_back(static_cast<const etcd::WatchRequest&>(message));
+        requests_.push_back(essentials_of(static_cast<const etcd::WatchRequest&>(message)));
+        ++backend_.watch_requests;
         serve_requests();
     }
     void drained() override {
@@ -94,6 +118,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         while (!reads_ && !requests_.empty() && !is_clogged() && !call_->gone.stop_requested()) {
             const etcd::WatchRequest request = std::move(requests_.front());
             requests_.pop_front();
+            --backend_.watch_requests;
             if (request.has_create_request()) {
                 create(request.create_request());
             } else if (request.has_cancel_request()) {

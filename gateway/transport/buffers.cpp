@@ -19,6 +19,7 @@ void BufferBudget::Account::set_bytes(std::size_t bytes) {
     }
     if (bytes_ == 0) {
         position_ = budget_.accounts_.insert(budget_.accounts_.end(), this);
+        progress_at_ = std::chrono::steady_clock::now();
     } else if (bytes == 0) {
         budget_.accounts_.erase(position_);
     }
@@ -37,12 +38,16 @@ void BufferBudget::Account::resize(std::size_t bytes) {
 void BufferBudget::Account::note_progress() {
     if (bytes_ != 0) {
         budget_.accounts_.splice(budget_.accounts_.end(), budget_.accounts_, position_);
+        progress_at_ = std::chrono::steady_clock::now();
     }
 }
 
 void BufferBudget::evict_excess() {
     while (used_ > limit_) {
         Account& slowest = *accounts_.front();
+        if (used_ <= 4 * limit_ && std::chrono::steady_clock::now() - slowest.progress_at_ < patience_) {
+            return;
+        }
         slowest.set_bytes(0);
         ++evictions_;
         slowest.evict_();

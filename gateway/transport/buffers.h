@@ -2,6 +2,7 @@
 // requests that they have not finished.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -15,6 +16,8 @@ namespace loyal::gateway {
 inline constexpr std::size_t buffered_bytes_max = 512U << 20U;
 
 // Counts the bytes in all buffers. Above its limit, it evicts the buffers that have gone longest without progress.
+// A buffer that made progress recently is evicted only above four times the limit, so that a burst of large responses
+// does not fail clients that read at full speed.
 class BufferBudget {
  public:
     // One buffer's share of the budget. It may outlive the budget only while it is empty.
@@ -39,19 +42,23 @@ class BufferBudget {
         BufferBudget& budget_;
         std::function<void()> evict_;
         std::size_t bytes_ = 0;
+        std::chrono::steady_clock::time_point progress_at_;
         std::list<Account*>::iterator position_;  // Valid while bytes_ is not 0.
     };
 
-    explicit BufferBudget(std::size_t limit = buffered_bytes_max) : limit_(limit) {}
+    BufferBudget() : BufferBudget(buffered_bytes_max, std::chrono::seconds(5)) {}
+    // A buffer counts as stalled after `patience` without progress.
+    BufferBudget(std::size_t limit, std::chrono::milliseconds patience) : limit_(limit), patience_(patience) {}
 
     [[nodiscard]] std::size_t used() const { return used_; }
     [[nodiscard]] bool is_congested() const { return used_ > limit_ / 4; }
     [[nodiscard]] std::uint64_t evictions() const { return evictions_; }
-
- private:
+    // Evicts what exceeds the limit. Happens whenever a buffer grows; call it every second too.
     void evict_excess();
 
+ private:
     std::size_t limit_, used_ = 0;
+    std::chrono::milliseconds patience_;
     std::uint64_t evictions_ = 0;
     std::list<Account*> accounts_;  // The non-empty accounts, in the order of their last progress.
 };

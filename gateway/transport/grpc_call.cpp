@@ -105,7 +105,7 @@ void GrpcCall::on_header(std::string_view name, std::string_view value) {
                 fmt::format(R"(grpc: Decompressor is not installed for grpc-encoding "{}")", value.substr(0, 100))};
         }
     } else if (name == "client-api-version") {
-        api_version = value;
+        api_version = value.substr(0, 8);
     } else if (name == "hasleader") {
         needs_leader = value == "true";
     } else if (name == "content-type") {

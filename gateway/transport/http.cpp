@@ -173,7 +173,7 @@ class Http final : public Protocol {
         if (in_.empty()) {
             in_.shrink_to_fit();
         }
-        in_account_.resize(in_.size() + (parser_ ? parser_->get().body().size() : 0));
+        in_account_.resize(in_.size() + (parser_ ? header_bytes_ + parser_->get().body().size() : 0));
     }
     void abort() {
         over_ = true;
@@ -187,19 +187,27 @@ class Http final : public Protocol {
         if (!parser_) {
             parser_.emplace().body_limit(body_bytes_max);
             parser_->header_limit(header_bytes_max);
+            header_bytes_ = 0;
         }
         boost::system::error_code error;
-        while (!in_.empty() && !parser_->is_done() && !error) {
+        std::size_t parsed = 0;
+        while (parsed < in_.size() && !parser_->is_done() && !error) {
             const bool had_header = parser_->is_header_done();
             try {
-                in_.erase(0, parser_->put(boost::asio::buffer(in_), error));
+                const std::size_t taken = parser_->put(boost::asio::buffer(in_) + parsed, error);
+                parsed += taken;
+                header_bytes_ += had_header ? 0 : taken;
             } catch (const std::length_error&) {  // Beast does not apply its header limit to trailers.
+                error = http::error::header_limit;
+            }
+            if (header_bytes_ > header_bytes_max) {  // Beast applies its limit to each piece of the input separately.
                 error = http::error::header_limit;
             }
             if (!error && !had_header && boost::beast::iequals(parser_->get()[http::field::expect], "100-continue")) {
                 out += "HTTP/1.1 100 Continue\r\n\r\n";
             }
         }
+        in_.erase(0, parsed);
         const bool is_invalid = error && error != http::error::need_more;
         if (!is_invalid && !parser_->is_done()) {
             return count_input();
@@ -257,7 +265,8 @@ class Http final : public Protocol {
     const Line line_;
     std::string in_;
     std::optional<http::request_parser<http::string_body>> parser_;
-    BufferBudget::Account in_account_;  // Counts `in_` and the body in `parser_`.
+    std::size_t header_bytes_ = 0;      // Size of the header in `parser_`.
+    BufferBudget::Account in_account_;  // Counts `in_` and the request in `parser_`.
     std::optional<Clock::time_point> deadline_;
     std::shared_ptr<HttpCall> call_;
     std::shared_ptr<Handler> handler_;

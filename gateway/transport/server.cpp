@@ -112,6 +112,7 @@ struct Server::Loop {
             accept();
         }
         reload_tls();
+        state.buffers.evict_excess();
         warn_of_evictions();
         tick();
         timer.expires_after(std::chrono::seconds(1));

@@ -45,7 +45,7 @@ class EchoRoutes final : public Routes {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     const std::string_view bytes = text_of({data, size});
     EchoRoutes routes;
-    BufferBudget buffers(1024);  // Small enough for inputs to cause evictions.
+    BufferBudget buffers(1024, {});  // Small enough for inputs to cause evictions.
     const auto protocol =
         (bytes.starts_with(http2_mark) ? speak_grpc : speak_json)({routes, buffers, "", [] {}, [] {}});
     for (const std::string_view piece : {bytes.substr(0, size / 2), bytes.substr(size / 2)}) {

@@ -259,6 +259,17 @@ TEST_F(GatewayGrpc, the_slowest_reader_of_all_connections_is_evicted) {
     EXPECT_EQ(buffers_.used(), 0U);
 }
 
+TEST(GatewayBuffers, a_buffer_that_has_not_stalled_is_evicted_only_far_above_the_limit) {
+    BufferBudget budget(100, std::chrono::hours(1));
+    BufferBudget::Account first(budget, [] {});
+    BufferBudget::Account second(budget, [] {});
+    first.resize(200);
+    second.resize(200);
+    EXPECT_EQ(budget.evictions(), 0U);
+    second.resize(201);
+    EXPECT_EQ(std::pair(first.bytes(), second.bytes()), (std::pair<std::size_t, std::size_t>(0, 201)));
+}
+
 TEST_F(GatewayGrpc, incomplete_requests_count_against_the_budget) {
     const std::string half = frame_of(std::string(request_bytes_max, 0)).substr(0, budget_bytes / 8);
     auto& first = client_.open("/unary", half);

@@ -60,6 +60,15 @@ TEST_F(GatewayHttp, an_oversized_header_or_trailer_is_a_bad_request) {
                 StartsWith("HTTP/1.1 400"));
 }
 
+TEST_F(GatewayHttp, a_header_that_arrives_in_pieces_is_bounded_too) {
+    std::string response = send("POST /unary HTTP/1.1\r\nA");
+    for (int piece = 0; piece < 100 && response.empty(); ++piece) {
+        server_->receive(": " + std::string(1'000, 'a') + "\r\nA");
+        response = read();
+    }
+    EXPECT_THAT(response, StartsWith("HTTP/1.1 400"));
+}
+
 TEST_F(GatewayHttp, a_stream_responds_with_one_line_per_message_until_shutdown) {
     EXPECT_EQ(post("/stream", "{}"), "");
     for (int i = 0; i < 2; ++i) {

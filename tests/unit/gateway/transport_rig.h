@@ -46,7 +46,7 @@ class TransportRig : public ::testing::Test, public Routes {
         return txn_with(bytes - (txn_with(2'000'000).ByteSizeLong() - 2'000'000));
     }
 
-    BufferBudget buffers_{budget_bytes};
+    BufferBudget buffers_{budget_bytes, {}};
     Clock::time_point now_{std::chrono::hours(1)};
     int aborts_ = 0;
     std::deque<Begun> begun_;
