@@ -32,6 +32,12 @@ void Backend::hand_over(Task task) {
     });
 }
 
+void Backend::end_streams() {
+    for (const auto& [call, handler] : streams_) {
+        call->end({Code::unavailable, "etcdserver: server stopped"});
+    }
+}
+
 void Backend::write(const CallPtr& call, kvstore::Operation operation) {
     auto done = [this, call](const client::WriteResult& written) {
         if (goes_on(*call, client::answer_to(written))) {

@@ -81,6 +81,7 @@ class Backend {
     void add_stream(const CallPtr& call, const std::shared_ptr<Handler>& handler) {
         streams_.emplace_back(call, handler);
     }
+    void end_streams();  // Fails all calls that were added with add_stream(), because the gateway is shutting down.
     [[nodiscard]] bool has_quorum() const { return has_quorum_; }
     // Returns the highest store revision that the gateway has seen so far.
     [[nodiscard]] kvstore::Revision newest() const { return newest_; }

@@ -15,11 +15,19 @@ using JoinAnswer = client::Answer<client::WholeTxn>;
 
 // As in etcd, a request without a lease gets a new lease with this TTL, which is not renewed.
 constexpr std::uint64_t default_lease_ms = 60'000;
+constexpr std::uint64_t queue_write_timeout_ms = 3'600'000;  // Long enough to outlast a loss of the quorum.
 
-// Removes a waiter's key. If that fails, the key stays until its lease expires.
-void leave_queue(client::Client& client, const Bytes& key, Revision created) {
-    client.write(kvstore::Txn{{created_at(key, created)}, {kvstore::Delete{key}}, {}},
-                 [](const client::WriteResult&) {});
+// Removes the key that a canceled call wrote at revision `joined`, unless another call has written it too. That call
+// has the same lease, and may have been told that it holds the lock.
+void leave_queue(client::Client& client, const Bytes& key, Revision joined) {
+    const auto equals_joined = [&](kvstore::CompareTarget target) {
+        return kvstore::Compare{key, target, kvstore::Relation::equal, joined.value, {}};
+    };
+    const kvstore::Txn erase{
+        {equals_joined(kvstore::CompareTarget::created), equals_joined(kvstore::CompareTarget::modified)},
+        {kvstore::Delete{key}},
+        {}};
+    client.write(erase, [](const client::WriteResult&) {}, {.timeout_ms = queue_write_timeout_ms});
 }
 
 class Waiter final : public QueueFollower {
@@ -28,7 +36,7 @@ class Waiter final : public QueueFollower {
         : QueueFollower(backend, std::move(call)), campaigns_(campaigns) {}
     ~Waiter() override {
         if (waits_) {
-            leave_queue(backend().client(), key_, created_);
+            leave_queue(backend().client(), key_, joined_);
         }
     }
 
@@ -61,7 +69,7 @@ class Waiter final : public QueueFollower {
  private:
     [[nodiscard]] std::weak_ptr<Waiter> weak_self() { return std::static_pointer_cast<Waiter>(shared_from_this()); }
 
-    // Creates the caller's key unless it exists, so a repeated request keeps its place in the queue.
+    // Writes the caller's key. If the key exists, it keeps its create revision and thus its place in the queue.
     void join() {
         etcd::PutRequest entry;
         entry.set_key(fmt::format("{}/{:x}", request_.name(), request_.lease()));
@@ -75,27 +83,19 @@ class Waiter final : public QueueFollower {
         kvstore::Range first = queue_of(request_.name(), 1);
         first.keys_only = true;
         const kvstore::Range own{.begin = key_, .keys_only = true};
-        const kvstore::Txn txn{{created_at(key_, Revision(0))}, {*put, own, first}, {own, first}};
+        kvstore::Txn txn{{}, {*put, own, first}, {}};
         auto done = [weak = weak_self(), &client = backend().client(), key = key_](const JoinAnswer& joined) {
             if (const auto self = weak.lock()) {
                 self->on_joined(joined);
-            } else if (joined && joined->result.succeeded) {
+            } else if (joined) {
                 leave_queue(client, key, joined->revision);
             }
         };
         // The write outlives a canceled call, so that its key can be removed again.
         client::CallOptions options = Backend::options_of(call());
         options.stop = {};
-        options.timeout_ms = 0;
-        client::write_whole(backend().client(), campaigns_ ? with_new_value(txn, *put) : txn,
-                            backend().back<JoinAnswer>(std::move(done)), options);
-    }
-    // A candidate that is already in the queue updates its value.
-    static kvstore::Txn with_new_value(kvstore::Txn txn, const kvstore::Put& put) {
-        const kvstore::Compare differs{put.key, kvstore::CompareTarget::value, kvstore::Relation::not_equal, 0,
-                                       put.value};
-        txn.otherwise.insert(txn.otherwise.begin(), kvstore::Txn{{differs}, {put}, {}});
-        return txn;
+        options.timeout_ms = queue_write_timeout_ms;
+        client::write_whole(backend().client(), std::move(txn), backend().back<JoinAnswer>(std::move(done)), options);
     }
 
     void on_joined(const JoinAnswer& joined) {
@@ -103,8 +103,8 @@ class Waiter final : public QueueFollower {
             return;
         }
         const std::vector<kvstore::TxnPart>& parts = *joined->result.parts;
-        const auto& own = std::get<kvstore::RangeResult>(parts[parts.size() - 2]).items;
-        const auto& first = std::get<kvstore::RangeResult>(parts.back()).items;
+        const auto& own = std::get<kvstore::RangeResult>(parts[1]).items;
+        const auto& first = std::get<kvstore::RangeResult>(parts[2]).items;
         if (own.empty() || first.empty()) {
             return lose_place();
         }

@@ -9,10 +9,6 @@ kvstore::Range queue_of(const std::string& name, std::uint32_t limit) {
     return keys;
 }
 
-kvstore::Compare created_at(const Bytes& key, kvstore::Revision revision) {
-    return {key, kvstore::CompareTarget::created, kvstore::Relation::equal, revision.value, {}};
-}
-
 void QueueFollower::tick() {
     if (std::exchange(must_read_, false)) {
         read_again();

@@ -11,8 +11,6 @@ namespace loyal::gateway {
 
 // Returns a read of the keys in the queue `name`, oldest first.
 [[nodiscard]] kvstore::Range queue_of(const std::string& name, std::uint32_t limit);
-// Returns a comparison that holds if `key` was created at `revision`. Revision 0 means that the key does not exist.
-[[nodiscard]] kvstore::Compare created_at(const Bytes& key, kvstore::Revision revision);
 
 // Handles a call that waits for changes in a queue, by alternating between a read and a watch. The call outlasts a loss
 // of the quorum, unless it requires a leader.

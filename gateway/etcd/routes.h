@@ -11,6 +11,7 @@ class EtcdRoutes final : public Routes {
 
     [[nodiscard]] Reply<const Method*> method(std::string_view path) const override;
     void get(std::string_view path, std::function<void(const Page&)> done) override;
+    void stop() override { backend_.end_streams(); }
 
  private:
     // Registers an etcd method for both gRPC and JSON clients. `name` is its gRPC name, and `posts` lists the URL

@@ -52,7 +52,9 @@ struct EtcdWatch {
     // True if the watch starts at the compaction revision. etcd has no previous values for the events of that revision.
     bool starts_at_compaction = false;
 
-    [[nodiscard]] bool has_started_by(Revision revision) const { return outer(revision) >= request.start_revision(); }
+    [[nodiscard]] bool has_started_by(Revision revision) const {
+        return request.start_revision() == 0 ? revision >= created_at : outer(revision) >= request.start_revision();
+    }
     [[nodiscard]] bool wants(const kvstore::Change& change) const {
         const int filter =
             change.now.version == 0 ? etcd::WatchCreateRequest::NODELETE : etcd::WatchCreateRequest::NOPUT;

@@ -147,6 +147,7 @@ struct Server::Loop {
         for (Connection* connection : state.connections) {
             connection->drain();
         }
+        state.routes.stop();
         for (const auto end = Clock::now() + drain_time; !state.connections.empty() && Clock::now() < end;) {
             io.run_one_until(end);
         }

@@ -4,7 +4,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from rig import PATIENCE_S, Running, b64, prefix, soon
+from rig import GATEWAY, PATIENCE_S, Endpoint, Running, b64, prefix, soon
 
 
 @pytest.fixture(params=["gateway", "etcd"])
@@ -32,10 +32,16 @@ def lock(server, number):
     return server.post("lock/lock", name=b64("q"), lease=number)
 
 
+def waiting_call(server, path, number):
+    body = json.dumps({"name": b64("q"), "lease": number})
+    link = socket.create_connection(("127.0.0.1", server.port), PATIENCE_S)
+    link.sendall(f"POST /v3/{path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    return link
+
+
 def test_a_lock_is_granted_in_order_of_arrival(server, pool):
     held = lock(server, lease(server, 255))
     assert (held["key"], held["header"]["revision"]) == (b64("q/ff"), "2")
-    assert lock(server, 255)["key"] == held["key"]
     waiters = []
     for number in (-5, 3, 2):
         waiters.append(pool.submit(lock, server, lease(server, number)))
@@ -48,6 +54,7 @@ def test_a_lock_is_granted_in_order_of_arrival(server, pool):
     server.post("lease/revoke", ID=-5)
     assert waiters[1].result(PATIENCE_S)["message"] == "mutex: session is expired"
     assert waiters[2].result(PATIENCE_S)["key"] == b64("q/2")
+    assert lock(server, 2)["key"] == b64("q/2")
     assert server.post("lock/unlock", key=held["key"])["http"] == 200
     assert lock(server, 77)["message"] == "etcdserver: requested lease not found"
 
@@ -55,11 +62,32 @@ def test_a_lock_is_granted_in_order_of_arrival(server, pool):
 @pytest.mark.parametrize("path", ["lock/lock", "election/campaign"])
 def test_a_caller_that_disconnects_leaves_the_queue(server, path):
     assert server.post(path, name=b64("q"))["http"] == 200  # gets a lease of its own
-    body = json.dumps({"name": b64("q"), "lease": lease(server, 500)})
-    with socket.create_connection(("127.0.0.1", server.port), PATIENCE_S) as link:
-        link.sendall(f"POST /v3/{path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    with waiting_call(server, path, lease(server, 500)):
         queued(server, 2)
     queued(server, 1)
+
+
+def test_a_cancelled_call_does_not_release_the_lock_of_its_retry(cluster, gateway, pool):
+    lease(gateway, 500)
+    cluster.loyal("cluster down --only 2,3")
+    with waiting_call(gateway, "lock/lock", 500):
+        soon(lambda: gateway.metric("loyal_gateway_writes_pending") == 1)
+    retry = pool.submit(lock, gateway, 500)
+    soon(lambda: gateway.metric("loyal_gateway_writes_pending") == 2)
+    cluster.loyal("cluster up")
+    key = retry.result(PATIENCE_S)["key"]
+    gateway.put("later")
+    soon(lambda: gateway.metric("loyal_gateway_writes_pending") == 0)
+    assert gateway.post("kv/range", key=key)["count"] == "1"
+
+
+def test_a_gateway_that_stops_takes_its_waiters_out_of_the_queue(cluster, gateway, pool):
+    lock(gateway, lease(gateway, 500))
+    with Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout") as other:
+        waiter = pool.submit(lock, Endpoint(other.read()[0]), lease(gateway, 501))
+        queued(gateway, 2)
+        assert other.stop() == 0 and waiter.result(PATIENCE_S)["code"] == 14
+    queued(gateway, 1)
 
 
 def test_an_election(server, pool):
