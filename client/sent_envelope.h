@@ -37,6 +37,8 @@ struct Asked {
     Patience patience;
     OnWrite done;
     Order order = Order::any;
+    // True if the operation needs the newest cluster feature version, which a cluster lacks during an upgrade.
+    bool needs_upgrade = false;
 };
 
 [[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {

@@ -82,6 +82,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
         case Status::no_client:
         case Status::exists:
         case Status::last_operator: {
+            is_upgraded_ = is_upgraded_ || operation.asked.needs_upgrade;
             settle(envelope, operation,
                    {Certainty::done, outcome, members_of(agreed.replicas), limit_message(envelope, operation, outcome),
                     false, envelope.session});

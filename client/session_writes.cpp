@@ -56,8 +56,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     const bool may_be_too_large =
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
     const bool may_take_no_room = kvstore::takes_no_room(operation);
-    // During an upgrade, an operation that the cluster does not support yet invalidates its whole envelope.
-    const bool alone = kvstore::execution_rules_of(operation) > consensus::execution_rules_members;
+    const bool needs_upgrade = kvstore::execution_rules_of(operation) == consensus::execution_rules_newest;
     std::vector<kvstore::Operation> one;
     one.push_back(std::move(operation));
     Bytes encoded = kvstore::encode_operations(one);
@@ -68,8 +67,8 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
         return;
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
-    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone, cluster_.now_ms(),
-                             std::move(patience), std::move(done), order});
+    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, false, cluster_.now_ms(),
+                             std::move(patience), std::move(done), order, needs_upgrade});
 }
 
 // ---- Launching
@@ -140,13 +139,15 @@ std::vector<Asked> SessionWrites::next_batch() {
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
         const bool same_kind =
             next.is_query == queries && (cluster_.full() == 0 || next.takes_no_room == takes_no_room);
-        if (!same_kind || !fits || (next.alone && !batch.empty()) || could_pass_earlier(next)) {
+        // An operation that the cluster does not support yet would invalidate its whole envelope.
+        const bool alone = next.alone || (next.needs_upgrade && !is_upgraded_);
+        if (!same_kind || !fits || (alone && !batch.empty()) || could_pass_earlier(next)) {
             break;
         }
         bytes += next.encoded.size();
         batch.push_back(std::move(next));
         waiting_.pop_front();
-        if (batch.back().alone) {
+        if (alone) {
             break;
         }
     }

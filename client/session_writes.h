@@ -111,6 +111,7 @@ class SessionWrites {
     std::uint64_t stream_count_ = 0;
     std::uint64_t launched_ = 0;
     std::uint64_t resends_ = 0;
+    bool is_upgraded_ = false;      // True once the cluster has executed an operation with Asked::needs_upgrade.
     std::uint64_t latency_ms_ = 0;  // Moving average of the time from sending an envelope to its outcome.
 };
 

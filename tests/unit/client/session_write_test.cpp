@@ -170,6 +170,20 @@ TEST_F(SessionWrite, an_operation_that_an_older_cluster_rejects_shares_no_envelo
     }
 }
 
+TEST_F(SessionWrite, such_operations_share_envelopes_once_the_cluster_has_executed_one) {
+    const auto grant = [this](std::uint64_t id) { cluster.write(kvstore::LeaseGrant{60'000, kvstore::LeaseId(id)}); };
+    for (std::uint64_t id = 1; id <= 6; ++id) {
+        grant(id);
+    }
+    cluster.connect_all();
+    const consensus::Envelope first = cluster.take_envelopes().at(0).second;
+    for (const std::uint16_t replica : {std::uint16_t{0}, std::uint16_t{1}}) {
+        cluster.reply(replica, first, ScriptedCluster::outcome(Seq(1)));
+    }
+    cluster.advance(10);
+    EXPECT_GE(cluster.take_envelopes().at(0).second.count, 4U);
+}
+
 TEST_F(SessionWrite, nothing_leaves_before_w_replicas_have_told_the_time) {
     index = cluster.write(put("k"));
     EXPECT_TRUE(cluster.take_envelopes().empty());
