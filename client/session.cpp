@@ -173,9 +173,17 @@ void Session::tell_answers() {
 }
 
 SessionStatus Session::status(std::uint64_t now_ms) const {
-    return {cluster_.primary(),        cluster_.view(),        writes_.in_flight(),
-            writes_.waiting(),         writes_.resends(),      count_of(cluster_.connected()),
-            cluster_.refuses_writes(), reads_.large_results(), cluster_.since_quorum_ms(now_ms)};
+    return {cluster_.primary(),
+            cluster_.view(),
+            writes_.in_flight(),
+            writes_.waiting(),
+            writes_.resends(),
+            count_of(cluster_.connected()),
+            cluster_.refuses_writes(),
+            reads_.large_results(),
+            cluster_.since_quorum_ms(now_ms),
+            writes_.stalled_ms(std::max(now_ms, cluster_.now_ms())),
+            consensus::client_id_of(options_.key)};
 }
 
 bool Session::busy() const {

@@ -66,7 +66,7 @@ void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
 
 void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
     const kvstore::Outcome& outcome = agreed.outcome;
-    stream.last_used_ms = cluster_.now_ms();
+    stream.last_used_ms = agreed_ms_ = cluster_.now_ms();
     // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
     cluster_.quorum_worked(envelope.first_sent_ms);
     switch (outcome.status) {

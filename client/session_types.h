@@ -174,8 +174,12 @@ struct SessionStatus {
     bool disks_full = false;    // True if the cluster rejects writes because too many replicas report a full disk.
     std::uint64_t large_reads = 0;  // Total number of reads whose result was large (protocol rule R5).
     // Time since a quorum is last known to have worked: it responded to a read, or it ordered an operation that had not
-    // been submitted before then. Absent if that has never happened, or if fewer than f+1 replicas are connected.
+    // been sent before then. Absent if that has never happened, or if fewer than f+1 replicas are connected.
     std::optional<std::uint64_t> since_quorum_ms = {};
+    // How long operations have been in flight without any agreed outcome, or 0 if none is in flight. Replicas that
+    // cannot reach each other still serve reads, so only this shows that they cannot order operations.
+    std::uint64_t ordering_stalled_ms = 0;
+    consensus::ClientId client = {};  // This client's ID, as it appears in lock and lease reports.
 };
 
 }  // namespace loyal::client

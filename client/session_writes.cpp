@@ -402,6 +402,16 @@ void SessionWrites::close(const std::string& why) {
     }
 }
 
+std::uint64_t SessionWrites::stalled_ms(std::uint64_t now_ms) const {
+    std::uint64_t oldest_ms = now_ms;
+    for (const Stream& stream : streams_) {
+        for (const SentEnvelope& envelope : stream.sent) {
+            oldest_ms = envelope.open > 0 ? std::min(oldest_ms, envelope.first_sent_ms) : oldest_ms;
+        }
+    }
+    return now_ms - std::min(now_ms, std::max(oldest_ms, agreed_ms_));
+}
+
 std::size_t SessionWrites::in_flight() const {
     std::size_t operations = 0;
     for (const Stream& stream : streams_) {

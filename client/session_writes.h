@@ -60,6 +60,7 @@ class SessionWrites {
     void close(const std::string& why);
 
     [[nodiscard]] std::size_t in_flight() const;
+    [[nodiscard]] std::uint64_t stalled_ms(std::uint64_t now_ms) const;  // See SessionStatus::ordering_stalled_ms.
     [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
     [[nodiscard]] std::uint64_t resends() const { return resends_; }
     [[nodiscard]] bool busy() const { return !waiting_.empty() || in_flight() > 0; }
@@ -111,6 +112,7 @@ class SessionWrites {
     std::uint64_t stream_count_ = 0;
     std::uint64_t launched_ = 0;
     std::uint64_t resends_ = 0;
+    std::uint64_t agreed_ms_ = 0;   // When the replicas last agreed on an outcome.
     bool is_upgraded_ = false;      // True once the cluster has executed an operation with Asked::needs_upgrade.
     std::uint64_t latency_ms_ = 0;  // Moving average of the time from sending an envelope to its outcome.
 };

@@ -79,9 +79,11 @@ Answer<void> Lock::leave(const CallOptions& call) {
 
 Answer<void> Lock::find_place(const CallOptions& call) {
     const kvstore::LockReport report = TRY(read_lock(client_, text_of(name_), call));
-    const auto place =
-        std::find_if(report.queue.begin(), report.queue.end(),
-                     [this](const kvstore::LockWaiter& waiter) { return waiter.lease == keeper_->lease(); });
+    // Once the lease has ended, another client can choose its ID.
+    const consensus::ClientId self = client_.session_status().client;
+    const auto place = std::find_if(report.queue.begin(), report.queue.end(), [&](const kvstore::LockWaiter& waiter) {
+        return waiter.lease == keeper_->lease() && waiter.client == self;
+    });
     if (place == report.queue.end()) {
         return not_held(kvstore::Status::no_lease,
                         fmt::format("lost the position in the lock's queue: lease {} has expired or was revoked",

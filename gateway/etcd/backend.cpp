@@ -118,12 +118,14 @@ Ending Backend::unavailable() {
 void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take) {
     auto done = [this, take = std::move(take),
                  began = std::chrono::steady_clock::now()](const client::Answer<kvstore::Revision>& read) {
-        if (read) {
-            return take({});
+        const client::SessionStatus status = client_.session_status();
+        if (status.ordering_stalled_ms >= stall_timeout_ms && !status.disks_full) {
+            return take(tl::unexpected(client::Failure{.why = "no write was ordered in the last " +
+                                                              std::to_string(status.ordering_stalled_ms) + " ms"}));
         }
         const auto waited = std::chrono::steady_clock::now() - began;
-        const auto since_ms = client_.session_status().since_quorum_ms;
-        if (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited) {
+        const auto since_ms = status.since_quorum_ms;
+        if (read || (since_ms && std::chrono::milliseconds(static_cast<std::int64_t>(*since_ms)) < waited)) {
             return take({});
         }
         take(tl::unexpected(read.error()));

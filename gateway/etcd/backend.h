@@ -119,5 +119,7 @@ class Backend {
 // If neither a probe read nor any other request reaches a quorum within this time, the gateway considers the quorum
 // lost.
 inline constexpr std::uint64_t probe_timeout_ms = 3'000;
+// It does so too if writes have waited this long and none was ordered, which leaves time for several view changes.
+inline constexpr std::uint64_t stall_timeout_ms = 10'000;
 
 }  // namespace loyal::gateway

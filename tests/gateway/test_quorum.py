@@ -29,6 +29,14 @@ def test_pending_calls_that_need_a_leader_fail_when_the_quorum_is_lost(cluster, 
     assert int(gateway.post("maintenance/status")["dbSize"]) > 4096
 
 
+def test_a_write_that_needs_a_leader_fails_when_the_replicas_cannot_reach_each_other(cluster, gateway, at_end):
+    kv = kv_of(gateway, at_end)
+    kv.Put(etcdrpc.PutRequest(key=b"k"), PATIENCE_S)
+    cluster.loyal("net partition 0,1 / 2,3")
+    write = kv.Put.future(etcdrpc.PutRequest(key=b"k"), PATIENCE_S, NEEDS_LEADER)
+    assert write.exception().code() == grpc.StatusCode.UNAVAILABLE
+
+
 def test_a_burst_of_large_reads_is_answered_while_the_keys_change(gateway, at_end):
     kv = kv_of(gateway, at_end)
     gateway.fill([f"k{i}" for i in range(10)], value=b64("v" * 50_000))

@@ -89,6 +89,21 @@ TEST_F(Library, a_lock_passes_on_and_fences_its_last_holder) {
     EXPECT_EQ(store->write_sync(kvstore::Put{{1}, {}, {}, 0, second.fence()}).verdict(), Verdict::success);
 }
 
+TEST_F(Library, a_waiter_does_not_mistake_another_clients_lease_with_its_id_for_its_own) {
+    Lock first = Lock::acquire(*store, "it").value();
+    Lock second = Lock::enter(*store, "it", {.ttl_ms = 600'000}).value();
+    const kvstore::LeaseId id = read_lock(*store, "it").value().queue.at(1).lease;
+    const auto other = Client::open(cluster.folder(), "admin").value();
+    for (const kvstore::Operation& operation : std::vector<kvstore::Operation>{
+             kvstore::LeaseRevoke{id}, kvstore::LeaseGrant{60'000, id}, kvstore::LockAcquire{bytes_of("it"), id}}) {
+        ASSERT_EQ(other->write_sync(operation).verdict(), Verdict::success);
+    }
+    EXPECT_TRUE(first.leave());
+    const Answer<void> turn = second.wait_for_turn();
+    ASSERT_FALSE(turn);
+    EXPECT_EQ(turn.error().status, Status::no_lease);
+}
+
 TEST_F(Library, a_watcher_that_is_asked_late_misses_nothing) {
     WatchOptions watched;
     watched.begin = bytes_of("k");

@@ -184,6 +184,16 @@ TEST_F(SessionWrite, such_operations_share_envelopes_once_the_cluster_has_execut
     EXPECT_GE(cluster.take_envelopes().at(0).second.count, 4U);
 }
 
+TEST_F(SessionWrite, the_status_shows_how_long_nothing_was_ordered) {
+    const consensus::Envelope envelope = launched();
+    cluster.advance(700);
+    EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 700U);
+    cluster.reply(0, envelope, ScriptedCluster::outcome(Seq(1)));
+    cluster.reply(1, envelope, ScriptedCluster::outcome(Seq(1)));
+    cluster.advance(700);
+    EXPECT_EQ(cluster.session.status().ordering_stalled_ms, 0U);
+}
+
 TEST_F(SessionWrite, nothing_leaves_before_w_replicas_have_told_the_time) {
     index = cluster.write(put("k"));
     EXPECT_TRUE(cluster.take_envelopes().empty());
