@@ -151,7 +151,7 @@ void Backend::fail_calls_that_need_leader() {
     }
     for (const auto& [address, weak] : std::map(need_leader_)) {
         if (const CallPtr call = weak.lock(); call && !call->gone.request_stop()) {
-            fail(*call, errors::timed_out.value());  // Cancelling it at the previous tick did not end it.
+            fail(*call, errors::timed_out.value());  // Cancelling it a second ago did not end it.
         }
     }
 }
@@ -159,7 +159,8 @@ void Backend::fail_calls_that_need_leader() {
 void Backend::tick() {
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
-    if (!has_quorum_) {
+    const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
+    if (!has_quorum_ && is_new_second) {
         fail_calls_that_need_leader();
     }
     for (const auto& [call, weak] : streams_) {
@@ -167,7 +168,8 @@ void Backend::tick() {
             handler->tick();
         }
     }
-    if (std::exchange(probes_, true)) {
+    // While the quorum is lost, the probes follow each other closely, so that its return is noticed quickly.
+    if ((has_quorum_ && !is_new_second) || std::exchange(probes_, true)) {
         return;
     }
     check_quorum([this](const client::Answer<void>& works) {
@@ -180,6 +182,7 @@ void Backend::tick() {
         }
         spdlog::warn("event=no_quorum why={:?}", works.error().why);
         fail_calls_that_need_leader();
+        ticks_ = 1;  // The canceled calls get most of a second to end with their own error.
     });
 }
 

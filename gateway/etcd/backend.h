@@ -73,8 +73,8 @@ class Backend {
     // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe times out behind other
     // requests, the responses to those requests count instead.
     void check_quorum(std::function<void(const client::Answer<void>&)> take);
-    // Checks the quorum. While there is none, fails the calls that have etcd's "require leader" option. Call it every
-    // second.
+    // Checks the quorum. While there is none, fails the calls that have etcd's "require leader" option. Call it at
+    // every tick_interval.
     void tick();
     // Fails a new call if it requires a leader and there is no quorum, or later if the quorum is lost before it ends.
     void admit(const CallPtr& call);
@@ -110,6 +110,7 @@ class Backend {
     std::mutex mutex_;
     std::vector<Task> handed_over_;
     kvstore::Revision newest_;
+    std::uint64_t ticks_ = 0;
     bool has_quorum_ = true, probes_ = false;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.

@@ -2,6 +2,7 @@
 // JSON over HTTP. Everything here runs on the server's thread.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -21,6 +22,8 @@ namespace loyal::gateway {
 using google::protobuf::Message;
 
 inline constexpr std::size_t request_bytes_max = 2U << 20U;  // Maximum size of a request, which is the same as in etcd.
+
+inline constexpr std::chrono::milliseconds tick_interval(100);  // etcd's shortest interval for progress notifications.
 
 // The gRPC status codes that the gateway uses.
 enum class Code : std::uint8_t {
@@ -77,7 +80,7 @@ class Handler {
     virtual void take(const Message& request) = 0;
     virtual void requests_ended() {}
     virtual void drained() {}  // Called when the call's backlog of unsent responses is empty again.
-    virtual void tick() {}     // Called every second, for streaming calls only.
+    virtual void tick() {}     // Called at every tick_interval, for streaming and blocking calls only.
 };
 
 struct Method {

@@ -89,7 +89,7 @@ struct Server::Loop {
             if (!acceptor.is_open()) {
                 return;
             }
-            if (error) {  // Usually out of file descriptors. The next tick retries.
+            if (error) {  // Usually out of file descriptors. every_second() retries.
                 accepts = false;
                 if (accept_warning.is_due()) {
                     spdlog::warn(R"(event=accept_failed why="{}")", error.message());
@@ -107,16 +107,22 @@ struct Server::Loop {
         });
     }
 
-    void every_second(const std::function<void()>& tick) {
+    void every_second() {
         if (!accepts) {
             accept();
         }
         reload_tls();
         state.buffers.evict_excess();
         warn_of_evictions();
+    }
+
+    void keep_ticking(const std::function<void()>& tick, std::uint64_t count) {
+        if (count % (std::chrono::seconds(1) / tick_interval) == 0) {
+            every_second();
+        }
         tick();
-        timer.expires_after(std::chrono::seconds(1));
-        timer.async_wait([this, &tick](error_code) { every_second(tick); });
+        timer.expires_after(tick_interval);
+        timer.async_wait([this, &tick, count](error_code) { keep_ticking(tick, count + 1); });
     }
 
     void use_tls(std::shared_ptr<const config::TlsContext> context) {
@@ -211,7 +217,7 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
 
 void Server::run(const std::function<void()>& tick) {
     loop_->signals.async_wait([this](error_code, int) { loop_->io.stop(); });
-    loop_->every_second(tick);
+    loop_->keep_ticking(tick, 0);
     loop_->io.run();
     loop_->io.restart();
     loop_->shut_down();

@@ -30,7 +30,7 @@ class Server {
     // Starts listening and returns the server's URL. A non-loopback address requires TLS with client certificates.
     [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
     // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
-    // immediately and then every second.
+    // immediately and then at every tick_interval.
     void run(const std::function<void()>& tick);
     // Schedules `task` on the server's thread. Callable from any thread.
     void post(std::function<void()> task);
