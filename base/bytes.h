@@ -23,7 +23,8 @@ using SharedBytes = std::shared_ptr<const Bytes>;
     return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 [[nodiscard]] inline Bytes bytes_of(std::string_view text) {
-    return {text.begin(), text.end()};
+    const ByteView bytes = view_of(text);  // Copies with memcpy, which a range of char does not.
+    return {bytes.begin(), bytes.end()};
 }
 [[nodiscard]] inline std::string string_of(ByteView bytes) {
     return std::string(text_of(bytes));

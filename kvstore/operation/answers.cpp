@@ -180,7 +180,11 @@ std::uint8_t txn_flags(const TxnResult& result) {
 }  // namespace
 
 Bytes encode_range_result(const RangeResult& result) {
-    CanonicalWriter out;
+    std::size_t bytes = 32;
+    for (const Item& item : result.items) {
+        bytes += item.key.size() + item.value.size() + 64;
+    }
+    CanonicalWriter out(bytes);
     write_range_result(out, result);
     return out.take();
 }
