@@ -3,6 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/nesting.h"
 #include "gateway/etcd/services.h"
 
 namespace loyal::gateway {
@@ -15,7 +16,7 @@ constexpr std::uint64_t status_timeout_ms = 500;
 std::int64_t median_db_bytes(const std::vector<client::ReplicaStatus>& replicas) {
     std::vector<std::int64_t> sizes;
     for (const client::ReplicaStatus& replica : replicas) {
-        const auto said = nlohmann::json::parse(replica.json, nullptr, false);
+        const auto said = nlohmann::json::parse(bounded_json(replica.json), nullptr, false);
         if (const auto size = said.find("db_bytes"); size != said.end() && size->is_number_integer()) {
             sizes.push_back(size->get<std::int64_t>());
         }
