@@ -22,9 +22,9 @@ namespace fs = std::filesystem;
 enum class DirectoryKind : std::uint8_t { data, set_aside, log, state, set_aside_store };
 
 constexpr std::string_view set_aside_prefix = "damaged.";
-constexpr std::array<std::string_view, 13> data_file_names{"birth",   "nonce",  "epochs",    "retired", "lock",
-                                                           "state",   "opened", "running",   "clock",   "clock.new",
-                                                           "reserve", "fault",  "state.lost"};
+constexpr std::array<std::string_view, 14> data_file_names{"birth",   "nonce",  "epochs",     "retired",   "lock",
+                                                           "state",   "opened", "running",    "clock",     "clock.new",
+                                                           "reserve", "fault",  "state.lost", "audit.lost"};
 
 // Created by fsck, NetApp and other NFS servers, Btrfs (snapper), CephFS, ZFS and GlusterFS.
 constexpr std::array<std::string_view, 6> volume_directory_names{"lost+found", ".snapshot", ".snapshots",

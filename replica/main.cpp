@@ -277,8 +277,8 @@ int run(const Arguments& arguments) {
                     loyal::terminal_safe(host.data().string(), loyal::Lines::escaped).c_str(), host.label().c_str());
         return 0;
     }
-    const std::unique_ptr<HostServices> services = or_fatal(
-        HostServices::start(arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path()}));
+    const std::unique_ptr<HostServices> services = or_fatal(HostServices::start(
+        arguments.local, {arguments.config, host.cluster(), host.entry(), host.key_path(), host.data()}));
     const auto open = host.is_newcomer() ? loyal::replica::open_newcomers_folder : loyal::replica::open_data_folder;
     auto data = or_fatal(open(host.cluster(), host.birth(), host.data(), &services->audit()), services.get());
     data.warnings.insert(data.warnings.begin(), warnings.begin(), warnings.end());

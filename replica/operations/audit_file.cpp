@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 
 #include "base/daemon.h"
 #include "replica/disk/disk_watch.h"
@@ -38,21 +39,27 @@ bool AuditFile::ends_within_line() const {
            ::pread(file_.get(), &last, 1, file.st_size - 1) == 1 && last != '\n';
 }
 
-Result<void> AuditFile::append(const std::vector<std::string>& entries) {
+Result<void> AuditFile::append(const std::vector<std::string>& entries, const std::function<void()>& progressed) {
     if (!file_.valid()) {
         for (const std::string& entry : entries) {
             if (const int error = log_and_wait("event=audit entry=" + entry); error != 0) {
                 return fail_errno("cannot write to", "the log", error);
             }
+            progressed();
         }
         return {};
     }
     std::string text = ends_within_line() ? "\n" : "";
     for (const std::string& entry : entries) {
         text.append(entry).push_back('\n');
-    }
-    if (const int error = write_all(file_.get(), view_of(text)); error != 0) {
-        return fail_errno("cannot write to", path_, error);
+        if (text.size() < PIPE_BUF && &entry != &entries.back()) {
+            continue;
+        }
+        if (const int error = write_all(file_.get(), view_of(text)); error != 0) {
+            return fail_errno("cannot write to", path_, error);
+        }
+        text.clear();
+        progressed();
     }
     if (::fdatasync(file_.get()) != 0 && errno != EINVAL) {  // a pipe has nothing to sync
         return fail_sync(path_, errno);

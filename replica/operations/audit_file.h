@@ -2,6 +2,7 @@
 // and must be used by only one thread.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -18,8 +19,8 @@ class AuditFile {
     // Returns true if the file's disk is so full that a replica on the same disk would soon refuse writes.
     [[nodiscard]] bool is_short_of_room() const;
     // Appends one line per entry. In a dedicated file, the entries are durable on return. After an error, some entries
-    // may have been written, the last one only in part.
-    [[nodiscard]] Result<void> append(const std::vector<std::string>& entries);
+    // may have been written, the last one only in part. Calls `progressed` after each write.
+    [[nodiscard]] Result<void> append(const std::vector<std::string>& entries, const std::function<void()>& progressed);
 
  private:
     [[nodiscard]] bool ends_within_line() const;

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <fstream>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -79,6 +80,21 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     [[nodiscard]] bool may_tell_of_client(const std::string& name) { return take(clients_, name); }
     [[nodiscard]] bool may_tell_of_stranger(const std::string& where) { return take(strangers_, where); }
 
+    void carry_losses_in(std::filesystem::path marker) {
+        marker_ = std::move(marker);
+        LostEntries earlier;
+        if (std::ifstream(marker_) >> earlier.entries >> earlier.first >> earlier.last) {
+            spdlog::error(
+                R"(event=audit_entries_lost entries={} why="the previous process exited without writing them")",
+                earlier.entries);
+            lost_ += earlier.entries;
+            const std::lock_guard lock(mutex_);
+            not_queued_.add(earlier);
+        }
+        std::error_code ignored;
+        std::filesystem::remove(marker_, ignored);
+    }
+
     void stop() {
         if (!thread_.joinable()) {
             return;
@@ -90,12 +106,23 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             finish_.wait_for(lock, audit_pause);
         }
         abandoned_ = !finished_;
+        LostEntries loss = unwritten_;
+        loss.add(queued_);
+        loss.add(not_queued_);
         lock.unlock();
-        if (!abandoned_) {
-            return thread_.join();
+        if (abandoned_) {
+            thread_.detach();
+            spdlog::error(R"(event=audit_entries_lost why="the audit log is stalled, and the replica is exiting")");
+        } else {
+            thread_.join();
         }
-        thread_.detach();
-        spdlog::error(R"(event=audit_entries_lost why="the audit log is stalled, and the replica is exiting")");
+        // The regular log may be the destination that failed, so only the next process can report this reliably.
+        if (loss.entries > 0 && !marker_.empty()) {
+            const std::string text = fmt::format("{} {} {}\n", loss.entries, loss.first, loss.last);
+            if (const Result<void> kept = replace_file(marker_, view_of(text), 0600); !kept) {
+                spdlog::error("event=audit_entries_lost why={:?}", kept.error().message);
+            }
+        }
     }
 
     [[nodiscard]] AuditCounts counts() const { return {written_, suppressed_, lost_}; }
@@ -146,6 +173,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             return;
         }
         queued_bytes_ += bytes;
+        queued_.add(entries, height);
         queue_.push_back(std::move(task));
         wake_.notify_one();
     }
@@ -164,6 +192,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
                 AuditFields fields{{"event", "suppressed"}, {"entries", count}};
                 fields[field] = source.empty() ? AuditFields() : AuditFields(source);
                 queue_.push_back({AuditEntry{std::move(fields), false}, wall_ms_now()});
+                queued_.add(1, 0);
             }
         }
     }
@@ -187,17 +216,21 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             std::deque<Task> tasks = std::exchange(queue_, {});
             queued_bytes_ = 0;
             untold_.add(std::exchange(not_queued_, {}));
+            unwritten_ = untold_;
+            unwritten_.add(std::exchange(queued_, {}));
             lock.unlock();
             progress_at_ = Clock::now();
             write(tasks, is_last);
             tasks.clear();
             progress_at_ = Clock::time_point::max();
+            lock.lock();
+            unwritten_ = untold_;
             if (is_last) {
-                lock.lock();
                 finished_ = true;
                 finish_.notify_one();
                 return;
             }
+            lock.unlock();
             std::this_thread::sleep_for(audit_pause);
             lock.lock();
         }
@@ -251,7 +284,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
         if (lines_.empty()) {
             return;
         }
-        if (const Result<void> appended = file_.append(lines_)) {
+        if (const Result<void> appended = file_.append(lines_, [this] { progress_at_ = Clock::now(); })) {
             written_ += lines_.size();
             untold_ = {};
             has_complained_ = has_complained_ && is_short_;
@@ -271,6 +304,7 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
         }
     }
 
+    std::filesystem::path marker_;  // Not used by the writer thread.
     const std::string replica_;
     const std::shared_ptr<const consensus::Roster> founders_;
     std::atomic<std::uint64_t> written_{0}, suppressed_{0}, lost_{0};
@@ -283,6 +317,8 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
     std::deque<Task> queue_;
     std::size_t queued_bytes_ = 0;
     LostEntries not_queued_;
+    // What an exit would lose: the entries in `queue_`, and those that the writer thread has not written or reported.
+    LostEntries queued_, unwritten_;
     EntryBudget clients_{budgeted_clients, entries_of_client}, strangers_{budgeted_strangers, entries_of_stranger};
     bool stopped_ = false, finished_ = false;
 
@@ -330,6 +366,10 @@ void AuditLog::set_prefixes(std::vector<std::string> prefixes) {
     const std::lock_guard lock(execution_->mutex);
     execution_->has_prefixes = !prefixes.empty();
     execution_->prefixes = std::make_shared<const std::vector<std::string>>(std::move(prefixes));
+}
+
+void AuditLog::carry_losses_in(std::filesystem::path marker) {
+    writer_->carry_losses_in(std::move(marker));
 }
 
 void AuditLog::stop() {

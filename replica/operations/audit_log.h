@@ -27,8 +27,11 @@ class AuditLog final : public ExecutionWitness {
     // previous destination stays in use.
     [[nodiscard]] Result<void> write_to(const std::filesystem::path& file);
     void set_prefixes(std::vector<std::string> prefixes);
+    // Names the file in which stop() records the entries that it could not write. If the previous process left that
+    // file, reports its loss and deletes it. Call it after the first write_to().
+    void carry_losses_in(std::filesystem::path marker);
     // Writes the queued entries and stops the writer thread. Later entries are not written. If the destination has
-    // stalled, it logs the loss and returns without them.
+    // stalled, it records the loss and returns without them.
     void stop();
 
     void begins_at(const kvstore::StateMachine& machine) override;

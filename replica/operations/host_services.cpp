@@ -90,6 +90,7 @@ StartResult<std::unique_ptr<HostServices>> HostServices::start(LocalOptions opti
     std::unique_ptr<HostServices> made(new HostServices(std::move(options), std::move(whose), std::move(setup)));
     const std::vector<StartError> errors = made->put_in_force(made->setup());
     if (errors.empty()) {
+        made->audit_.carry_losses_in(made->whose_.data / "audit.lost");
         made->note_settings("started");
         made->hangups_ = std::thread(&HostServices::wait_for_hangups, made.get());
     }

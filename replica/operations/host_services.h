@@ -24,6 +24,7 @@ class HostServices {
         config::Cluster cluster;
         config::ReplicaEntry own;
         std::filesystem::path key;
+        std::filesystem::path data;
     };
     // Reads the per-host settings, opens the log and the audit log, and starts the SIGHUP thread. From then on, log
     // output goes to the configured file.
