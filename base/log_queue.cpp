@@ -2,10 +2,12 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <condition_variable>
 #include <csignal>
 #include <deque>
@@ -21,6 +23,7 @@ namespace {
 constexpr std::size_t last_lines_kept = 16;
 constexpr std::chrono::seconds gap_line_retry{1};
 constexpr std::chrono::milliseconds drain_poll{20};
+constexpr int writable_poll_ms = 200;
 
 }  // namespace
 
@@ -29,17 +32,25 @@ struct LogQueue::State {
 
     explicit State(Options chosen) : options(std::move(chosen)) {}
 
+    // Waits until the output accepts data, and returns how many of `wanted` bytes it takes without blocking. A blocked
+    // write() would stay with a stalled pipe, whereas each poll() notices that the descriptor has been redirected.
+    [[nodiscard]] std::size_t await_room(std::size_t wanted) const {
+        pollfd writable{options.descriptor, POLLOUT, 0};
+        while (::poll(&writable, 1, writable_poll_ms) == 0) {
+        }
+        struct stat file {};
+        const bool is_whole = wanted <= PIPE_BUF || (::fstat(options.descriptor, &file) == 0 && S_ISREG(file.st_mode));
+        return is_whole ? wanted : PIPE_BUF;
+    }
+
     // Precondition: `output` is held.
     int write_fully(std::string_view text) {
         while (!text.empty()) {
-            const ssize_t written = ::write(options.descriptor, text.data(), text.size());
+            const ssize_t written = ::write(options.descriptor, text.data(), await_room(text.size()));
             if (written > 0) {
                 is_within_line = text[static_cast<std::size_t>(written) - 1] != '\n';
                 text.remove_prefix(static_cast<std::size_t>(written));
-            } else if (written < 0 && errno == EAGAIN) {  // The parent process made the descriptor non-blocking.
-                pollfd writable{options.descriptor, POLLOUT, 0};
-                (void)::poll(&writable, 1, -1);
-            } else if (written == 0 || errno != EINTR) {
+            } else if (written == 0 || (errno != EINTR && errno != EAGAIN)) {  // The descriptor may be non-blocking.
                 return written == 0 ? EIO : errno;
             }
         }

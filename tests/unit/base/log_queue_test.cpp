@@ -74,6 +74,19 @@ TEST_F(LogQueueTest, a_descriptor_that_is_non_blocking_loses_nothing) {
     EXPECT_EQ(read_until("one\n"), "one\n");
 }
 
+TEST_F(LogQueueTest, redirecting_the_descriptor_escapes_a_stalled_pipe) {
+    fill_pipe();
+    LogQueue queue(options(std::chrono::milliseconds(20)));
+    queue.push("one\n");
+    while (!queue.is_stalled()) {
+        std::this_thread::yield();
+    }
+    const FileHandle stalled = std::move(reader_), descriptor = std::move(writer_);
+    SetUp();
+    ::dup2(writer_.get(), descriptor.get());
+    EXPECT_EQ(read_until("one\n"), "one\n");
+}
+
 TEST_F(LogQueueTest, a_closed_pipe_and_a_full_disk_are_counted_and_reported_afterwards) {
     const FileHandle working(::dup(writer_.get())), full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
     std::array<int, 2> broken{};
