@@ -149,7 +149,7 @@ def test_the_replica_goes_on_when_its_audit_log_does_not(tmp_path, at_end):
     first.reload('[audit]\nfile = "/dev/full"\n')
     cluster.loyal("auth add-client two --as admin")
     soon(lambda: cluster.metrics(0)["loyal_audit_lost_total"] == 2)
-    assert "event=audit_entries_lost" in first.log.read_text()
+    soon(lambda: "event=audit_entries_lost" in first.log.read_text())
     first.reload(first.audit_to_file())
     assert first.entry("lost")["entries"] == 2
 

@@ -157,8 +157,8 @@ def test_a_newcomer_whose_folder_came_to_harm_joins_with_a_new_one(tmp_path, at_
     heir.says("event=start")
     cluster.loyal(f"members replace 2 {tmp_path}/heir.toml {WAIT}")
     all_vote_in(cluster, 1)
-    log = heir.log.read_text()
-    assert "joins with a fresh data directory" in log and "may have lost votes" not in log
+    heir.says("joins with a fresh data directory")
+    assert "may have lost votes" not in heir.log.read_text()
     assert (tmp_path / "heir/nonce").read_bytes() != nonce and any((tmp_path / "heir/damaged.1").iterdir())
 
 

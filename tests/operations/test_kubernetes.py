@@ -204,7 +204,7 @@ def test_the_life_of_a_pod(operator):
     rig.soon(lambda: list((pod.directory / "gateway-cache").rglob("*.epochs")), "the gateway's cache")
 
     operator.follow("After losing the volume")
-    assert operator.is_amnesiac_at_start()
+    rig.soon(operator.is_amnesiac_at_start, "the warning about lost votes")
 
     # The tasks of the page's last table.
     (operator.directory / "replica.local.toml").write_text('[log]\nlevel = "info"\n')

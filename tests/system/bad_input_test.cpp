@@ -121,7 +121,7 @@ TEST(BadInput, a_missing_data_folder_is_a_lost_disk_and_never_started_as_new) {
     ASSERT_EQ(cluster.down({"--only", "3"}).exit, 0);
     fs::remove_all(cluster.folder() / "data" / "replica-3");
     cluster.up({"--only", "3"});
-    EXPECT_THAT(cluster.log_of(3), HasSubstr("may have lost votes"));
+    EXPECT_TRUE(cluster.logs(3, "may have lost votes")) << cluster.log_of(3);
     EXPECT_EQ(cluster.get("k"), "v") << "three of four serve on";
 }
 

@@ -139,6 +139,10 @@ std::string ClusterOfProcesses::log_of(int id) const {
     return read_text(folder_ / "run" / ("replica-" + std::to_string(id) + ".log"));
 }
 
+bool ClusterOfProcesses::logs(int id, const std::string& text) const {
+    return eventually([&] { return log_of(id).find(text) != std::string::npos; });
+}
+
 std::string ClusterOfProcesses::all_logs() const {
     std::string text;
     std::error_code ignored;

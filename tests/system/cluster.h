@@ -49,6 +49,8 @@ class ClusterOfProcesses {
     // The value, or "<exit code>" when it could not be read.
     [[nodiscard]] std::string get(const std::string& key) const;
     [[nodiscard]] std::string log_of(int id) const;
+    // Waits for `text` to appear in the replica's log, which is written asynchronously.
+    [[nodiscard]] bool logs(int id, const std::string& text) const;
     // For a failure's message: what the replicas said.
     [[nodiscard]] std::string all_logs() const;
 

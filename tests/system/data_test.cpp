@@ -203,6 +203,7 @@ TEST(Data, up_and_down_are_idempotent_and_wipe_wants_a_stopped_cluster) {
     EXPECT_EQ(cluster.loyal({"cluster", "up", "--checkpoint-interval", "1"}).exit, 2) << "nobody may have that";
     EXPECT_EQ(cluster.loyal({"cluster", "wipe", "--yes"}).exit, 2);
     ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
+    ASSERT_TRUE(cluster.logs(2, "event=start"));
     EXPECT_THAT(cluster.loyal({"cluster", "logs", "2", "--lines", "1000"}).out, HasSubstr("event=start"));
     EXPECT_EQ(cluster.down().exit, 0);
     EXPECT_EQ(cluster.down().exit, 0);

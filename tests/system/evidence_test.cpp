@@ -68,7 +68,7 @@ TEST_F(Convicted, an_equivocating_primary_by_a_proof_that_survives_its_holder_an
     ASSERT_FALSE(holders().empty());
     const int holder = holders().front();
     ASSERT_NE(holder, traitor);
-    EXPECT_THAT(cluster.log_of(holder), HasSubstr("event=accuse culprit=" + std::to_string(traitor)));
+    EXPECT_TRUE(cluster.logs(holder, "event=accuse culprit=" + std::to_string(traitor))) << cluster.log_of(holder);
     // It is on the disk soon: with the next write at the latest.
     ASSERT_EQ(cluster.loyal({"put", "after", "3", "--timeout", "20s"}).exit, 0);
     cluster.kill(holder);

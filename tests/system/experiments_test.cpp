@@ -91,9 +91,8 @@ TEST(CrashFault, crash_recovery_dies_and_comes_back_again_and_again_until_it_is_
     EXPECT_TRUE(eventually([&] { return cluster.caught_up(2); })) << cluster.status().dump(1);
     EXPECT_EQ(fault_of(cluster, 2), "none");
     // Its state came from its own disk: it is of use.
-    const std::string log = cluster.log_of(2);
-    EXPECT_THAT(log, HasSubstr("crashed_before=true"));
-    EXPECT_THAT(log, HasSubstr("event=down for_ms=500"));
+    EXPECT_TRUE(cluster.logs(2, "crashed_before=true")) << cluster.log_of(2);
+    EXPECT_TRUE(cluster.logs(2, "event=down for_ms=500")) << cluster.log_of(2);
     // Longer than one round: no crash comes any more.
     const double uptime = cluster.status_of(2)["uptime_s"].get<double>();
     EXPECT_TRUE(eventually([&] {

@@ -13,7 +13,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using nlohmann::json;
-using ::testing::HasSubstr;
 using ::testing::Not;
 
 // A transfer needs a checkpoint that is certified while it runs; machines are slow that run many tests at once.
@@ -78,7 +77,7 @@ TEST(StateTransfer, a_replica_that_fell_behind_the_logs_fetches_the_state_and_se
     cluster.up({"--only", "3"});
     EXPECT_TRUE(eventually([&] { return cluster.serves(3); }, recovery_max))
         << cluster.status().dump(1) << cluster.log_of(3);
-    EXPECT_THAT(cluster.log_of(3), HasSubstr("event=state_installed"));
+    EXPECT_TRUE(cluster.logs(3, "event=state_installed")) << cluster.log_of(3);
     EXPECT_GT(cluster.stable_of(3), 0U);
     cluster.expect_to_be_of_use(3);
     EXPECT_EQ(cluster.get("before"), "1");
@@ -108,7 +107,7 @@ TEST_P(StateTransferLiar, a_traitor_who_serves_it_badly_does_not_keep_the_state_
     }
     EXPECT_TRUE(eventually([&] { return cluster.serves(3); }, recovery_max))
         << cluster.status().dump(1) << cluster.log_of(3);
-    EXPECT_THAT(cluster.log_of(3), HasSubstr("event=state_installed"));
+    EXPECT_TRUE(cluster.logs(3, "event=state_installed")) << cluster.log_of(3);
     EXPECT_EQ(cluster.get("meanwhile"), "2");
 }
 
@@ -117,7 +116,7 @@ TEST(StateTransfer, a_replica_whose_disk_was_lost_recovers_its_state_and_its_vot
     fall_behind(cluster, 3);
     fs::remove_all(cluster.folder() / "data" / "replica-3");
     cluster.up({"--only", "3"});
-    EXPECT_THAT(cluster.log_of(3), HasSubstr("may have lost votes"));
+    EXPECT_TRUE(cluster.logs(3, "may have lost votes")) << cluster.log_of(3);
     EXPECT_TRUE(eventually([&] { return cluster.serves(3); }, recovery_max))
         << cluster.status().dump(1) << cluster.log_of(3);
     cluster.expect_to_be_of_use(3);
