@@ -1,17 +1,46 @@
 #include "base/connection_slots.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <map>
-#include <optional>
+#include <tuple>
 
 namespace loyal {
+namespace {
+
+// A host needs this many times more connections to lose one that is progressing before another host loses an idle one.
+constexpr std::size_t idle_connection_weight = 8;
+
+// One machine can use every address of its /64.
+std::string slot_host_of(const std::string& address) {
+    in6_addr parsed{};
+    if (::inet_pton(AF_INET6, address.substr(0, address.find('%')).c_str(), &parsed) != 1 ||
+        IN6_IS_ADDR_V4MAPPED(&parsed)) {
+        return address;
+    }
+    return std::string(parsed.s6_addr, parsed.s6_addr + 8) + "/64";
+}
+
+}  // namespace
 
 struct ConnectionSlots::State {
     using Hosts = std::map<std::string, std::size_t>;
     struct Pending {
         Hosts::iterator host;
-        std::optional<Clock::time_point> progressed = {};
+        Clock::time_point active;  // When the connection was opened, or last made progress.
+        bool has_progressed = false;
         std::function<void()> close = {};
+
+        [[nodiscard]] bool is_progressing(Clock::time_point now) const {
+            return has_progressed && now - active < grace;
+        }
+        // The connection with the highest rank is evicted.
+        [[nodiscard]] auto rank(Clock::time_point now) const {
+            const bool is_long_silent = !has_progressed && now - active >= grace;
+            const std::size_t weight = host->second * (is_progressing(now) ? 1 : idle_connection_weight);
+            return std::tuple(is_long_silent, weight, now - active);
+        }
     };
 
     // Returns false if the connection is not pending.
@@ -42,7 +71,8 @@ void ConnectionSlots::Slot::on_eviction(std::function<void()> close) {
 
 void ConnectionSlots::Slot::progressed(Clock::time_point now) {
     if (const auto own = state_->pending.find(id_); own != state_->pending.end()) {
-        own->second.progressed = now;
+        own->second.active = now;
+        own->second.has_progressed = true;
     }
 }
 
@@ -71,28 +101,28 @@ std::size_t ConnectionSlots::total_max() const {
     return state_->total_max;
 }
 
-std::unique_ptr<ConnectionSlots::Slot> ConnectionSlots::take(const std::string& host, Clock::time_point now) {
+std::unique_ptr<ConnectionSlots::Slot> ConnectionSlots::take(const std::string& address, Clock::time_point now) {
+    const std::string host = slot_host_of(address);
     if (is_full() && !evict_for(host, now)) {
         return nullptr;
     }
     const auto counted = state_->hosts.try_emplace(host, 0).first;
     ++counted->second;
-    state_->pending.emplace(state_->next_id, State::Pending{counted});
+    state_->pending.emplace(state_->next_id, State::Pending{counted, now});
     return std::make_unique<Slot>(state_, state_->next_id++);
 }
 
 bool ConnectionSlots::evict_for(const std::string& host, Clock::time_point now) {
-    // An empty optional sorts first, and min_element returns the oldest of equal connections.
+    // max_element returns the oldest of equal connections.
     const auto victim =
-        std::min_element(state_->pending.begin(), state_->pending.end(), [](const auto& a, const auto& b) {
-            const std::size_t of_a = a.second.host->second, of_b = b.second.host->second;
-            return of_a != of_b ? of_a > of_b : a.second.progressed < b.second.progressed;
-        });
+        std::max_element(state_->pending.begin(), state_->pending.end(),
+                         [now](const auto& a, const auto& b) { return a.second.rank(now) < b.second.rank(now); });
     if (victim == state_->pending.end()) {
         return false;
     }
     State::Pending& chosen = victim->second;
-    if (chosen.progressed && now - *chosen.progressed < grace && chosen.host->first == host) {
+    const auto own = state_->hosts.find(host);
+    if (chosen.is_progressing(now) && own != state_->hosts.end() && chosen.host->second <= own->second) {
         return false;
     }
     const std::function<void()> close = std::move(chosen.close);

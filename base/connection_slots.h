@@ -2,8 +2,9 @@
 // lock out the others by holding connections open.
 //
 // A connection is pending until its owner declares it established. When the port is full, a new connection evicts a
-// pending one. The victim belongs to the host with the most pending connections; among those, a connection that has
-// made no progress goes first, and then the oldest. Established connections are never evicted. Not thread-safe.
+// pending one. Connections that have been silent for `grace` since they were opened go first. Next come those of the
+// host with the most pending connections, where a connection that has just made progress weighs less. Established
+// connections are never evicted. An IPv6 /64 counts as one host. Not thread-safe.
 #pragma once
 
 #include <chrono>
@@ -19,8 +20,8 @@ class ConnectionSlots {
 
  public:
     using Clock = std::chrono::steady_clock;
-    // For this long after it made progress, a connection is not evicted by another one from the same host. Otherwise
-    // the connections of a burst could keep evicting each other.
+    // For this long after it made progress, a connection is evicted only if its host has more pending connections than
+    // the newcomer's. Otherwise the connections of a burst could keep evicting each other.
     static constexpr std::chrono::seconds grace{1};
 
     // The place of one connection, which is freed on destruction. It may outlive the ConnectionSlots.
@@ -48,8 +49,8 @@ class ConnectionSlots {
     // Changes the limits for later connections.
     void resize(std::size_t total_max, std::size_t pending_max);
 
-    // Returns a slot for a new connection from `host`, or null if the connection must be refused.
-    [[nodiscard]] std::unique_ptr<Slot> take(const std::string& host, Clock::time_point now = Clock::now());
+    // Returns a slot for a new connection from the IP address `address`, or null if it must be refused.
+    [[nodiscard]] std::unique_ptr<Slot> take(const std::string& address, Clock::time_point now = Clock::now());
     [[nodiscard]] bool is_full() const;
     [[nodiscard]] std::size_t total_max() const;
 

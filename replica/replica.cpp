@@ -196,7 +196,7 @@ Result<void> Replica::listen() {
         spdlog::warn("event=few_descriptors text={:?}", budget.shortage);
     }
     peers_.limit_handshakes(budget.peer_handshakes);
-    clients_.limit_connections(budget.clients);
+    clients_.limit_connections(budget.clients, budget.client_spare);
     http_.limit_connections(budget.http);
     transition_.close_other_ports();
     TRY(peers_.listen(own_, &host_.ports));

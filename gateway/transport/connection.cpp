@@ -20,15 +20,9 @@ constexpr std::chrono::milliseconds shutdown_linger_time(200);
 // TCP keepalive probes detect a client whose machine has vanished while a call is blocked. etcd uses the same interval.
 constexpr int keepalive_seconds = 30;
 
-// Logs each reason once per host. A connection that sent nothing is a TCP probe, and is not logged.
-void log_failed_handshake(SSL* session, const boost::asio::ip::tcp::socket& socket, const std::string& why) {
+RefusalLogLimiter& handshake_failures() {
     static RefusalLogLimiter limiter;
-    error_code gone;
-    const boost::asio::ip::address from = socket.remote_endpoint(gone).address();
-    const std::string host = gone ? "unknown" : from.to_string();
-    if (BIO_number_read(SSL_get_rbio(session)) > 0 && limiter.is_new(host, why, RefusalLogLimiter::Clock::now())) {
-        spdlog::info("event=handshake_failed address={} why={:?}", host, why);
-    }
+    return limiter;
 }
 
 }  // namespace
@@ -43,6 +37,7 @@ Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server,
       slot_(std::move(slot)) {
     server_.connections.insert(this);
     slot_->on_eviction([this] { close(); });
+    line_.requested = [this] { slot_->establish(); };
 }
 
 Connection::~Connection() {
@@ -60,21 +55,41 @@ void Connection::start() {
     if (!server_.tls) {
         return read();
     }
+    host_ = socket_.remote_endpoint(ignored).address().to_string();
+    close_within(handshake_time);
+    // A connection that closes without sending anything is a TCP probe, and is not logged.
+    socket_.async_receive(boost::asio::buffer(in_, 1), boost::asio::socket_base::message_peek,
+                          [self = shared_from_this()](error_code error, std::size_t) {
+                              error || self->over_ ? self->close() : self->shake_hands();
+                          });
+}
+
+void Connection::shake_hands() {
     SSL* const session = SSL_new(server_.tls->get());
     if (session == nullptr) {
+        return close();
+    }
+    slot_->progressed();
+    tls_.emplace(socket_, session)
+        .async_handshake(boost::asio::ssl::stream_base::server,
+                         [self = shared_from_this()](error_code error) { self->handshake_ended(error); });
+}
+
+void Connection::handshake_ended(error_code error) {
+    timer_.cancel();
+    if (error && handshake_failures().is_new(host_, error.message(), RefusalLogLimiter::Clock::now())) {
+        spdlog::info("event=handshake_failed address={} why={:?}", host_, error.message());
+    }
+    if (error || over_) {
         return;
     }
-    close_within(handshake_time);
-    tls_.emplace(socket_, session)
-        .async_handshake(boost::asio::ssl::stream_base::server, [self = shared_from_this()](error_code error) {
-            self->timer_.cancel();
-            if (error) {
-                return log_failed_handshake(self->tls_->native_handle(), self->socket_, error.message());
-            }
-            self->is_established_ = true;
-            self->check_client();  // The authorities may have changed during the handshake.
-            self->read();
-        });
+    handshake_failures().well(host_);
+    if (SSL_get0_peer_certificate(tls_->native_handle()) != nullptr) {
+        slot_->establish();
+    }
+    is_established_ = true;
+    check_client();  // The authorities may have changed during the handshake.
+    read();
 }
 
 void Connection::check_client() {
@@ -118,7 +133,7 @@ void Connection::received(std::string_view bytes) {
         if (bytes.size() < http2_mark.size()) {
             return;
         }
-        slot_->establish();
+        slot_->progressed();  // Only once, so that a trickle of bytes does not protect the connection.
         protocol_ = bytes.starts_with(http2_mark) ? speak_grpc(line_) : speak_json(line_);
     }
     protocol_->receive(bytes);

@@ -42,6 +42,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     void close();
 
  private:
+    void shake_hands();
+    void handshake_ended(boost::system::error_code error);
     void read();
     void received(std::string_view bytes);
     void wake();
@@ -55,6 +57,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     boost::asio::steady_timer timer_, protocol_timer_;
     std::optional<Clock::time_point> protocol_timer_due_;
     Line line_;
+    std::string host_;  // The client's IP address. Set only with TLS.
     std::unique_ptr<ConnectionSlots::Slot> slot_;
     std::unique_ptr<Protocol> protocol_;
     std::array<char, 16U << 10U> in_{};

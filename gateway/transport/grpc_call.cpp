@@ -120,6 +120,7 @@ void GrpcCall::on_headers_end() {
     if (!method_ || bad_header_) {
         return end(method_ ? *bad_header_ : method_.error());
     }
+    session_.line.requested();
     if (timeout_ms != 0) {
         set_timer(session_.line.now() + std::chrono::milliseconds(timeout_ms));
     }

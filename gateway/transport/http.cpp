@@ -219,8 +219,10 @@ class Http final : public Protocol {
         count_input();
         call_ = std::make_shared<HttpCall>(line_, is_invalid || request.version() == 11, keeps_alive);
         if (is_invalid) {
-            call_->end(error_of(error, request[http::field::content_length]));
-        } else if (const Reply<void> begun = begin(request); !begun) {
+            return call_->end(error_of(error, request[http::field::content_length]));
+        }
+        line_.requested();
+        if (const Reply<void> begun = begin(request); !begun) {
             call_->end(begun.error());
         }
     }

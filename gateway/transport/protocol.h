@@ -41,6 +41,8 @@ struct Line {
     // Callback that makes the connection close soon, even if the client has stopped reading.
     std::function<void()> abort;
     std::function<Clock::time_point()> now = Clock::now;
+    // Callback that reports a complete request, or for gRPC the valid headers of a call.
+    std::function<void()> requested = [] {};
 };
 
 // The first bytes of the HTTP/2 connection preface. No HTTP/1 request starts with them.

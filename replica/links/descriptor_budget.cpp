@@ -23,10 +23,11 @@ struct DescriptorShare {
 
 DescriptorBudget descriptor_budget(std::size_t members, const Descriptors& have) {
     const std::size_t of_peers = 2 * (std::max<std::size_t>(members, 1) - 1);
-    const std::array<DescriptorShare, 4> divided{{
+    const std::array<DescriptorShare, 5> divided{{
         {&DescriptorBudget::peers, of_peers, of_peers + 2 * limits::replicas_max},  // Learners and removed members.
         {&DescriptorBudget::peer_handshakes, 3, peer_handshakes_max},
-        {&DescriptorBudget::clients, 4, limits::client_connections_max},
+        {&DescriptorBudget::clients, 3, limits::client_connections_max},
+        {&DescriptorBudget::client_spare, 1, 16},
         {&DescriptorBudget::http, 2, http_connections_max},
     }};
     std::size_t needed = descriptors_always_open + storage_descriptors_min, wanted = 0;

@@ -19,6 +19,7 @@ struct DescriptorBudget {
     std::size_t peers = 0;
     std::size_t peer_handshakes = 0;  // Cap on incoming peer connections that are not authenticated yet.
     std::size_t clients = 0;          // Cap on client connections, including those that are not authenticated yet.
+    std::size_t client_spare = 0;     // Further handshakes on a full client port (LinkSetOptions::spare_handshakes).
     std::size_t http = 0;
 
     bool is_enough = true;  // If false, the replica must not start. The shares are then their minimums.

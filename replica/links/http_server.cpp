@@ -23,6 +23,7 @@ constexpr std::size_t connections_of_host_max = 16;  // Does not apply to loopba
 constexpr std::uint32_t header_bytes_max = 8U << 10U;
 constexpr std::uint64_t body_bytes_max = 1024;
 constexpr std::chrono::seconds request_timeout{10}, tls_handshake_timeout{5};
+constexpr std::uint8_t tls_handshake_record = 22;  // The first byte that a TLS client sends.
 // Each TLS handshake costs the event loop one signature.
 constexpr std::chrono::milliseconds tls_handshake_spacing{40};
 // An evicted connection does not give back its turn, so the wait for a turn needs a limit of its own.
@@ -82,13 +83,35 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
         if (!begun_with_->tls) {
             return read();
         }
-        server_->next_handshake = std::max(server_->next_handshake, std::chrono::steady_clock::now());
+        turn_.expires_after(tls_handshake_timeout);
+        turn_.async_wait([self = shared_from_this()](const beast::error_code& cancelled) {
+            if (!cancelled) {
+                self->stream_.close();
+            }
+        });
+        // A TCP probe or an idle connection must not use up a turn.
+        stream_.socket().async_receive(asio::buffer(&first_byte_, 1), tcp::socket::message_peek,
+                                       [self = shared_from_this()](const beast::error_code& error, std::size_t) {
+                                           self->turn_.cancel();
+                                           if (!error) {
+                                               self->await_turn();
+                                           }
+                                       });
+    }
+
+ private:
+    void await_turn() {
+        const auto now = std::chrono::steady_clock::now();
+        if (first_byte_ != tls_handshake_record || server_->next_handshake > now + tls_handshake_wait_max) {
+            return;
+        }
+        slot_->progressed();
+        server_->next_handshake = std::max(server_->next_handshake, now);
         turn_.expires_at(server_->next_handshake);
         server_->next_handshake += tls_handshake_spacing;
         turn_.async_wait([self = shared_from_this()](const beast::error_code&) { self->shake_hands(); });
     }
 
- private:
     void shake_hands() {
         SSL* const session =
             server_->stopped || !stream_.socket().is_open() ? nullptr : SSL_new(begun_with_->tls->get());
@@ -218,6 +241,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
     std::multiset<asio::ip::address>::iterator counted_;
     std::shared_ptr<const HttpAccess> begun_with_;
     bool has_served_ = false;
+    std::uint8_t first_byte_ = 0;
     beast::tcp_stream stream_;
     asio::steady_timer turn_;
     std::optional<asio::ssl::stream<beast::tcp_stream&>> tls_;
@@ -245,8 +269,7 @@ Result<void> HttpServer::listen(const std::string& address, std::uint16_t port, 
             from = asio::ip::make_address_v4(asio::ip::v4_mapped, from.to_v6());
         }
         const auto state = weak.lock();
-        if (!state || gone || (!from.is_loopback() && state->connections.count(from) >= connections_of_host_max) ||
-            state->next_handshake > std::chrono::steady_clock::now() + tls_handshake_wait_max) {
+        if (!state || gone || (!from.is_loopback() && state->connections.count(from) >= connections_of_host_max)) {
             return;
         }
         if (auto slot = state->slots.take(from.to_string())) {

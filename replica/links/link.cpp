@@ -126,6 +126,11 @@ void Link::on_read(std::size_t bytes) {
         refuse(received.error());
         return;
     }
+    if (!refusal_.empty()) {
+        handshake_out_ = wire::SecureChannel::refusal_frame(refusal_);
+        close_after_write_ = true;
+        return flush();
+    }
     handshake_out_.insert(handshake_out_.end(), received->to_send.begin(), received->to_send.end());
     if (received->established) {
         up_ = true;

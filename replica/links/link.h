@@ -75,6 +75,8 @@ class Link : public std::enable_shared_from_this<Link> {
     void send(SharedBytes frame, bool first = false);
     void flush();
     void close(const std::string& why, bool hostile = false);
+    // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
+    void turn_away(std::string why) { refusal_ = std::move(why); }
 
     // Reports that a received frame of `frame_bytes` bytes has been processed, which may let reading resume.
     void handled(std::size_t frame_bytes);

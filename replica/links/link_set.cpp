@@ -14,17 +14,18 @@ namespace loyal::replica {
 LinkSet::LinkSet(boost::asio::io_context& loop, LinkSetOptions options)
     : loop_(loop),
       options_(std::move(options)),
-      slots_(options_.links_max, options_.handshakes_max),
+      slots_(options_.links_max + options_.spare_handshakes, options_.handshakes_max),
       next_id_(options_.first_id) {}
 
-void LinkSet::limit_connections(std::size_t count) {
+void LinkSet::limit_connections(std::size_t count, std::size_t spare_handshakes) {
     options_.links_max = count;
-    slots_.resize(options_.links_max, options_.handshakes_max);
+    options_.spare_handshakes = spare_handshakes;
+    slots_.resize(count + spare_handshakes, options_.handshakes_max);
 }
 
 void LinkSet::limit_handshakes(std::size_t count) {
     options_.handshakes_max = count;
-    slots_.resize(options_.links_max, options_.handshakes_max);
+    slots_.resize(slots_.total_max(), count);
 }
 
 Result<void> LinkSet::listen(const std::string& what, const std::string& address, std::uint16_t port, KeptPorts* kept) {
@@ -60,7 +61,9 @@ void LinkSet::accepted(Link::Socket socket) {
             kept_out_.insert(id);
         }
         const bool may = !banned(caller.key) && admits(caller);
-        if (may) {
+        if (may && !admission_of(caller.key).is_admitted) {
+            handshakes_.at(id)->turn_away(report_full_port(port()));
+        } else if (may) {
             slot_of_.at(id)->progressed();
         }
         return may;
@@ -76,19 +79,50 @@ void LinkSet::accepted(Link::Socket socket) {
     begin(std::move(socket), std::move(channel));
 }
 
+// Logs that the port is full, and returns the reason to give to the caller.
+std::string LinkSet::report_full_port(std::uint16_t number) {
+    std::string why = slot_of_.size() >= options_.links_max
+                          ? "the replica has reached its limit of " + std::to_string(options_.links_max) +
+                                " connections; close idle clients, or share one client within a program"
+                          : "the replica has too many concurrent handshakes; try again";
+    if (full_warning_.is_due()) {
+        spdlog::warn("event=connections_refused port={} why={:?}", number, why);
+    }
+    return why;
+}
+
 // The refusal is short enough for the empty send buffer of a new socket.
 void LinkSet::turn_away(Link::Socket socket) {
     ++stats_.refused;
-    const std::string why = slot_of_.size() >= options_.links_max
-                                ? "the replica has reached its limit of " + std::to_string(options_.links_max) +
-                                      " connections; close idle clients, or share one client within a program"
-                                : "the replica has too many concurrent handshakes; try again";
     boost::system::error_code ignored;
-    if (full_warning_.is_due()) {
-        spdlog::warn("event=connections_refused port={} why={:?}", socket.local_endpoint(ignored).port(), why);
-    }
+    const std::string why = report_full_port(socket.local_endpoint(ignored).port());
     socket.non_blocking(true, ignored);
     socket.write_some(boost::asio::buffer(wire::SecureChannel::refusal_frame(why)), ignored);
+}
+
+// On a full port, `key` displaces the newest connection of the key that has the most, if that key has at least twice as
+// many as `key` would. The margin keeps two keys from displacing each other in turn.
+LinkSet::Admission LinkSet::admission_of(const crypto::PublicKey& key) const {
+    if (slot_of_.size() <= options_.links_max) {
+        return {};
+    }
+    std::map<crypto::PublicKey, std::size_t> held;
+    std::size_t total = 0, most = 0;
+    Link* newest = nullptr;
+    for (const auto& [id, link] : links_) {
+        if (!slot_of_.contains(id)) {
+            continue;
+        }
+        ++total;
+        if (const std::size_t count = ++held[link->peer_key()]; count >= most) {
+            most = count;
+            newest = link.get();
+        }
+    }
+    if (total < options_.links_max) {
+        return {};
+    }
+    return most >= 2 * (held[key] + 1) ? Admission{true, newest} : Admission{false, nullptr};
 }
 
 std::uint64_t LinkSet::call(Link::Socket socket, const crypto::LinkPeer& callee) {
@@ -108,10 +142,19 @@ std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel) {
 }
 
 void LinkSet::on_up(Link& link) {
-    links_.insert(handshakes_.extract(link.id()));
     if (const auto slot = slot_of_.find(link.id()); slot != slot_of_.end()) {
+        // Only now is the key authenticated. The port may also have filled up during the handshake.
+        const Admission admission = admission_of(link.peer_key());
+        if (!admission.is_admitted) {
+            return link.close(report_full_port(port()));
+        }
+        if (admission.displaced != nullptr) {
+            admission.displaced->close("the port is full, and this key has the most connections");
+            slot_of_.erase(admission.displaced->id());
+        }
         slot->second->establish();
     }
+    links_.insert(handshakes_.extract(link.id()));
     if (paused_) {
         link.pause(true);
     }

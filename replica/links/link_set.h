@@ -31,6 +31,9 @@ struct LinkSetOptions {
     std::size_t links_max = std::numeric_limits<std::size_t>::max();
     // Maximum number of concurrent incoming handshakes. A further connection evicts one (base/connection_slots.h).
     std::size_t handshakes_max = 0;
+    // Handshakes allowed beyond `links_max`, to learn the caller's key. A key that holds far fewer connections than
+    // another one takes over one of them, so that no key can lock out the others.
+    std::size_t spare_handshakes = 0;
     // The first connection ID to assign. Peer and client connections need disjoint ID ranges, because they share the
     // signature verification pool, which tells connections apart by ID.
     std::uint64_t first_id = 1;
@@ -45,8 +48,8 @@ class LinkSet {
     LinkSet(const LinkSet&) = delete;
     LinkSet& operator=(const LinkSet&) = delete;
 
-    // These two functions replace LinkSetOptions::links_max and handshakes_max. Call them before listening.
-    void limit_connections(std::size_t count);
+    // These two functions replace the limits in LinkSetOptions. Call them before listening.
+    void limit_connections(std::size_t count, std::size_t spare_handshakes);
     void limit_handshakes(std::size_t count);
     // Writes all frames that were queued since the last call to their sockets.
     void flush();
@@ -99,6 +102,12 @@ class LinkSet {
  private:
     void accepted(Link::Socket socket);
     void turn_away(Link::Socket socket);
+    [[nodiscard]] std::string report_full_port(std::uint16_t number);
+    struct Admission {
+        bool is_admitted = true;
+        Link* displaced = nullptr;  // The connection that must close in exchange, if any.
+    };
+    [[nodiscard]] Admission admission_of(const crypto::PublicKey& key) const;
     std::uint64_t begin(Link::Socket socket, wire::SecureChannel channel);
     void on_up(Link& link);
     void on_down(Link& link, const std::string& why, bool hostile);

@@ -4,6 +4,7 @@ import fcntl
 import os
 import shutil
 import socket
+import ssl
 import subprocess
 import tomllib
 
@@ -55,6 +56,25 @@ def full_pipe(at_end):
     return ends[1]
 
 
+def certificate(tmp_path):
+    """Returns the files of a self-signed certificate, and a client that presents it."""
+    key, pem = tmp_path / "t.key", tmp_path / "t.pem"
+    run(*f"openssl req -x509 -newkey ed25519 -noenc -subj /CN=t -keyout {key} -out {pem}".split())
+    client = ssl.create_default_context(cafile=pem)
+    client.check_hostname = False
+    client.load_cert_chain(pem, key)
+    return key, pem, client
+
+
+def connect(port):
+    return socket.create_connection(("127.0.0.1", port), PATIENCE_S)
+
+
+def is_served(link, path):
+    link.sendall(f"GET {path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+    return link.recv(4096).startswith(b"HTTP/1.1 200")
+
+
 def test_a_limit_that_is_too_low_is_refused_with_its_remedy(folder):
     replica = ["loyald", "--config", folder, "--id", "0"]
     for words in (replica, [*replica, "--check"], gateway_words(folder)):
@@ -87,19 +107,75 @@ def test_a_stalled_reader_holds_up_neither_requests_nor_an_exit(folder, tmp_path
     assert [each.wait(PATIENCE_S) for each in (replica, gateway, failing)] == [0, 0, 2]
 
 
-def test_a_tcp_probe_is_not_logged_and_a_failed_handshake_only_once(folder, tmp_path, at_end):
-    key, pem = tmp_path / "t.key", tmp_path / "t.pem"
-    run(*f"openssl req -x509 -newkey ed25519 -noenc -subj /CN=t -keyout {key} -out {pem}".split())
+def test_audit_entries_lost_at_exit_are_reported_by_the_next_start(folder, tmp_path, at_end):
+    def serve_and_stop(log):
+        replica = start(at_end, ["loyald", "--config", folder, "--id", "0"], stderr=log)
+        soon(lambda: responds(replica_port(folder, "http_port"), "/metrics"))
+        replica.terminate()
+        assert replica.wait(PATIENCE_S) == 0
+
+    serve_and_stop(full_pipe(at_end))
+    with open(tmp_path / "log", "a") as log:
+        serve_and_stop(log)
+        serve_and_stop(log)
+    said = (tmp_path / "log").read_text()
+    assert said.count('"event":"lost","entries":3') == 1 and said.count("event=audit_entries_lost") == 1
+
+
+def test_a_tcp_probe_is_not_logged_and_a_failed_handshake_once_until_one_succeeds(folder, tmp_path, at_end):
+    key, pem, client = certificate(tmp_path)
     words = gateway_words(folder, f"--cert-file={pem}", f"--key-file={key}", f"--trusted-ca-file={pem}")
     gateway, endpoint = start_gateway(at_end, words, tmp_path / "url", stderr=subprocess.PIPE, text=True)
-    for request in [b"", b"GET / HTTP/1.1\r\n\r\n"] * 5:
-        with socket.create_connection(("127.0.0.1", endpoint.port), PATIENCE_S) as link:
-            link.sendall(request)
-            link.shutdown(socket.SHUT_WR)
-            link.makefile("rb").read()
+    for _ in range(2):
+        for request in [b"", b"GET / HTTP/1.1\r\n\r\n"] * 5:
+            with connect(endpoint.port) as link:
+                link.sendall(request)
+                link.shutdown(socket.SHUT_WR)
+                link.makefile("rb").read()
+        with client.wrap_socket(connect(endpoint.port)) as link:
+            assert is_served(link, "/version")
     gateway.terminate()
     log = gateway.communicate(timeout=PATIENCE_S)[1]
-    assert log.count("event=handshake_failed") == 1 and "event=stopped" in log
+    assert log.count("event=handshake_failed") == 2 and "event=stopped" in log
+
+
+def test_a_client_with_a_certificate_is_not_evicted_before_its_first_request(folder, tmp_path, at_end):
+    key, pem, client = certificate(tmp_path)
+    words = gateway_words(folder, f"--cert-file={pem}", f"--key-file={key}", f"--trusted-ca-file={pem}")
+    _, endpoint = start_gateway(at_end, limited(64, *words), tmp_path / "url")
+    client.maximum_version = ssl.TLSVersion.TLSv1_2  # The server completes this handshake before the client does.
+    early = at_end.enter_context(client.wrap_socket(connect(endpoint.port)))
+    for _ in range(80):
+        at_end.enter_context(connect(endpoint.port))
+    assert is_served(at_end.enter_context(client.wrap_socket(connect(endpoint.port))), "/version")
+    assert is_served(early, "/version")
+
+
+def test_unfinished_requests_do_not_hold_the_gateways_port(folder, tmp_path, at_end):
+    _, endpoint = start_gateway(at_end, limited(64, *gateway_words(folder)), tmp_path / "url")
+    early = at_end.enter_context(connect(endpoint.port))
+    assert is_served(early, "/version")
+    for _ in range(80):
+        with contextlib.suppress(ConnectionError):
+            at_end.enter_context(connect(endpoint.port)).sendall(b"GET ")
+        assert is_served(early, "/version")  # Lets the gateway read those bytes.
+    soon(lambda: responds(endpoint.port, "/version"))
+
+
+def test_tcp_probes_do_not_lock_out_an_https_health_check(folder, tmp_path, at_end):
+    key, pem, client = certificate(tmp_path)
+    (folder / "replica-0.local.toml").write_text(f'[http]\ncertificate_file = "{pem}"\nkey_file = "{key}"\n')
+    start(at_end, ["loyald", "--config", folder, "--id", "0"])
+    port = replica_port(folder, "http_port")
+
+    def probe():
+        with contextlib.suppress(ConnectionRefusedError), connect(port):
+            return True
+
+    soon(probe)
+    for _ in range(300):
+        probe()
+    assert is_served(at_end.enter_context(client.wrap_socket(connect(port))), "/metrics")
 
 
 def test_text_from_a_file_or_an_argument_is_escaped(folder, tmp_path):

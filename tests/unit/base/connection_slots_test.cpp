@@ -51,9 +51,42 @@ TEST_F(ConnectionSlotsTest, a_burst_does_not_evict_itself_but_cannot_keep_out_an
     EXPECT_FALSE(take("host", "d"));
     const auto peer = take("peer", "p");
     EXPECT_EQ(evicted_, "a");
+    peer->progressed(now_);
     now_ += ConnectionSlots::grace;
     EXPECT_TRUE(take("host", "e"));
     EXPECT_EQ(evicted_, "ab");
+}
+
+TEST_F(ConnectionSlotsTest, idle_addresses_go_before_a_host_with_several_handshakes) {
+    const auto a = take("peer", "a"), b = take("peer", "b"), c = take("idle", "c");
+    a->progressed(now_);
+    b->progressed(now_);
+    EXPECT_TRUE(take("other", "d"));
+    EXPECT_EQ(evicted_, "c");
+}
+
+TEST_F(ConnectionSlotsTest, a_long_silent_connection_goes_first) {
+    const auto a = take("idle", "a");
+    now_ += ConnectionSlots::grace;
+    const auto b = take("peer", "b"), c = take("peer", "c");
+    EXPECT_TRUE(take("other", "d"));
+    EXPECT_EQ(evicted_, "a");
+}
+
+TEST_F(ConnectionSlotsTest, a_stalled_connection_goes_before_a_new_one) {
+    const auto a = take("host", "a");
+    a->progressed(now_);
+    now_ += ConnectionSlots::grace;
+    const auto b = take("host", "b"), c = take("host", "c");
+    EXPECT_TRUE(take("host", "d"));
+    EXPECT_EQ(evicted_, "a");
+}
+
+TEST_F(ConnectionSlotsTest, an_ipv6_network_is_one_host_and_mapped_ipv4_addresses_are_not) {
+    const auto a = take("::ffff:192.0.2.1", "a"), b = take("2001:db8::1", "b"), c = take("2001:db8::2", "c");
+    const auto d = take("::ffff:192.0.2.2", "d"), e = take("2001:db8::3", "e");
+    EXPECT_TRUE(take("other", "f"));
+    EXPECT_EQ(evicted_, "bac");
 }
 
 TEST_F(ConnectionSlotsTest, established_connections_stay_and_count) {

@@ -12,7 +12,8 @@ TEST(DescriptorBudget, the_shares_never_exceed_the_limit) {
     for (const std::size_t members : {3U, 4U, 7U, 31U}) {
         for (std::size_t limit = 0; limit < 2'500; ++limit) {
             const DescriptorBudget got = descriptor_budget(members, {limit, 5});
-            const std::size_t sum = got.storage + got.peers + got.peer_handshakes + got.clients + got.http;
+            const std::size_t sum =
+                got.storage + got.peers + got.peer_handshakes + got.clients + got.client_spare + got.http;
             ASSERT_EQ(got.is_enough, 5 + always_open + sum <= limit) << members << " members, limit " << limit;
             ASSERT_EQ(got.shortage.empty(), got.clients == limits::client_connections_max) << limit;
         }

@@ -653,6 +653,25 @@ TEST_F(ClientLinksTest, connections_are_bounded) {
     EXPECT_EQ(clients_->connections(), 2U);
 }
 
+TEST_F(ClientLinksTest, one_key_cannot_lock_out_another) {
+    start_clients();
+    clients_->limit_connections(3, 1);
+    std::vector<std::unique_ptr<Caller>> greedy;
+    for (int i = 0; i < 4; ++i) {
+        const Caller& added = *greedy.emplace_back(client(101));
+        ASSERT_TRUE(until([&] { return added.closed || up_.size() == greedy.size(); }));
+    }
+    EXPECT_FALSE(greedy[3]->up);
+    EXPECT_NE(greedy[3]->why.find("limit of 3 connections"), std::string::npos) << greedy[3]->why;
+
+    const auto other = client(102);
+    ASSERT_TRUE(until([&] { return up_.size() == 4 && greedy[2]->closed && down_.size() == 1; }));
+    const auto again = client(101);
+    ASSERT_TRUE(until([&] { return again->closed; }));
+    EXPECT_FALSE(again->up || other->closed || greedy[0]->closed || greedy[1]->closed);
+    EXPECT_EQ(clients_->connections(), 3U);
+}
+
 TEST_F(ClientLinksTest, a_client_that_reads_nothing_is_disconnected) {
     start_clients({.outbound_bytes_max = 1U << 20U});
     const auto one = client(101);
