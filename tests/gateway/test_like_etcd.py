@@ -143,8 +143,8 @@ def test_watches_around_the_compaction_revision(gateway, etcd):
 def test_an_alarm_that_a_client_activates(gateway, etcd):
     alarm = {"memberID": 123, "alarm": "NOSPACE"}
     for action in ("ACTIVATE", "GET", "DEACTIVATE", "DEACTIVATE", "GET"):
-        ours, theirs = (server.post("maintenance/alarm", action=action, **alarm).get("alarms") for server in (gateway, etcd))
-        assert ours == theirs, action
+        ours, theirs = (server.post("maintenance/alarm", action=action, **alarm) for server in (gateway, etcd))
+        assert ours.get("alarms") == theirs.get("alarms"), action
         same(gateway, etcd, "kv/put", key=b64("k"))
         same(gateway, etcd, "kv/deleterange", key=b64("absent"))
 

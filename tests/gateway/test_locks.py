@@ -1,4 +1,4 @@
-"""etcd's v3lock and v3election services. Most tests run against a real etcd too, which shows that they expect what etcd does."""
+"""etcd's v3lock and v3election services. The tests with the fixture `server` also run against a real etcd."""
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor

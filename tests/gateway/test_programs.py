@@ -40,7 +40,7 @@ def test_etcdctl_leases_and_maintenance(troubled):
     assert json.loads(ctl("endpoint status -w json"))[0]["Status"]["dbSize"] > 0
     assert ctl("alarm list") == ctl("alarm disarm") == ""
     assert "Finished" in ctl("defrag")
-    hashes = [json.loads(ctl(f"endpoint hashkv -w json --rev={revision}"))[0]["HashKV"]["hash"] for revision in (1, 2, 3, 0)]
+    hashes = [json.loads(ctl(f"endpoint hashkv -w json --rev={each}"))[0]["HashKV"]["hash"] for each in (1, 2, 3, 0)]
     assert hashes[0] == hashes[2] == hashes[3] != hashes[1]
     assert "`loyal auth`" in ctl("user list", code=1)
 

@@ -80,7 +80,8 @@ def test_past_events_come_together_and_later_ones_by_revision(gateway, at_end):
     assert len(next(other.told).events) == 2
     with ThreadPoolExecutor(8) as pool:
         later = sorted(pool.map(gateway.put, ["k"] * 40))
-    assert [[event.kv.mod_revision for event in next(go_client.told).events] for _ in later] == [[each] for each in later]
+    for revision in later:
+        assert [event.kv.mod_revision for event in next(go_client.told).events] == [revision]
     assert gateway.metric('etcd_server_client_requests_total{client_api_version="3.6",type="stream"}') == 1
 
 
