@@ -146,12 +146,11 @@ spec:
             - loyal-gateway
             - --cluster=/etc/loyalkv
             - --key=/run/keys/gateway.key
+            - --cache-dir=/var/cache/loyalkv
             - --listen=0.0.0.0:2379  # [::]:2379 if pods have IPv6 addresses
             - --cert-file=/run/tls/tls.crt
             - --key-file=/run/tls/tls.key
             - --trusted-ca-file=/run/tls/ca.crt
-          env:
-            - {name: CACHE_DIRECTORY, value: /var/cache/loyalkv}
           ports:
             - {name: etcd, containerPort: 2379}
           # The probes present the gateway's own certificate. /version needs no quorum, and /health does.

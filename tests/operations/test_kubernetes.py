@@ -206,7 +206,11 @@ def test_the_life_of_a_pod(operator):
     operator.follow("After losing the volume")
     rig.soon(operator.is_amnesiac_at_start, "the warning about lost votes")
 
-    # The tasks of the page's last table.
+    # The tasks of the page's last table. The first renews the certificate, together with its CA.
+    for line in commands("Create the configuration and the Secrets") + commands("Connect an application"):
+        if line.startswith("openssl") or "loyalkv-gateway-tls" in line:
+            operator.type(line)
+    rig.soon(lambda: operator.run(f"{version} --cert app-tls.crt --key app-tls.key", None), "the new certificate")
     (operator.directory / "replica.local.toml").write_text('[log]\nlevel = "info"\n')
     operator.type("kubectl create configmap loyalkv --from-file=cluster.toml=now.toml --from-file=replica.local.toml")
     operator.type("kubectl exec loyalkv-0 -- sh -c 'kill -HUP 1'")
