@@ -204,7 +204,8 @@ def test_the_life_of_a_pod(operator):
     rig.soon(lambda: list((pod.directory / "gateway-cache").rglob("*.epochs")), "the gateway's cache")
 
     operator.follow("After losing the volume")
-    rig.soon(operator.is_amnesiac_at_start, "the warning about lost votes")
+    # The empty volume itself must stop the replica from voting. The other ways to detect a loss can miss it.
+    pod.running["replica"].says("the data directory was recreated")
 
     # The tasks of the page's last table. The first renews the certificate, together with its CA.
     for line in commands("Create the configuration and the Secrets") + commands("Connect an application"):
