@@ -153,7 +153,9 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         kvstore::Range one = watch.keys;
         one.limit = 1;
         one.keys_only = true;
-        if (watch.request.prev_kv() && watch.told.value != 0) {
+        if (watch.request.start_revision() == 1) {
+            one.at = consensus::Hlc();  // before the first change
+        } else if (watch.request.prev_kv() && watch.told.value != 0) {
             one.revision = watch.told;
         }
         client::CallOptions options = Backend::options_of(*call_);
@@ -174,7 +176,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         } else if (!read.replicas.empty()) {
             watch.told = starts_now ? read.revision : watch.told;
             watch.starts_at_compaction = read.status == kvstore::Status::compacted;
-            begin(std::move(watch), read.revision);
+            // No change has etcd's revision 1, so the store would not notice that it alone is compacted.
+            const bool starts_too_early = watch.starts_at_compaction && watch.request.start_revision() == 1 &&
+                                          kvstore::decode_count(read.result).value_or(0) == 1;
+            const std::int64_t id = begin(std::move(watch), read.revision);
+            if (starts_too_early) {
+                cancel(id, "", outer(Revision(1)));
+            }
         } else if (!starts_now && !call_->needs_leader && watch.told < backend_.newest()) {
             begin(std::move(watch), backend_.newest());
         } else {
@@ -191,7 +199,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         response.set_cancel_reason(why);
         call_->send(response);
     }
-    void begin(EtcdWatch watch, Revision now) {
+    std::int64_t begin(EtcdWatch watch, Revision now) {
         while (watches_.contains(next_id_)) {
             ++next_id_;
         }
@@ -202,6 +210,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         ++backend_.watches;
         watch.created_at = now;
         feed(id, watches_.emplace(id, std::move(watch)).first->second);
+        return id;
     }
 
     void cancel(std::int64_t id, const std::string& why = "", std::int64_t compact_revision = 0) {

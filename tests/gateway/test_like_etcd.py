@@ -132,8 +132,8 @@ def test_the_largest_and_the_deepest_request(gateway, etcd):
 def test_watches_around_the_compaction_revision(gateway, etcd):
     for value in "abcd":
         same(gateway, etcd, "kv/put", key=b64("k"), value=b64(value))
-    same(gateway, etcd, "kv/compaction", revision=4)
-    for start in (3, 4, 5):
+    for compaction, start in [(2, 1), (2, 2), (4, 1), (4, 3), (4, 4), (4, 5)]:
+        same(gateway, etcd, "kv/compaction", revision=compaction)
         watch = json.dumps({"create_request": {"key": b64("k"), "start_revision": start, "prev_kv": True}})
         ours, theirs = ([{**json.loads(lines.readline())["result"], "header": None} for _ in range(2)]
                         for lines in (gateway.http("/v3/watch", watch), etcd.http("/v3/watch", watch)))
