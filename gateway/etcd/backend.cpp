@@ -133,8 +133,18 @@ void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take
     read_revision({probe_timeout_ms}, std::move(done));
 }
 
-void Backend::admit(const CallPtr& call) {
-    if (call->needs_leader && !has_quorum_) {
+// Asking the client library blocks, so its response is used until the next tick.
+bool Backend::reaches_quorum() {
+    if (!reaches_quorum_) {
+        reaches_quorum_ = client_.session_status().connected >= client_.cluster().membership().quorum().q;
+    }
+    return *reaches_quorum_;
+}
+
+// A write that is refused before it is sent gets "no leader", which is safe to retry. The first probe gives the
+// connections time to open.
+void Backend::admit(const CallPtr& call, bool streams) {
+    if (call->needs_leader && (!has_quorum_ || (!streams && has_probed_ && !reaches_quorum()))) {
         fail(*call, errors::no_leader.value());
     } else if (call->needs_leader) {
         need_leader_[call.get()] = call;
@@ -157,6 +167,7 @@ void Backend::fail_calls_that_need_leader() {
 }
 
 void Backend::tick() {
+    reaches_quorum_.reset();
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
@@ -174,6 +185,7 @@ void Backend::tick() {
     }
     check_quorum([this](const client::Answer<void>& works) {
         probes_ = false;
+        has_probed_ = true;
         if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
             return;
         }

@@ -77,7 +77,7 @@ class Backend {
     // every tick_interval.
     void tick();
     // Fails a new call if it requires a leader and there is no quorum, or later if the quorum is lost before it ends.
-    void admit(const CallPtr& call);
+    void admit(const CallPtr& call, bool streams);
     void add_stream(const CallPtr& call, const std::shared_ptr<Handler>& handler) {
         streams_.emplace_back(call, handler);
     }
@@ -103,6 +103,7 @@ class Backend {
     [[nodiscard]] Ending ending_of(const client::Failure& failure);
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
+    [[nodiscard]] bool reaches_quorum();  // Returns true if the gateway is connected to a quorum of replicas.
 
     client::Client& client_;
     std::function<void(Task)> post_;
@@ -111,7 +112,8 @@ class Backend {
     std::vector<Task> handed_over_;
     kvstore::Revision newest_;
     std::uint64_t ticks_ = 0;
-    bool has_quorum_ = true, probes_ = false;
+    bool has_quorum_ = true, probes_ = false, has_probed_ = false;
+    std::optional<bool> reaches_quorum_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
     std::map<Code, std::uint64_t> failures_;

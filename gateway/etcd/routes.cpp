@@ -99,7 +99,7 @@ void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*>
                     streams = method.streams](CallPtr call) {
         ++count;
         count_by_api_version(*call, streams);
-        backend_.admit(call);
+        backend_.admit(call, streams);
         return begin(std::move(call));
     };
     methods_["/" + name] = method;

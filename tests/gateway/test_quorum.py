@@ -11,20 +11,19 @@ def kv_of(gateway, at_end):
     return etcdrpc.KVStub(at_end.enter_context(channel))
 
 
-def test_pending_calls_that_need_a_leader_fail_when_the_quorum_is_lost(cluster, gateway, at_end):
+def test_calls_that_need_a_leader_fail_when_the_quorum_is_lost(cluster, gateway, at_end):
     kv = kv_of(gateway, at_end)
     kv.Put(etcdrpc.PutRequest(key=b"k"), PATIENCE_S)
     soon(lambda: int(gateway.post("maintenance/status")["dbSize"]) > 4096)
     cluster.loyal("cluster down --only 2,3")
+    soon(lambda: gateway.metric("loyal_gateway_replicas_connected") == 2)
     read = kv.Range.future(etcdrpc.RangeRequest(key=b"k"), PATIENCE_S, NEEDS_LEADER)
     write = kv.Put.future(etcdrpc.PutRequest(key=b"k"), PATIENCE_S, NEEDS_LEADER)
     assert read.exception().details() == "etcdserver: no leader"
-    # On a busy machine, the write may arrive after the loss was detected. It is then refused without being sent.
-    refused = write.exception().details() == "etcdserver: no leader"
-    assert refused or write.exception().details() == "etcdserver: request timed out"
+    assert write.exception().details() == "etcdserver: no leader"
     cluster.loyal("cluster up")
     gateway.put("other")
-    assert not refused or gateway.post("kv/range", key=b64("k"))["kvs"][0]["version"] == "1"
+    assert gateway.post("kv/range", key=b64("k"))["kvs"][0]["version"] == "1"
     cluster.loyal("cluster down")
     assert int(gateway.post("maintenance/status")["dbSize"]) > 4096
 
