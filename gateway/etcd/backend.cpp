@@ -56,7 +56,8 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
         newest_ = std::max(newest_, read.revision);
         take(read.revision);  // A denial that the replicas agree on also carries the revision.
     };
-    client_.read(kvstore::Range{.begin = bytes_of("health"), .count_only = true},
+    // Permission to read any key suffices for this query, so it does not fill the audit logs with refusals.
+    client_.read(kvstore::LeaseQuery{.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1},
                  back<client::ReadResult>(std::move(done)), options);
 }
 
