@@ -24,6 +24,9 @@ struct FirstStream {
         if (::fstat(STDERR_FILENO, &own) == 0 && S_ISREG(own.st_mode) && own.st_nlink > 0) {
             std::error_code ignored;
             name = std::filesystem::read_symlink("/proc/self/fd/2", ignored);
+            if (struct stat named{}; ::stat(name.c_str(), &named) != 0 || !is_same_file(own, named)) {
+                name.clear();  // For example, the file lies outside this process's root directory.
+            }
             is_output_too = ::fstat(STDOUT_FILENO, &out) == 0 && is_same_file(own, out);
         }
     }
