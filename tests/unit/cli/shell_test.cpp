@@ -139,7 +139,7 @@ TEST_F(CompletionTest, options_of_the_command_and_global_ones_are_offered) {
 TEST_F(CompletionTest, values_of_a_fixed_set_are_offered) {
     EXPECT_THAT(candidates("get -w "), ElementsAre("json", "simple", "table"));
     EXPECT_THAT(candidates("get --write-out=t"), ElementsAre("--write-out=table"));
-    EXPECT_THAT(candidates("export --format j"), ElementsAre("jsonl"));
+    EXPECT_THAT(candidates("export --format j"), ElementsAre("json", "jsonl"));
 }
 
 TEST_F(CompletionTest, keys_are_asked_for_where_a_key_stands) {

@@ -266,10 +266,10 @@ TEST(ExecutorTest, who_may_not_read_is_told_so_in_an_answer_of_that_height) {
 TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
-    submission.operations = {kvstore::test::put("absent", std::string(limits::value_bytes_max, 'v'))};
+    submission.operations = {kvstore::test::put("absent", std::string(limits::early_value_bytes_max, 'v'))};
     rig.execute(
         {kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms + 1)});
-    const std::size_t fit = limits::read_answers_bytes_max / limits::value_bytes_max;
+    const std::size_t fit = limits::read_answers_bytes_max / limits::early_value_bytes_max;
     for (std::size_t i = 0; i < fit + 1; ++i) {
         rig.read(i);
     }
@@ -277,7 +277,7 @@ TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
     ASSERT_EQ(results.size(), fit + 2);
     EXPECT_TRUE(std::get<ReadDone>(results[fit]).answer);
     EXPECT_FALSE(std::get<ReadDone>(results[fit + 1]).answer);
-    rig.executor.answer_taken(2 * limits::value_bytes_max);
+    rig.executor.answer_taken(2 * limits::early_value_bytes_max);
     rig.read(1);
     EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
