@@ -329,8 +329,12 @@ void SessionWrites::tick() {
     }
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
+            // An envelope that needs a new signature but is too old to get one would block its stream until its
+            // deadline.
+            const bool is_dead =
+                envelope.sign_again && cluster_.now_ms() - envelope.first_sent_ms > sign_again_within_ms;
             for (SentOperation& operation : envelope.operations) {
-                if (operation.open && is_over(operation.asked)) {
+                if (operation.open && (is_dead || is_over(operation.asked))) {
                     settle(envelope, operation, timed_out(envelope, operation));
                 }
             }

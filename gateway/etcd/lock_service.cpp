@@ -19,7 +19,7 @@ constexpr std::uint64_t queue_write_timeout_ms = 3'600'000;  // Long enough to o
 
 // Removes the key that a canceled call wrote at revision `joined`, unless another call has written it too. That call
 // has the same lease, and may have been told that it holds the lock.
-void leave_queue(client::Client& client, const Bytes& key, Revision joined) {
+void leave_queue(client::Client& client, const Bytes& key, Revision joined, int attempts = 3) {
     const auto equals_joined = [&](kvstore::CompareTarget target) {
         return kvstore::Compare{key, target, kvstore::Relation::equal, joined.value, {}};
     };
@@ -27,7 +27,12 @@ void leave_queue(client::Client& client, const Bytes& key, Revision joined) {
         {equals_joined(kvstore::CompareTarget::created), equals_joined(kvstore::CompareTarget::modified)},
         {kvstore::Delete{key}},
         {}};
-    client.write(erase, [](const client::WriteResult&) {}, {.timeout_ms = queue_write_timeout_ms});
+    auto repeat_if_lost = [&client, key, joined, attempts](const client::WriteResult& written) {
+        if (written.certainty != client::Certainty::done && attempts > 1) {
+            leave_queue(client, key, joined, attempts - 1);
+        }
+    };
+    client.write(erase, std::move(repeat_if_lost), {.timeout_ms = queue_write_timeout_ms});
 }
 
 class Waiter final : public QueueFollower {

@@ -340,6 +340,23 @@ TEST_F(SessionWrite, expired_at_its_end_is_surely_not_applied) {
     EXPECT_EQ(result()->certainty, Certainty::not_applied) << result()->why;
 }
 
+TEST_F(SessionWrite, an_envelope_that_is_too_old_to_be_signed_again_fails_before_its_deadline) {
+    cluster.connect_all();
+    std::optional<WriteResult> outcome;
+    cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
+                          {.timeout_ms = 3'600'000});
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    cluster.advance(limits::session_horizon_ms / 2 + 1'000);
+    EXPECT_FALSE(outcome);
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.reply_all_operations(from, envelope, Status::expired, 50, envelope.not_after.wall_ms() + 5'000);
+    }
+    cluster.advance(10);
+    ASSERT_TRUE(outcome);
+    EXPECT_EQ(outcome->certainty, Certainty::not_applied);
+    EXPECT_FALSE(cluster.session.busy());
+}
+
 TEST_F(SessionWrite, refused_as_expired_by_w_it_is_signed_again_with_a_later_end) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
