@@ -135,17 +135,23 @@ void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take
 }
 
 // Asking the client library blocks, so its response is used until the next tick.
-bool Backend::reaches_quorum() {
-    if (!reaches_quorum_) {
-        reaches_quorum_ = client_.session_status().connected >= client_.cluster().membership().quorum().q;
+Backend::Reach Backend::reach() {
+    if (!reach_) {
+        const consensus::Membership membership = client_.cluster().membership();
+        reach_ = {membership.epoch(), client_.session_status().connected >= membership.quorum().q};
     }
-    return *reaches_quorum_;
+    return *reach_;
 }
 
-// A write that is refused before it is sent gets "no leader", which is safe to retry. The first probe gives the
-// connections time to open.
+// Too few connections show an outage only if there were enough at the last probe, in the same epoch. A membership
+// change reopens all connections, and a gateway that reaches only f+1 replicas can still use a working cluster.
+bool Backend::has_lost_connections() {
+    return reach_at_probe_.is_quorum && !reach().is_quorum && reach().epoch == reach_at_probe_.epoch;
+}
+
+// A write that is refused before it is sent gets "no leader", which is safe to retry.
 void Backend::admit(const CallPtr& call, bool streams) {
-    if (call->needs_leader && (!has_quorum_ || (!streams && has_probed_ && !reaches_quorum()))) {
+    if (call->needs_leader && (!has_quorum_ || (!streams && has_lost_connections()))) {
         fail(*call, errors::no_leader.value());
     } else if (call->needs_leader) {
         need_leader_[call.get()] = call;
@@ -168,7 +174,7 @@ void Backend::fail_calls_that_need_leader() {
 }
 
 void Backend::tick() {
-    reaches_quorum_.reset();
+    reach_.reset();
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
@@ -186,7 +192,7 @@ void Backend::tick() {
     }
     check_quorum([this](const client::Answer<void>& works) {
         probes_ = false;
-        has_probed_ = true;
+        reach_at_probe_ = reach();
         if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
             return;
         }

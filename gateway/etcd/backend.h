@@ -103,7 +103,12 @@ class Backend {
     [[nodiscard]] Ending ending_of(const client::Failure& failure);
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
-    [[nodiscard]] bool reaches_quorum();  // Returns true if the gateway is connected to a quorum of replicas.
+    struct Reach {
+        consensus::Epoch epoch;
+        bool is_quorum = false;  // True if the gateway is connected to a quorum of that epoch's replicas.
+    };
+    [[nodiscard]] Reach reach();
+    [[nodiscard]] bool has_lost_connections();
 
     client::Client& client_;
     std::function<void(Task)> post_;
@@ -112,8 +117,9 @@ class Backend {
     std::vector<Task> handed_over_;
     kvstore::Revision newest_;
     std::uint64_t ticks_ = 0;
-    bool has_quorum_ = true, probes_ = false, has_probed_ = false;
-    std::optional<bool> reaches_quorum_;
+    bool has_quorum_ = true, probes_ = false;
+    std::optional<Reach> reach_;
+    Reach reach_at_probe_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
     std::map<Code, std::uint64_t> failures_;

@@ -146,7 +146,7 @@ void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> don
         done({200, "ok\n", "text/plain"});
     } else if (path == "/readyz") {
         backend_.check_quorum([done](const auto& read) {
-            done({read ? 200U : 503U, read ? "ok\n" : "no quorum of replicas responds\n", "text/plain"});
+            done({read ? 200U : 503U, read ? "ok\n" : "no quorum of replicas is working\n", "text/plain"});
         });
     } else if (path == "/metrics") {
         done({200, metrics_page(backend_, calls_, transport_report()), "text/plain; version=0.0.4"});
