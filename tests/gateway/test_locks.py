@@ -52,7 +52,8 @@ def test_a_lock_is_granted_in_order_of_arrival(server, pool):
     second = waiters[0].result(PATIENCE_S)
     assert (second["key"], second["header"]["revision"]) == (b64("q/-5"), "7") and not waiters[2].done()
     server.post("lease/revoke", ID=-5)
-    assert waiters[1].result(PATIENCE_S)["message"] == "mutex: session is expired"
+    if not json.load(server.http("/version"))["etcdserver"].startswith("3.4."):  # It grants the lock without a lease.
+        assert waiters[1].result(PATIENCE_S)["message"] == "mutex: session is expired"
     assert waiters[2].result(PATIENCE_S)["key"] == b64("q/2")
     assert lock(server, 2)["key"] == b64("q/2")
     assert server.post("lock/unlock", key=held["key"])["http"] == 200

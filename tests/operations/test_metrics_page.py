@@ -10,7 +10,7 @@ from rig import Cluster
 # For each section of the page: the source file that defines its metrics, and a pattern that finds their names there.
 SOURCES = {
     "Replica metrics": ("replica/metrics.cpp", r'"(loyal_\w+)"'),
-    "Gateway metrics": ("gateway/etcd/metrics.cpp", r'\b(?:gauge|counters?)\(\s*"(\w+)"'),
+    "Gateway metrics": ("gateway/etcd/metrics.cpp", r'\b(?:gauge\(|counters?\(|family\{)\s*"(\w+)"'),
 }
 
 

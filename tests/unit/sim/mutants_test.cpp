@@ -47,7 +47,7 @@ INSTANTIATE_TEST_SUITE_P(
     ::testing::Values(
         Mutant{"deduplication", {"C4"}, "DUPLICATE"},  // a retry executes again
         Mutant{"read_target", {"R2"}, "STALE"},        // a read does not wait for its lock
-        Mutant{"new_views_take_up_votes", {"V4-fast"}, "AGREEMENT", 663},
+        Mutant{"new_views_take_up_votes", {"V4-fast"}, "AGREEMENT", 9048},
         Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
         Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
         Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
