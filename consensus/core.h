@@ -80,6 +80,14 @@ struct PeerSuspicion {
     // 90th percentile of the ordering latency during the peer's last turn as primary (protocol rule T2).
     std::optional<double> order_latency_ms;
     std::uint64_t deposed = 0;  // Number of times this replica saw the peer replaced as primary after a timeout.
+    // The smoothed round-trip time of the connection to the peer; nullopt if the peer has not responded recently.
+    std::optional<double> round_trip_ms = {};
+    // The rate at which large messages from the peer arrived; nullopt if there have been none.
+    std::optional<std::uint64_t> bytes_per_s = {};
+    // True if the peer's last turn as primary ended in a failure, so that its next turn is a trial (protocol rule L3).
+    bool on_trial = false;
+    // True if this replica will ask to skip the peer's next turn as primary (protocol rule L3).
+    bool passed_over = false;
 };
 
 // A summary of the replica's protocol state that is cheap enough to read after every step.

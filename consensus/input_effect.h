@@ -37,6 +37,18 @@ struct Readmitted {
 // Reports that a large message from this peer is still arriving: another chunk of it has just been received.
 struct Transfer {
     ReplicaId from;
+    // The size of the chunk, and the time since the previous chunk of the same message arrived. Both are 0 if that time
+    // is unknown, as for a message's first chunk.
+    std::uint64_t bytes = 0;
+    std::uint64_t elapsed_us = 0;
+    // True if the message is a proposal, or may be one. Otherwise it is a response to a request for blocks or state, a
+    // relayed request or a padded probe.
+    bool is_proposal = true;
+};
+// Reports a measured round trip to a peer.
+struct RoundTrip {
+    ReplicaId peer;
+    std::uint64_t elapsed_us = 0;
 };
 // Advances the core's timers by Options::tick_ms.
 struct Tick {};
@@ -85,8 +97,8 @@ struct LogDamaged {
 // since the previous EndOfBatch, and proposes a block if it can (protocol rule N8).
 struct EndOfBatch {};
 
-using Input = std::variant<Received, Submitted, Readmitted, Transfer, Tick, ClockReading, Persisted, Executed,
-                           CheckpointReady, StateLost, LogDamaged, EndOfBatch>;
+using Input = std::variant<Received, Submitted, Readmitted, Transfer, RoundTrip, Tick, ClockReading, Persisted,
+                           Executed, CheckpointReady, StateLost, LogDamaged, EndOfBatch>;
 
 // ---- Durable records
 // The state that a replica must keep on disk so that it never contradicts its earlier votes (`vs` in protocol.md). The

@@ -229,6 +229,10 @@ struct Heartbeat {
     // - the newest version that all members are ready for, as far as the sender knows
     // Release 0.1.0 does not send this field.
     std::uint32_t execution_rules = 0;
+    // The ID of the block at height `prepared`, if the sender is the primary and is about to send that block; otherwise
+    // zero. A large block can take seconds to arrive, so receivers judge its timestamp by when this announcement
+    // arrived (protocol rule H2).
+    crypto::Digest proposed = {};
 };
 
 // Message 10, FETCH: requests committed blocks, specific blocks by ID, or the peer's current NEW-VIEW.
@@ -237,6 +241,10 @@ struct Fetch {
     What what = What::committed;
     Height from;                      // For What::committed: the first height requested.
     std::vector<crypto::Digest> ids;  // For What::by_id: the block IDs, at most limits::fetch_ids_max.
+    // For What::committed: limits on the number and the total size of the block bodies in the response, or 0 for the
+    // largest response. Releases up to 0.2.0 ignore both.
+    std::uint32_t blocks_max = 0;
+    std::uint32_t bytes_max = 0;
 };
 
 // The Merkle root of the state after executing the block at `height` (protocol rule S2).
@@ -297,6 +305,10 @@ struct PreVoteGrant {
 // peer's clock (protocol rule H4).
 struct ClockProbe {
     std::uint64_t sent_us = 0;
+    // The number of filler bytes that the probe carries, at most padding_bytes_max. A padded probe lets the receiver
+    // measure the connection's rate, and gets no response (protocol rule W1).
+    std::uint32_t padding_bytes = 0;
+    static constexpr std::uint32_t padding_bytes_max = 128U << 10U;
 };
 struct ClockAnswer {
     std::uint64_t probe_us = 0;     // Time at which the probe was sent, on the requester's clock.

@@ -158,12 +158,13 @@ class MessageVerifier::Builder {
     // ---- Catch-up
 
     static Result<Fetch> build(Fetch message) {
-        auto& [what, from, ids] = message;
+        auto& [what, from, ids, blocks_max, bytes_max] = message;
         if (guard("fetch-size", ids.size() > limits::fetch_ids_max)) {
             return rejected("fetch requests too many blocks");
         }
         return Fetch{claimed(what), what == Fetch::What::committed ? claimed(from) : Height(),
-                     what == Fetch::What::by_id ? claimed(std::move(ids)) : std::vector<crypto::Digest>()};
+                     what == Fetch::What::by_id ? claimed(std::move(ids)) : std::vector<crypto::Digest>(),
+                     claimed(blocks_max), claimed(bytes_max)};
     }
 
     Result<Blocks> build(Blocks message) {
@@ -272,9 +273,9 @@ class MessageVerifier::Builder {
     // ---- Messages that only describe their sender
 
     static Result<Heartbeat> build(const Heartbeat& message) {
-        const auto& [entered, promised, committed, prepared, hears, part, execution_rules] = message;
-        return Heartbeat{claimed(entered), claimed(promised), claimed(committed),      claimed(prepared),
-                         claimed(hears),   claimed(part),     claimed(execution_rules)};
+        const auto& [entered, promised, committed, prepared, hears, part, execution_rules, proposed] = message;
+        return Heartbeat{claimed(entered), claimed(promised), claimed(committed),       claimed(prepared),
+                         claimed(hears),   claimed(part),     claimed(execution_rules), claimed(proposed)};
     }
 
     static Result<PreVote> build(PreVote message) {
@@ -288,8 +289,8 @@ class MessageVerifier::Builder {
     }
 
     static Result<ClockProbe> build(ClockProbe message) {
-        const auto [sent_us] = message;
-        return ClockProbe{claimed(sent_us)};
+        const auto [sent_us, padding_bytes] = message;
+        return ClockProbe{claimed(sent_us), claimed(padding_bytes)};
     }
 
     static Result<ClockAnswer> build(ClockAnswer message) {

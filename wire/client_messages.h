@@ -113,6 +113,9 @@ struct Reply {
     // reading instead.
     consensus::Hlc hlc;
     std::vector<OutcomeReply> outcomes;
+    // True if this backup replica asks for a copy of the client's next envelope, with which it measures how quickly the
+    // primary orders requests (protocol rule C2).
+    bool wants_copy = false;
 };
 enum class RefusalCode : std::uint8_t {
     busy = 1,  // A queue is full; retry later.

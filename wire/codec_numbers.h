@@ -68,10 +68,10 @@ using consensus::ClockAnswer, consensus::ClockProbe, consensus::Heartbeat, conse
     consensus::Recover, consensus::RecoverAck, kvstore::Outcome;
 
 // clang-format off
-ONLY_NUMBERS(PeerFrame, heartbeat, Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules)
+NUMBERS(Heartbeat, entered, promised, committed, prepared, hears, part, execution_rules)
 ONLY_NUMBERS(PeerFrame, pre_vote, PreVote, new_view)
 ONLY_NUMBERS(PeerFrame, pre_vote_grant, PreVoteGrant, new_view)
-ONLY_NUMBERS(PeerFrame, clock_probe, ClockProbe, sent_us)
+NUMBERS(ClockProbe, sent_us)
 ONLY_NUMBERS(PeerFrame, clock_answer, ClockAnswer, probe_us, received_us, sent_us)
 ONLY_NUMBERS(PeerFrame, recover, Recover, nonce)
 NUMBERS(RecoverAck, nonce, proven)
@@ -84,7 +84,7 @@ NUMBERS(Read, nonce, min_executed, want_result, stale, epochs, result_bytes_max)
 NUMBERS(Watch, id, nonce, want_previous, want_authors)
 
 ONLY_NUMBERS(ReplicaFrame, welcome, Welcome, replica, view, primary, hlc)
-NUMBERS(Reply, replica, session, view, hlc)
+NUMBERS(Reply, replica, session, view, hlc, wants_copy)
 NUMBERS(Outcome, height, view, hlc, revision)
 NUMBERS(Refusal, replica, is_read, session, nonce, takes_deletes)
 NUMBERS(ReadReply, replica, nonce, revision, executed, lock, hlc)

@@ -44,10 +44,25 @@ void fill(v1::PeerFrame& out, const NewView& message) {
 void fill(v1::PeerFrame& out, const Relay& message) {
     assign(out.mutable_relay(), message.envelope.bytes);
 }
+void fill(v1::PeerFrame& out, const Heartbeat& message) {
+    put_numbers(*out.mutable_heartbeat(), message);
+    if (!message.proposed.is_zero()) {
+        assign(out.mutable_heartbeat()->mutable_proposed(), message.proposed.bytes);
+    }
+}
+void fill(v1::PeerFrame& out, const ClockProbe& message) {
+    put_numbers(*out.mutable_clock_probe(), message);
+    // One byte over the limit is enough to represent any oversized probe that a fault model asks for.
+    if (const auto bytes = std::min(message.padding_bytes, ClockProbe::padding_bytes_max + 1); bytes > 0) {
+        out.mutable_clock_probe()->mutable_padding()->assign(bytes, '\0');
+    }
+}
 void fill(v1::PeerFrame& out, const Fetch& message) {
     v1::Fetch& fetch = *out.mutable_fetch();
     fetch.set_what(static_cast<std::uint32_t>(message.what));
     fetch.set_from(message.from.value);
+    fetch.set_blocks_max(message.blocks_max);
+    fetch.set_bytes_max(message.bytes_max);
     for (const crypto::Digest& id : message.ids) {
         fetch.mutable_ids()->append(text_of(id.bytes));
     }
@@ -105,6 +120,23 @@ Result<PeerMessage> relay_from(const std::string& in) {
     return Relay{std::move(envelope)};
 }
 
+Result<PeerMessage> heartbeat_from(const v1::Heartbeat& in) {
+    Heartbeat heartbeat = TRY(numbers_from<Heartbeat>("HEARTBEAT", in));
+    if (!in.proposed().empty() && !fixed_bytes(in.proposed(), heartbeat.proposed)) {
+        return malformed("HEARTBEAT", "a block ID that is not 32 bytes");
+    }
+    return heartbeat;
+}
+
+Result<PeerMessage> clock_probe_from(const v1::ClockProbe& in) {
+    if (in.padding().size() > ClockProbe::padding_bytes_max) {
+        return malformed("CLOCK-PROBE", "padding is too large: " + std::to_string(in.padding().size()) + " bytes");
+    }
+    ClockProbe probe = TRY(numbers_from<ClockProbe>("CLOCK-PROBE", in));
+    probe.padding_bytes = static_cast<std::uint32_t>(in.padding().size());
+    return probe;
+}
+
 Result<PeerMessage> fetch_from(const v1::Fetch& in) {
     constexpr std::size_t id_bytes = sizeof(crypto::Digest::bytes);
     if (in.what() < 1 || in.what() > 3) {
@@ -117,6 +149,8 @@ Result<PeerMessage> fetch_from(const v1::Fetch& in) {
     Fetch fetch;
     fetch.what = static_cast<Fetch::What>(in.what());
     fetch.from = Height(in.from());
+    fetch.blocks_max = in.blocks_max();
+    fetch.bytes_max = in.bytes_max();
     fetch.ids.resize(in.ids().size() / id_bytes);
     for (std::size_t i = 0; i < fetch.ids.size(); ++i) {
         std::memcpy(fetch.ids[i].bytes.data(), in.ids().data() + i * id_bytes, id_bytes);
@@ -203,10 +237,10 @@ Result<PeerMessage> decode_peer(const ClusterContext& context, ByteView bytes) {
         case v1::PeerFrame::kRelay: return relay_from(frame.relay());
         case v1::PeerFrame::kFetch: return fetch_from(frame.fetch());
         case v1::PeerFrame::kBlocks: return blocks_from(context, frame.blocks());
-        case v1::PeerFrame::kHeartbeat: return numbers_from<Heartbeat>("HEARTBEAT", frame.heartbeat());
+        case v1::PeerFrame::kHeartbeat: return heartbeat_from(frame.heartbeat());
         case v1::PeerFrame::kPreVote: return numbers_from<PreVote>("PRE-VOTE", frame.pre_vote());
         case v1::PeerFrame::kPreVoteGrant: return numbers_from<PreVoteGrant>("PRE-VOTE-GRANT", frame.pre_vote_grant());
-        case v1::PeerFrame::kClockProbe: return numbers_from<ClockProbe>("CLOCK-PROBE", frame.clock_probe());
+        case v1::PeerFrame::kClockProbe: return clock_probe_from(frame.clock_probe());
         case v1::PeerFrame::kClockAnswer: return numbers_from<ClockAnswer>("CLOCK-ANSWER", frame.clock_answer());
         case v1::PeerFrame::kEcho: return echo_from(frame.echo());
         case v1::PeerFrame::kRecover: return numbers_from<Recover>("RECOVER", frame.recover());

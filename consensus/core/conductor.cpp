@@ -16,6 +16,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       voter_(setup_, journal_, chain_, start),
       proposals_(setup_, checkpoints_, voter_.head()),
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
+      distances_(setup_),
       pacemaker_(setup_),
       catch_up_(setup_),
       known_rules_(setup_),
@@ -84,7 +85,8 @@ void Core::Conductor::dispatch(const Input& input) {
                    [&](const Received& received) { on_received(received.from, *received.message); },
                    [&](const Submitted& submitted) { on_submitted(*submitted.envelope, submitted.relayed_by); },
                    [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
-                   [&](const Transfer& transfer) { on_transfer(transfer.from); },
+                   [&](const Transfer& transfer) { on_transfer(transfer); },
+                   [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },
                    [&](const Tick&) { on_tick(); },
                    [&](const ClockReading& reading) { wall_ms_ = std::max(wall_ms_, reading.wall_ms); },
                    [&](const Persisted& persisted) { on_persisted(persisted.id); },
@@ -218,6 +220,16 @@ CoreState Core::Conductor::stance() const {
 Status Core::Conductor::status() const {
     Status status{stance(), {}, 0, {}};
     pacemaker_.fill(status, voter_.entered(), tick_);
+    for (const MemberIndex member : setup_.members) {
+        const ReplicaId peer = member;
+        const ConnectionEstimate& connection = distances_.of(peer);
+        if (distances_.responds(peer)) {
+            status.suspicion[peer.value].round_trip_ms = static_cast<double>(connection.smoothed_us()) / 1'000;
+        }
+        if (const auto rate = connection.bytes_per_ms()) {
+            status.suspicion[peer.value].bytes_per_s = *rate * 1'000;
+        }
+    }
     status.rules = known_rules_.status(chain_.tree().header(chain_.committed()), tick_);
     return status;
 }

@@ -12,6 +12,7 @@
 //   Voter           the voting state, locks and votes
 //   Proposals       pending envelopes and proposed blocks
 //   ViewChanges     VIEW-CHANGE and NEW-VIEW messages
+//   Distances       the round trips and transfer rates of the peer connections
 //   Pacemaker       all timeouts
 //   CatchUp         fetching missing blocks
 //   KnownRules      the cluster feature version that all members support
@@ -29,6 +30,7 @@
 #include "consensus/core/catch_up.h"
 #include "consensus/core/chain.h"
 #include "consensus/core/checkpoints.h"
+#include "consensus/core/distances.h"
 #include "consensus/core/journal.h"
 #include "consensus/core/known_rules.h"
 #include "consensus/core/outbox.h"
@@ -169,7 +171,7 @@ class Core::Conductor {
     void resend();
     void heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
-    void on_transfer(ReplicaId from);
+    void on_transfer(const Transfer& transfer);
     void heard_from_leader(View view);
 
     const Setup setup_;
@@ -180,6 +182,7 @@ class Core::Conductor {
     Voter voter_;
     Proposals proposals_;
     ViewChanges view_changes_;
+    Distances distances_;
     Pacemaker pacemaker_;
     CatchUp catch_up_;
     KnownRules known_rules_;

@@ -8,6 +8,7 @@ namespace loyal::consensus {
 
 void Core::Conductor::on_tick() {
     ++tick_;
+    distances_.expire(tick_);
     if (chain_.halted()) {
         return;
     }
@@ -176,10 +177,12 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
 
 // Treats progress on a large message as a sign of life, because the sender's heartbeats and votes are queued behind
 // that message.
-void Core::Conductor::on_transfer(ReplicaId from) {
+void Core::Conductor::on_transfer(const Transfer& transfer) {
+    const ReplicaId from = transfer.from;
     if (from.value >= setup_.sources()) {
         return;
     }
+    distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
     catch_up_.receives_from(from, tick_);
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_);

@@ -249,7 +249,12 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
     if (links.empty()) {
         return;
     }
-    const wire::ReplicaMessage message = make_reply(reply_context(), replies, crash_model || replies.asked_again);
+    wire::Reply reply = make_reply(reply_context(), replies, crash_model || replies.asked_again);
+    if (!is_primary() && monotonic_ms_ >= next_copy_ms_ && !standing_.rule_off("C2-copy")) {
+        reply.wants_copy = true;
+        next_copy_ms_ = monotonic_ms_ + standing_.options.core.heartbeat_ms;
+    }
+    const wire::ReplicaMessage message = std::move(reply);
     for (const LinkId link : links) {
         send(link, replies.client, message);
     }
@@ -428,6 +433,7 @@ void ClientRequests::executed(const kvstore::ExecutedBlock& block) {
 }
 
 void ClientRequests::tick(std::uint64_t monotonic_ms) {
+    monotonic_ms_ = monotonic_ms;
     reads_.tick();
     watches_.tick(monotonic_ms);
 }

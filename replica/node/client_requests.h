@@ -164,6 +164,10 @@ class ClientRequests final : private ReadView, private WatchPort {
     std::map<consensus::ReplicaId, Admitting> relays_admitting_;
     std::set<LinkId> old_clients_;
     ClientCounters counters_;
+    std::uint64_t monotonic_ms_ = 0;
+    // A backup replica asks for a copy of an envelope at most once per heartbeat interval, whatever the number of
+    // clients (protocol rule C2). This is the time from which it may ask again.
+    std::uint64_t next_copy_ms_ = 0;
 };
 
 }  // namespace loyal::replica

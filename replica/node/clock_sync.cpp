@@ -132,23 +132,24 @@ std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaId fro
 
 // ---- Responses
 
-void ClockSync::answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer, std::uint64_t own_us) {
+std::optional<std::uint64_t> ClockSync::answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer,
+                                                 std::uint64_t own_us) {
     if (from.value >= peers_.size() || from == options_.self) {
         ++unasked_;
-        return;
+        return std::nullopt;
     }
     observe_own(own_us);
     Peer& peer = peers_[from.value];
     const auto asked = std::find(peer.under_way.begin(), peer.under_way.end(), answer.probe_us);
     if (asked == peer.under_way.end()) {
         ++unasked_;
-        return;
+        return std::nullopt;
     }
     peer.under_way.erase(asked);
     const std::optional<Sample> sample = sample_of(answer, own_us);
     if (!sample) {
         ++impossible_;
-        return;
+        return std::nullopt;
     }
     ++answers_;
     if (const Sample* best = best_of(peer, own_us)) {
@@ -164,6 +165,7 @@ void ClockSync::answered(consensus::ReplicaId from, const consensus::ClockAnswer
     if (peer.samples.size() > samples_max) {
         peer.samples.pop_front();
     }
+    return own_us - answer.probe_us;
 }
 
 // The peer read `received` after the probe left and `sent` before the answer arrived: its offset is at most the first

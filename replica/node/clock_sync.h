@@ -106,7 +106,9 @@ class ClockSync {
     [[nodiscard]] std::optional<consensus::ClockAnswer> probed(consensus::ReplicaId from,
                                                                const consensus::ClockProbe& probe,
                                                                std::uint64_t own_us);
-    void answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer, std::uint64_t own_us);
+    // Records a peer's response. Returns the time since the probe was sent, or nullopt if the response is dropped.
+    std::optional<std::uint64_t> answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer,
+                                          std::uint64_t own_us);
 
     [[nodiscard]] ClockView view(std::uint64_t own_us) const;
     // Returns and clears the pending log messages about detected clock jumps. The messages are rate-limited.

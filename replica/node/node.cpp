@@ -2,8 +2,12 @@
 
 #include <utility>
 
+#include "base/limits.h"
+
 namespace loyal::replica {
 namespace {
+
+constexpr std::uint64_t padded_probe_interval_ms = 60'000;
 
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
 ClockSyncOptions clock_options(const NodeState& standing) {
@@ -211,6 +215,25 @@ void Node::peer_message(consensus::ReplicaId from, crypto::Verified<consensus::P
     }
 }
 
+// A backup replica that receives a proposal slowly cannot tell whether the primary or the network is to blame. It
+// therefore sends a padded probe to the other backup replicas, which do the same, so that each learns the rates of its
+// other connections (W1).
+void Node::peer_transfers(const consensus::Transfer& transfer) {
+    step(transfer);
+    const bool is_slow = transfer.bytes * 1'000 < transfer.elapsed_us * limits::bytes_per_ms_min;
+    const bool is_due = !padded_probes_ms_ || monotonic_ms_ - *padded_probes_ms_ >= padded_probe_interval_ms;
+    if (!is_slow || !is_due || !transfer.is_proposal || transfer.from != standing_.primary || standing_.is_guest() ||
+        standing_.membership.fault_model == consensus::FaultModel::crash) {
+        return;
+    }
+    padded_probes_ms_ = monotonic_ms_;
+    for (consensus::ReplicaId peer; peer.value < standing_.quorum.n; peer = peer.next()) {
+        if (peer != standing_.self && peer != standing_.primary) {
+            peers_.send(peer, consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max});
+        }
+    }
+}
+
 void Node::refused_peer_message(const consensus::Evidence& evidence) {
     consensus::Effects effects;
     core_->accuse(evidence, effects);
@@ -278,9 +301,13 @@ void Node::tick_reconfiguration() {
     }
 }
 
-// A peer's clock readings only feed the estimates that are shown to operators (H4).
+// A peer's clock readings only feed the estimates that are shown to operators (H4). The core learns the round trip,
+// which is measured on the local clock alone (W1).
 bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMessage& message) {
     if (const auto* probe = std::get_if<consensus::ClockProbe>(&message)) {
+        if (probe->padding_bytes > 0) {
+            return true;
+        }
         if (const auto answer = clocks_.probed(from, *probe, port_.wall_us())) {
             peers_.send(from, *answer);
         } else {
@@ -289,7 +316,9 @@ bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMess
         return true;
     }
     if (const auto* answer = std::get_if<consensus::ClockAnswer>(&message)) {
-        clocks_.answered(from, *answer, port_.wall_us());
+        if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us())) {
+            step(consensus::RoundTrip{from, *elapsed_us});
+        }
         return true;
     }
     return false;

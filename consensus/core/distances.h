@@ -1,0 +1,61 @@
+// Distances holds the estimate of each peer connection (base/connection_estimate.h), and combines the estimates into
+// the values that the protocol's timers use (protocol rule W1). A Byzantine peer controls the estimate of its own
+// connection, so each function states how it limits that influence.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/connection_estimate.h"
+#include "consensus/core/setup.h"
+
+namespace loyal::consensus {
+
+class Distances {
+ public:
+    explicit Distances(const Setup& setup) : setup_(setup), peers_(setup.sources()) {}
+
+    // These two functions ignore a peer from which this replica cannot fetch blocks, such as a learner.
+    void add_round_trip(ReplicaId peer, std::uint64_t elapsed_us, std::uint64_t tick);
+    void add_transfer(ReplicaId peer, std::uint64_t bytes, std::uint64_t elapsed_us);
+    // Called on every tick. Stops counting the peers that no longer respond.
+    void expire(std::uint64_t tick);
+
+    // Returns the estimate for one peer, which that peer can influence. `peer` must be below Setup::sources().
+    [[nodiscard]] const ConnectionEstimate& of(ReplicaId peer) const { return peers_.at(peer.value).estimate; }
+    [[nodiscard]] bool responds(ReplicaId peer) const { return peers_.at(peer.value).measured_tick.has_value(); }
+
+    // Returns the smoothed round trip to the nearest quorum of responding members, or 0 if none is known. Byzantine
+    // peers cannot raise it above the round trip to the most distant correct member.
+    [[nodiscard]] std::uint64_t quorum_ms() const { return quorum_ms_; }
+    // Returns the same for the shortest recent round trips, which do not grow with the load.
+    [[nodiscard]] std::uint64_t quorum_least_us() const { return quorum_least_us_; }
+    // Returns true if the network, and not the CPU or the disk, determines how long a round of votes takes.
+    [[nodiscard]] bool is_wide_area() const;
+    // Returns the round trip that timeouts on `primary` allow for. It covers a quorum that needs distant members
+    // because near ones withhold their votes. A Byzantine primary and its accomplices cannot raise it.
+    [[nodiscard]] std::uint64_t reach_ms(ReplicaId primary) const;
+
+    // Returns the lowest rate at which a correct primary sends to this replica: the slowest supported uplink, shared
+    // by all peers, and with half of it left for other traffic.
+    [[nodiscard]] std::uint64_t lowest_bytes_per_ms() const;
+    // Returns the rate to expect from `primary`, judged by the connections to the other members. It is the lowest rate
+    // until f+1 of those have been measured, and at most limits::bytes_per_ms_min.
+    [[nodiscard]] std::uint64_t expected_bytes_per_ms(ReplicaId primary) const;
+
+ private:
+    struct Peer {
+        ConnectionEstimate estimate;
+        std::optional<std::uint64_t> measured_tick;  // Tick of the latest round trip; nullopt if that is long ago.
+    };
+    using RoundTrip = std::uint64_t (ConnectionEstimate::*)() const;
+    [[nodiscard]] std::vector<std::uint64_t> round_trips_us(RoundTrip kind, ReplicaId except) const;
+    void combine();
+
+    const Setup& setup_;
+    std::vector<Peer> peers_;
+    std::uint64_t quorum_ms_ = 0, quorum_least_us_ = 0;
+};
+
+}  // namespace loyal::consensus
