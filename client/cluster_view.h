@@ -4,11 +4,13 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/connection_estimate.h"
 #include "client/cluster_clock.h"
 #include "client/replica_set.h"
 #include "consensus/quorum.h"
@@ -27,6 +29,7 @@ class ClusterView {
     const consensus::Membership& membership;
     consensus::Quorum quorum;
     ClusterClock clock;
+    std::array<ConnectionEstimate, limits::replicas_max> connections{};  // By replica index.
 
     // Resets the per-replica state after a membership change. All connections must be closed first.
     void enter_epoch();

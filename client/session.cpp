@@ -62,6 +62,12 @@ void Session::enter_epoch(std::uint64_t now_ms) {
     tell_answers();
 }
 
+void Session::measured(ReplicaId replica, std::uint64_t round_trip_us) {
+    if (replica.value < cluster_.quorum.n) {
+        cluster_.connections.at(replica.value).add_round_trip(round_trip_us);
+    }
+}
+
 void Session::connected(ReplicaId replica, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (replica.value >= cluster_.quorum.n) {

@@ -55,6 +55,9 @@ class Session {
     // passed to the constructor and close every connection. Pending operations continue with the new members, and
     // responses from the old membership are discarded (protocol rule G12).
     void enter_epoch(std::uint64_t now_ms);
+    // Records the round-trip time of a new connection's handshake. Call it just before connected(). The call is
+    // optional, because the session also learns round trips from responses (protocol rule W3).
+    void measured(consensus::ReplicaId replica, std::uint64_t round_trip_us);
     void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void disconnected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms);
