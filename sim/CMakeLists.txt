@@ -8,7 +8,8 @@ loyal_library(loyal_reference_model
 # a simulated network, clock, disk and signatures. It does not use the real transport.
 loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp checkers/linearizability.cpp
-            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/validity_checker.cpp
+            checkers/performance.cpp checkers/signing_ledger.cpp checkers/store_model.cpp checkers/traffic_checker.cpp
+            checkers/validity_checker.cpp bandwidth.cpp scenario_geography.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
             clients/sim_client_script.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp

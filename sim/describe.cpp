@@ -152,8 +152,17 @@ std::string describe(const Scenario& s) {
         s.core.progress_min_ms, s.core.progress_max_ms, s.core.precision_ms, s.core.tenure_ms, s.quality.delay_min_us,
         s.quality.delay_min_us + s.quality.delay_spread_us, s.quality.ordered ? "" : ", unordered", s.disk.sync_min_us,
         s.disk.sync_min_us + s.disk.sync_spread_us, s.disk.write_back_us / ms, s.workload.clients,
-        s.workload.shared_key ? " (two share a key)" : "", s.workload.operations, s.workload.outstanding,
+        s.workload.shared_key ? " (two share a key)" : "",
+        s.workload.operations == SIZE_MAX ? "unlimited" : std::to_string(s.workload.operations), s.workload.outstanding,
         s.workload.watches, s.workload.keys, s.workload.mix.txns, s.workload.mix.leases, s.workload.timeout_ms);
+    if (s.geography) {
+        text +=
+            fmt::format("  geography  {}; first client at site {}\n", to_string(*s.geography), s.workload.first_site);
+    }
+    for (const LargeWrite& write : s.workload.large_writes) {
+        text += fmt::format("  large      a put of {} bytes at {} ms{}\n", write.bytes, write.at / ms,
+                            write.is_read_back ? ", which is then read" : "");
+    }
     if (s.workload.mix.any != 0) {
         text += fmt::format("  model      {} % any operation or query, {} % client management\n", s.workload.mix.any,
                             s.workload.mix.administration);

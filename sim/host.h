@@ -52,6 +52,8 @@ class Host final : private ReplicaWorld {
         bool unaware = false;
         bool amnesiac = false;
         std::uint64_t verifications = 0;
+        std::uint64_t fetched_bytes = 0;  // Bytes of blocks and state sent to it. Counted only with a geography.
+        std::optional<TimeUs> behind_since = {};  // The time of its last start, until it has caught up.
         // The replica's view numbers after its last step: the highest view for which it requested a view change, and
         // the highest that it entered. Absent while the replica is down.
         std::optional<Adversary::Views> views = {};

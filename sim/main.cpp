@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "base/help_format.h"
+#include "base/limits.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
 #include "sim/shrink.h"
@@ -43,6 +44,32 @@ double milliseconds(TimeUs time) {
     return static_cast<double>(time) / 1'000.0;
 }
 
+double per_byte(std::uint64_t bytes, const TrafficNumbers& traffic) {
+    return static_cast<double>(bytes) / static_cast<double>(std::max<std::uint64_t>(traffic.committed, 1));
+}
+
+void print_measurement(const RunNumbers& n) {
+    const Performance& p = n.performance;
+    const ViewEnds& ends = n.view_ends;
+    fmt::print("  throughput {:.1f} operations/s; worst {} s: {:.1f}/s from {:.0f} ms; longest gap {:.0f} ms\n",
+               p.per_second, Performance::window_us / second, p.worst_per_second, milliseconds(p.worst_from_us),
+               milliseconds(p.gap_us));
+    fmt::print("  latency    mean {:.1f} ms, median {:.1f} ms, p99 {:.1f} ms, longest {:.1f} ms\n",
+               milliseconds(p.mean_us), milliseconds(p.median_us), milliseconds(p.p99_us), milliseconds(p.longest_us));
+    fmt::print(
+        "  views      {} rotated, {} skipped, {} ended for a recovery; primaries replaced: {} faulty, {} distant, "
+        "{} correct\n",
+        ends.rotated, ends.skipped, ends.recovery, ends.faulty, ends.distant, ends.correct);
+    fmt::print(
+        "  traffic    {} bytes committed; sent per byte: {:.2f} by clients, {:.2f} between replicas, {:.2f} to "
+        "clients\n",
+        n.traffic.committed, per_byte(n.traffic.by_clients, n.traffic), per_byte(n.traffic.to_replicas, n.traffic),
+        per_byte(n.traffic.to_clients, n.traffic));
+    if (n.catch_up_us > 0) {
+        fmt::print("  catch-up   {:.0f} ms, {} bytes fetched\n", milliseconds(n.catch_up_us), n.fetched_bytes);
+    }
+}
+
 // An assertion aborts the process. That is a failure of the seed like any other: verdict, replay command and exit 1.
 void report_abort_as_failure(const Arguments& arguments) {
     static const std::string verdict = fmt::format("FAIL seed {}: EXIT: the process aborted\nreplay: {} --trace\n",
@@ -60,7 +87,8 @@ int run(const Arguments& arguments) {
     fmt::print("{}", describe(scenario));
     std::fflush(stdout);
     RunOptions options;
-    options.go_on = arguments.reduction.mix.too_many_traitors;
+    // A measurement prints its figures even if a check fails.
+    options.go_on = arguments.reduction.mix.too_many_traitors || arguments.reduction.mix.kind == MixKind::load;
     if (arguments.trace) {
         options.trace = [](const std::string& line) {
             fmt::print("{}\n", line);
@@ -70,6 +98,9 @@ int run(const Arguments& arguments) {
     const RunResult result = run_scenario(scenario, options);
     const RunNumbers& n = result.numbers;
     fmt::print("  {}\n", summary(n));
+    if (scenario.geography) {
+        print_measurement(n);
+    }
     if (arguments.verbose) {
         fmt::print(
             "  {} events in {:.1f} ms of virtual time, highest view {}, slowest operation {:.1f} ms, "
@@ -185,6 +216,39 @@ void add_without(CLI::App& app, Arguments& arguments) {
         ->check(CLI::IsMember(consensus::rule_switches()).description(""));
 }
 
+void add_geography_options(CLI::App& app, Mix& mix) {
+    app.add_option("--geography", mix.geography,
+                   fmt::format("Distances between the replicas: {}; random draws them from the seed, some does so for "
+                               "one seed in {}, and none for no seed (default: some, or lan with --mix load)",
+                               faults::geography_names, Mix::geography_one_in));
+    app.add_option("--mbit", mix.mbit,
+                   "With a geography: uplink and downlink of each site in Mbit/s; 0 is unlimited (default: that of the "
+                   "geography)")
+        ->check(CLI::Range(std::uint64_t{0}, faults::Geography::mbit_max));
+    app.add_option("--large-bytes", mix.large_bytes,
+                   "With a geography: size of the large values that are written beside the workload; 0 disables them "
+                   "(default: chosen by the seed, or 0 with --mix load)")
+        ->check(CLI::Range(std::size_t{0}, limits::value_bytes_max));
+}
+
+void add_load_options(CLI::App& app, LoadShape& load) {
+    const auto add = [&app](const char* name, auto& value, const char* what, std::uint64_t least, std::uint64_t most) {
+        app.add_option(name, value, fmt::format("With --mix load: {} (default: {})", what, value))
+            ->check(CLI::Range(least, most));
+    };
+    add("--replicas", load.replicas, "number of replicas", 3, 31);
+    add("--seconds", load.seconds, "duration in virtual seconds, of which the first is not measured", 2, 3'600);
+    add("--callers", load.callers, "number of closed-loop callers, which share one client", 1, limits::session_window);
+    add("--client-site", load.client_site, "the replica at whose site the client runs", 0, 30);
+    add("--value-bytes", load.value_bytes, "size of each value", 0, limits::value_bytes_max);
+    add("--reads", load.reads_percent, "percentage of the operations that are reads", 0, 100);
+    add("--pause", load.pause_ms, "the client's pause after a response, in ms", 0, 60'000);
+    app.add_option("--fault", load.fault,
+                   "With --mix load: Byzantine behaviours of one replica, such as slow-primary, or off if it is down");
+    add("--faulty", load.faulty, "the replica that gets the fault", 0, 30);
+    add("--fault-seconds", load.fault_seconds, "the time at which the fault is cleared; 0 means never", 0, 3'600);
+}
+
 void add_mix(CLI::App& app, Arguments& arguments) {
     static const std::map<std::string, Timing> timings{
         {"synchronous", Timing::synchronous}, {"partial", Timing::partial}, {"asynchronous", Timing::asynchronous}};
@@ -206,7 +270,7 @@ void add_mix(CLI::App& app, Arguments& arguments) {
            "--mix", choose,
            fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
                        "steady load after the faults; hostile-client adds a client that breaks the protocol; mutate "
-                       "makes Byzantine replicas send mutated messages",
+                       "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic",
                        fmt::join(names, ", ")))
         ->check(CLI::IsMember(names).description(""));
     app.add_option(
@@ -232,6 +296,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_flag("--disk-faults", mix.disk_faults,
                  "Inject disk faults in every run: I/O errors in one operation out of ten, corruption, data loss and "
                  "rollback to an old image");
+    add_geography_options(app, mix);
+    add_load_options(app, mix.load);
 }
 
 // "1,4,7" or "none".
@@ -295,18 +361,18 @@ int main_of(int argc, char** argv) {
     add_mix(*shrink_command, arguments);
     shrink_command->add_option("--runs", arguments.runs_max, "Maximum number of runs to try (default: 400)");
 
+    crypto::initialize();
     try {
         app.parse(argc, argv);
         arguments.reduction.keep = parse_keep(arguments.keep);
-        if (const char* option = conflicting_option(arguments.reduction.mix)) {
-            throw CLI::ValidationError("--mix", fmt::format("{} cannot be combined with {}; omit one of them",
-                                                            name_of(arguments.reduction.mix.kind), option));
+        if (const auto checked = check_mix(arguments.reduction.mix); !checked) {
+            throw CLI::ValidationError(checked.error().message);
         }
     } catch (const CLI::ParseError& error) {
         return app.exit(error) == 0 ? 0 : 2;
     }
-    crypto::initialize();
     Mix& mix = arguments.reduction.mix;
+    mix.geography = mix.geography.value_or(Mix::geography_some);
     if (mix.kind == MixKind::ordinary && !mix.members_every && !mix.timing && !mix.failures && !mix.uniform &&
         !mix.too_many_traitors && !mix.disk_faults) {
         mix.members_every = Mix::members_every_default;

@@ -1,8 +1,24 @@
 #include "sim/network.h"
 
+#include "base/limits.h"
+
 namespace loyal::sim {
 
-bool Network::send(ProcessIndex from, ProcessIndex to, std::function<void(const Arrival&)> deliver, std::size_t bytes) {
+void Network::set_geography(const faults::Geography& geography, std::vector<std::size_t> sites) {
+    std::vector<std::uint64_t> rates(*std::max_element(sites.begin(), sites.end()) + 1);
+    for (std::size_t site = 0; site < rates.size(); ++site) {
+        rates[site] = geography.bytes_per_s(site);
+    }
+    bandwidth_.set_sites(std::move(rates));
+    for (ProcessIndex from = 0; from < processes_; ++from) {
+        for (ProcessIndex to = 0; to < processes_; ++to) {
+            link(from, to).distance_us = geography.round_trip_ms(sites[from], sites[to]) * ms / 2;
+        }
+    }
+    sites_ = std::move(sites);
+}
+
+bool Network::send(ProcessIndex from, ProcessIndex to, Deliver deliver, Payload payload) {
     ++counters_.sent;
     Link& on = link(from, to);
     if (on.blocked) {
@@ -17,12 +33,53 @@ bool Network::send(ProcessIndex from, ProcessIndex to, std::function<void(const 
         ++counters_.lost;
         return true;
     }
+    if (!has_rate(from, to)) {
+        propagate(from, to, deliver);
+        return true;
+    }
+    if (payload.kind != SendClass::control && queued_bytes(from, to) > limits::peer_outbound_bytes_max) {
+        ++counters_.lost;
+        return false;
+    }
+    transmit(from, to, std::move(deliver), std::move(payload));
+    return true;
+}
+
+// A message sets off when its last fragment has been transmitted.
+void Network::transmit(ProcessIndex from, ProcessIndex to, Deliver deliver, Payload payload) {
+    Bandwidth::Route route{std::nullopt, link(from, to).fault.rate_bytes_s};
+    if (crosses_sites(from, to)) {
+        route.sites = {sites_[from], sites_[to]};
+    }
+    Progress progress = payload.bytes > Bandwidth::fragment_bytes ? std::move(payload.progress) : nullptr;
+    bandwidth_.send({from, to}, route, payload.kind, payload.bytes,
+                    [this, from, to, deliver = std::move(deliver), progress = std::move(progress),
+                     previous = std::optional<TimeUs>()](std::size_t bytes, bool is_last) mutable {
+                        if (progress) {
+                            const TimeUs at = arrival_time(link(from, to));
+                            const std::size_t timed_bytes = previous ? bytes : 0;
+                            const TimeUs elapsed = at - std::min(at, previous.value_or(at));
+                            previous = at;
+                            scheduler_.at(at, [this, from, to, progress, timed_bytes, elapsed] {
+                                if (!blocked(from, to)) {
+                                    progress(timed_bytes, elapsed);
+                                }
+                            });
+                        }
+                        if (is_last) {
+                            propagate(from, to, deliver);
+                        }
+                    });
+}
+
+void Network::propagate(ProcessIndex from, ProcessIndex to, const Deliver& deliver) {
+    Link& on = link(from, to);
     const bool twice = random_.chance(quality_.duplicate_ppm) || likely(on.fault.duplicate);
     counters_.duplicated += twice ? 1 : 0;
     for (int copy = 0; copy < (twice ? 2 : 1); ++copy) {
         Arrival arrival{random_.chance(quality_.corrupt_ppm), random_.next()};
         counters_.corrupted += arrival.corrupted ? 1 : 0;
-        const TimeUs at = arrival_time(on, copy == 0 ? bytes : 0);
+        const TimeUs at = arrival_time(on);
         counters_.slowest_us = std::max(counters_.slowest_us, at - scheduler_.now());
         scheduler_.at(at, [this, from, to, arrival, deliver] {
             if (blocked(from, to)) {
@@ -32,11 +89,10 @@ bool Network::send(ProcessIndex from, ProcessIndex to, std::function<void(const 
             }
         });
     }
-    return true;
 }
 
-TimeUs Network::arrival_time(Link& link, std::size_t bytes) {
-    TimeUs delay = quality_.delay_min_us + random_.below(quality_.delay_spread_us + 1);
+TimeUs Network::arrival_time(Link& link) {
+    TimeUs delay = link.distance_us + quality_.delay_min_us + random_.below(quality_.delay_spread_us + 1);
     if (random_.chance(quality_.slow_ppm)) {
         delay += random_.below(quality_.slow_us + 1);
     }
@@ -45,14 +101,9 @@ TimeUs Network::arrival_time(Link& link, std::size_t bytes) {
     if (fault.jitter_ms != 0) {
         delay += random_.below(fault.jitter_ms * ms + 1);
     }
-    TimeUs begin = scheduler_.now();
-    if (fault.rate_bytes_s != 0) {
-        begin = std::max(begin, link.busy_until) + bytes * second / fault.rate_bytes_s;
-        link.busy_until = begin;
-    }
-    TimeUs time = begin + delay;
+    TimeUs time = scheduler_.now() + delay;
     if (likely(fault.reorder)) {
-        // Overtaken by what is sent in the next moments; what it passes itself is not held up by it.
+        // The messages that are sent in the next moments overtake this one, and do not wait for it.
         return time + random_.below(2 * (fault.delay_ms + fault.jitter_ms + 5) * ms);
     }
     if (quality_.ordered) {
@@ -62,10 +113,27 @@ TimeUs Network::arrival_time(Link& link, std::size_t bytes) {
     return time;
 }
 
+void Network::block(ProcessIndex from, ProcessIndex to) {
+    link(from, to).blocked = true;
+    bandwidth_.discard({from, to});
+}
+
+void Network::set_fault(ProcessIndex from, ProcessIndex to, const faults::LinkFault& fault) {
+    link(from, to).fault = fault;
+    bandwidth_.set_limit({from, to}, fault.rate_bytes_s);
+}
+
+void Network::reset(ProcessIndex a, ProcessIndex b) {
+    bandwidth_.discard({a, b});
+    bandwidth_.discard({b, a});
+}
+
 void Network::heal() {
-    for (Link& link : links_) {
-        link.blocked = false;
-        link.fault = {};
+    for (ProcessIndex from = 0; from < processes_; ++from) {
+        for (ProcessIndex to = 0; to < processes_; ++to) {
+            unblock(from, to);
+            set_fault(from, to, {});
+        }
     }
 }
 

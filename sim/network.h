@@ -1,11 +1,14 @@
 // Network: simulates the directed links between the processes of a run (replicas first, then clients). It decides
-// whether, when and how many times each message arrives, without looking at its content. It is single-threaded.
+// whether, when and how many times each message arrives, without looking at its content. With a geography, it adds
+// the distances between the sites, and queues messages for their bandwidth. It is single-threaded.
 #pragma once
 
 #include <functional>
 #include <vector>
 
 #include "faults/fault.h"
+#include "faults/geography.h"
+#include "sim/bandwidth.h"
 #include "sim/random.h"
 #include "sim/scheduler.h"
 
@@ -32,9 +35,20 @@ struct Arrival {
     std::uint64_t entropy = 0;  // Random bits for decisions on the receiving side, such as which byte to corrupt.
 };
 
+// Reports that another fragment of a large message has arrived, `elapsed_us` after the previous one. Both arguments are
+// 0 for the first fragment.
+using Progress = std::function<void(std::size_t bytes, TimeUs elapsed_us)>;
+
+// The properties of a message that matter only on a link with a limited rate.
+struct Payload {
+    std::size_t bytes = 0;
+    SendClass kind = SendClass::relay;
+    Progress progress = {};  // May be empty.
+};
+
 struct NetworkCounters {
     std::uint64_t sent = 0, lost = 0, blocked = 0, duplicated = 0, corrupted = 0;
-    TimeUs slowest_us = 0;  // The longest delay that any message has experienced so far in the run.
+    TimeUs slowest_us = 0;  // The longest delay of any message so far, not counting the wait for bandwidth.
 };
 
 class Network {
@@ -42,27 +56,37 @@ class Network {
     Network(Scheduler& scheduler, Random random, std::size_t processes)
         : scheduler_(scheduler), random_(random), processes_(processes), links_(processes * processes) {}
 
+    using Deliver = std::function<void(const Arrival&)>;
+
+    // Places each process at a site. Traffic within a site does not use the site's uplink or downlink.
+    void set_geography(const faults::Geography& geography, std::vector<std::size_t> sites);
+
     // Sends a message through the simulated network, and calls `deliver` for each copy that arrives (zero, one or two).
-    // `bytes` is the message size, which matters only on a rate-limited link.
-    // Returns false if the link is blocked, or if the network's ordinary random loss drops the message. The caller may
-    // treat either case as a broken connection. If an injected link fault drops the message, the loss is silent and the
-    // function returns true.
-    bool send(ProcessIndex from, ProcessIndex to, std::function<void(const Arrival&)> deliver, std::size_t bytes = 0);
+    // Returns false if the link is blocked, its queue is full, or the network's ordinary random loss drops the message.
+    // The caller may treat these cases as a broken connection. If an injected link fault drops the message, the loss is
+    // silent and the function returns true.
+    bool send(ProcessIndex from, ProcessIndex to, Deliver deliver, Payload payload = {});
+    // Returns the number of bytes that wait for bandwidth on the link.
+    [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to) const {
+        return bandwidth_.queued_bytes({from, to});
+    }
+    // Drops the messages that wait for bandwidth between two processes, as happens when their connection closes.
+    void reset(ProcessIndex a, ProcessIndex b);
 
     void set_quality(const LinkQuality& quality) { quality_ = quality; }
     [[nodiscard]] const LinkQuality& quality() const { return quality_; }
     // Blocks the link from one process to another, so that all messages on it are lost, including those already in
     // flight.
-    void block(ProcessIndex from, ProcessIndex to) { link(from, to).blocked = true; }
+    void block(ProcessIndex from, ProcessIndex to);
     void unblock(ProcessIndex from, ProcessIndex to) { link(from, to).blocked = false; }
     [[nodiscard]] bool blocked(ProcessIndex from, ProcessIndex to) const {
         return links_[from * processes_ + to].blocked;
     }
     // Injects a fault on one link, replacing its previous fault. The fault applies on top of the ordinary delay and
     // loss that all links share.
-    void set_fault(ProcessIndex from, ProcessIndex to, const faults::LinkFault& fault) { link(from, to).fault = fault; }
+    void set_fault(ProcessIndex from, ProcessIndex to, const faults::LinkFault& fault);
     [[nodiscard]] bool has_rate(ProcessIndex from, ProcessIndex to) const {
-        return links_[from * processes_ + to].fault.rate_bytes_s != 0;
+        return links_[from * processes_ + to].fault.rate_bytes_s != 0 || crosses_sites(from, to);
     }
     // Unblocks all links and clears their injected faults. The ordinary delay and loss rates are unchanged.
     void heal();
@@ -73,18 +97,25 @@ class Network {
         bool blocked = false;
         faults::LinkFault fault;
         TimeUs last_arrival = 0;
-        TimeUs busy_until = 0;  // On a rate-limited link: the time at which all earlier messages have been transmitted.
+        TimeUs distance_us = 0;  // The one-way delay that the geography adds.
     };
     [[nodiscard]] Link& link(ProcessIndex from, ProcessIndex to) { return links_[from * processes_ + to]; }
     [[nodiscard]] bool likely(double probability) {
         return random_.chance(static_cast<std::uint32_t>(probability * 1'000'000));
     }
-    [[nodiscard]] TimeUs arrival_time(Link& link, std::size_t bytes);
+    [[nodiscard]] bool crosses_sites(ProcessIndex from, ProcessIndex to) const {
+        return !sites_.empty() && sites_[from] != sites_[to];
+    }
+    void transmit(ProcessIndex from, ProcessIndex to, Deliver deliver, Payload payload);
+    void propagate(ProcessIndex from, ProcessIndex to, const Deliver& deliver);
+    [[nodiscard]] TimeUs arrival_time(Link& link);
 
     Scheduler& scheduler_;
     Random random_;
     std::size_t processes_;
     std::vector<Link> links_;
+    std::vector<std::size_t> sites_;  // The site of each process. Empty without a geography.
+    Bandwidth bandwidth_{scheduler_};
     LinkQuality quality_;
     NetworkCounters counters_;
 };

@@ -6,6 +6,7 @@
 #include "kvstore/operation/rights.h"
 #include "sim/planner.h"
 #include "sim/random.h"
+#include "sim/scenario_geography.h"
 
 namespace loyal::sim {
 namespace {
@@ -322,32 +323,7 @@ Scenario make_mutating_scenario(std::uint64_t seed, const Mix& mix) {
     return s;
 }
 
-}  // namespace
-
-const char* conflicting_option(const Mix& mix) {
-    if (mix.kind == MixKind::ordinary) {
-        return nullptr;
-    }
-    if (mix.uniform || mix.too_many_traitors) {
-        return mix.uniform ? "--uniform" : "--too-many-traitors";
-    }
-    if (mix.kind == MixKind::hostile_client && mix.basic) {
-        return "--basic";
-    }
-    if (mix.kind == MixKind::mutate) {  // it chooses disk faults itself
-        const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
-        return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
-    }
-    if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
-        return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
-    }
-    return nullptr;
-}
-
-Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
-    if (mix.kind == MixKind::mutate) {
-        return make_mutating_scenario(seed, mix);
-    }
+Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     Scenario scenario;
     scenario.seed = seed;
     scenario.judges_view_changes = !mix.basic;
@@ -407,6 +383,46 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
         add_all_operations(scenario);
         begin_with_old_release(scenario);
     }
+    return scenario;
+}
+
+}  // namespace
+
+const char* conflicting_option(const Mix& mix) {
+    if (mix.kind == MixKind::ordinary) {
+        return nullptr;
+    }
+    if (mix.uniform || mix.too_many_traitors) {
+        return mix.uniform ? "--uniform" : "--too-many-traitors";
+    }
+    if (mix.kind == MixKind::hostile_client && mix.basic) {
+        return "--basic";
+    }
+    if (mix.kind == MixKind::mutate) {  // it chooses disk faults itself
+        const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
+        return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
+    }
+    if (mix.kind == MixKind::load) {
+        const bool changes_members = mix.members_every.value_or(0) != 0;
+        return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
+    }
+    const std::string geography = mix.geography.value_or(Mix::geography_none);
+    if (mix.kind == MixKind::steady && geography != Mix::geography_none && geography != Mix::geography_some) {
+        return "--geography";
+    }
+    if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
+        return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
+    }
+    return nullptr;
+}
+
+Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
+    if (mix.kind == MixKind::load) {
+        return make_load_scenario(seed, mix);
+    }
+    Scenario scenario =
+        mix.kind == MixKind::mutate ? make_mutating_scenario(seed, mix) : make_faulty_scenario(seed, mix);
+    add_geography(scenario, mix);
     return scenario;
 }
 

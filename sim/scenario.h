@@ -158,6 +158,13 @@ struct OperationMix {
 };
 inline constexpr const char* newcomer_name = "newcomer";
 
+// A put of a large value, in addition to the random workload. It writes a key that the other operations do not use.
+struct LargeWrite {
+    TimeUs at = 0;
+    std::size_t bytes = 0;
+    bool is_read_back = false;  // If true, the client reads the value when the put has completed.
+};
+
 struct WorkloadShape {
     std::size_t clients = 2;
     bool shared_key = false;  // If true, the first two clients share one signing key.
@@ -181,7 +188,12 @@ struct WorkloadShape {
     std::size_t key_digits = 1;
     OperationMix mix;
     std::size_t value_bytes = 0;  // Minimum size of the values that clients write, in bytes. Shorter values are padded.
-    TimeUs think_us = 20'000;     // Mean pause between the starts of two operations.
+    std::vector<LargeWrite> large_writes;  // Sorted by time. The last client that has permissions issues them.
+    // With a geography, the first client is at this site, and each further client at the next one.
+    std::size_t first_site = 0;
+    // If true, clients use the default options of a session, instead of options that exercise rare paths.
+    bool default_sessions = false;
+    TimeUs think_us = 20'000;  // Mean pause between the starts of two operations.
     // If set, each client waits for a response and then pauses for this long before its next request (a closed loop).
     std::optional<TimeUs> pause_us;
     // Timeout of one operation. The default is long enough that no operation should reach it.
@@ -233,6 +245,9 @@ struct Scenario {
     // The network's delay and loss rates in three situations: in normal operation (`quality`), during an injected
     // period of heavy loss (`storm`), and after faults have stopped (`calm`).
     LinkQuality quality, storm, calm;
+    // The distances and the bandwidth between the replicas. Their delays come on top of those of the three fields
+    // above.
+    std::optional<faults::Geography> geography;
     std::vector<ClockShape> clocks;  // The normal offset and drift of each replica's wall clock.
     // At the start of the run, the wall clocks of all machines are this many ms ahead of the true time. A planned
     // `set_time` fault corrects them.
@@ -294,6 +309,7 @@ enum class MixKind : std::uint8_t {
     // hostile_client.h).
     hostile_client,
     mutate,  // Short runs in which every Byzantine replica sends randomly altered messages.
+    load,    // A measurement: closed-loop callers load a cluster that has the default configuration (see LoadShape).
 };
 struct MixName {
     MixKind kind;
@@ -304,8 +320,28 @@ inline constexpr std::array mix_names{
     MixName{MixKind::steady, "steady"},
     MixName{MixKind::hostile_client, "hostile-client"},
     MixName{MixKind::mutate, "mutate"},
+    MixName{MixKind::load, "load"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
+
+// The parameters of MixKind::load.
+struct LoadShape {
+    static constexpr const char* fault_off = "off";
+    static constexpr TimeUs warm_up_us = second;  // The figures of a measurement leave out its beginning.
+
+    std::size_t replicas = 4;
+    std::uint64_t seconds = 10;
+    std::size_t callers = 16;  // Concurrent operations. All callers share one client session.
+    std::size_t client_site = 1;
+    std::size_t value_bytes = 100;
+    std::uint32_t reads_percent = 0;
+    std::uint64_t pause_ms = 0;  // The client's pause after a response.
+    // The Byzantine behaviours of the replica `faulty`, `fault_off` if that replica is down, or empty for no fault.
+    std::string fault;
+    std::uint16_t faulty = 0;
+    std::uint64_t fault_seconds = 0;  // The time at which the fault is cleared; 0 means never.
+    friend bool operator==(const LoadShape&, const LoadShape&) = default;
+};
 
 // Options that restrict which scenarios the simulator generates. Any property that is not set here is chosen at random
 // from the seed.
@@ -334,11 +370,23 @@ struct Mix {
     std::optional<std::uint64_t> members_every = {};
     static constexpr std::uint64_t members_every_default = 17;
     static constexpr std::uint64_t mutate_members_every_default = 61;
+    // A name that faults::make_geography() accepts, or one of the three below. Absent means `geography_none`.
+    std::optional<std::string> geography = {};
+    static constexpr const char* geography_none = "none";
+    static constexpr const char* geography_random = "random";  // Every seed draws a geography.
+    static constexpr const char* geography_some = "some";      // One seed in `geography_one_in` draws a geography.
+    static constexpr std::uint64_t geography_one_in = 12;
+    // These two apply to runs with a geography: the rate of every site, and the size of the large writes.
+    std::optional<std::uint64_t> mbit = {};
+    std::optional<std::size_t> large_bytes = {};
+    LoadShape load = {};
 };
 
 // Checks that the options in `mix` are compatible with the selected family of scenarios (`mix.kind`). Returns the name
 // of an incompatible `loyal-sim` option, or null if there is none.
 [[nodiscard]] const char* conflicting_option(const Mix& mix);
+// Returns an error that names the invalid `loyal-sim` option, if make_scenario() cannot use `mix`.
+[[nodiscard]] Result<void> check_mix(const Mix& mix);
 [[nodiscard]] Scenario make_scenario(std::uint64_t seed, const Mix& mix = {});
 // Returns a human-readable summary of the scenario and its fault plan.
 [[nodiscard]] std::string describe(const Scenario& scenario);

@@ -10,6 +10,34 @@
 
 namespace loyal::sim {
 
+namespace {
+
+// Returns the options that select the geography and the load, where they differ from the defaults.
+std::string geography_options(const Mix& mix) {
+    std::string text;
+    const auto add = [&text](const char* option, const auto& value, const auto& usual) {
+        text += value == usual ? "" : fmt::format(" --{} {}", option, value);
+    };
+    const LoadShape& load = mix.load;
+    const LoadShape usual;
+    add("geography", mix.geography.value_or(Mix::geography_some), Mix::geography_some);
+    text += mix.mbit ? fmt::format(" --mbit {}", *mix.mbit) : "";
+    text += mix.large_bytes ? fmt::format(" --large-bytes {}", *mix.large_bytes) : "";
+    add("replicas", load.replicas, usual.replicas);
+    add("seconds", load.seconds, usual.seconds);
+    add("callers", load.callers, usual.callers);
+    add("client-site", load.client_site, usual.client_site);
+    add("value-bytes", load.value_bytes, usual.value_bytes);
+    add("reads", load.reads_percent, usual.reads_percent);
+    add("pause", load.pause_ms, usual.pause_ms);
+    text += load.fault.empty() ? "" : fmt::format(" --fault '{}'", load.fault);
+    add("faulty", load.faulty, usual.faulty);
+    add("fault-seconds", load.fault_seconds, usual.fault_seconds);
+    return text;
+}
+
+}  // namespace
+
 Scenario Reduction::apply(std::uint64_t seed) const {
     Scenario scenario = make_scenario(seed, mix);
     if (keep) {
@@ -64,6 +92,7 @@ std::string Reduction::command(std::uint64_t seed) const {
                 ? fmt::format(" --members {}", *mix.members_every)
                 : "";
     text += mix.watches ? fmt::format(" --watches {}", *mix.watches) : "";
+    text += geography_options(mix);
     for (const std::string& rule : rules_off) {
         text += " --without " + rule;
     }
@@ -83,6 +112,7 @@ class Shrinker {
         if (!fails(from)) {
             return best_;
         }
+        without_geography();
         bool smaller = true;
         while (smaller && best_.runs < runs_max_) {
             smaller = fewer_faults();
@@ -90,6 +120,7 @@ class Shrinker {
             smaller |= lower(&Reduction::operations, best().workload.operations);
             smaller |= lower(&Reduction::outstanding, best().workload.outstanding);
             smaller |= calmer();
+            smaller |= without_large_writes();
         }
         return best_;
     }
@@ -142,7 +173,7 @@ class Shrinker {
     }
     bool lower(std::optional<std::size_t> Reduction::*field, std::size_t now) {
         bool any = false;
-        for (std::size_t to = 1; to < now; to = to * 2) {
+        for (std::size_t to = 1; to < now && best_.runs < runs_max_; to = to * 2) {
             Reduction candidate = best_.reduction;
             candidate.*field = to;
             if (fails(candidate)) {
@@ -151,6 +182,19 @@ class Shrinker {
             }
         }
         return any;
+    }
+    // This step must come first, because a geography changes the plan to which the indices of the kept faults refer.
+    void without_geography() {
+        Reduction candidate = best_.reduction;
+        candidate.mix.geography = Mix::geography_none;
+        if (best().geography && !candidate.keep) {
+            fails(candidate);
+        }
+    }
+    bool without_large_writes() {
+        Reduction candidate = best_.reduction;
+        candidate.mix.large_bytes = 0;
+        return !best().workload.large_writes.empty() && fails(candidate);
     }
     bool calmer() {
         if (best_.reduction.calm_network) {

@@ -1,5 +1,6 @@
 // Reduces a failing scenario to a smaller one that still fails and is easier to debug: fewer faults, clients and
-// operations, and a more reliable network (delta debugging; Zeller and Hildebrandt, TSE'02).
+// operations, no geography or large values, and a more reliable network (delta debugging; Zeller and Hildebrandt,
+// TSE'02).
 #pragma once
 
 #include <functional>

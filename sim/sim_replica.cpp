@@ -349,6 +349,10 @@ void SimReplica::receive_proof(consensus::Evidence proof) {
     post([this, proof = std::move(proof)] { node_->refused_peer_message(proof); });
 }
 
+void SimReplica::receive(const consensus::Transfer& transfer) {
+    post([this, transfer] { node_->peer_transfers(transfer); });
+}
+
 void SimReplica::peer_up(ReplicaId peer) {
     post([this, peer] { node_->peer_up(peer); });
 }

@@ -140,7 +140,8 @@ class SimReplica final : private replica::NodePort,
     // Gives the replica evidence that a peer misbehaved. The evidence comes from a received message that failed
     // verification.
     void receive_proof(consensus::Evidence proof);
-    void peer_up(consensus::ReplicaId peer);  // Reports that the connection to `peer` is established.
+    void receive(const consensus::Transfer& transfer);  // Reports that a fragment of a large message has arrived.
+    void peer_up(consensus::ReplicaId peer);            // Reports that the connection to `peer` is established.
     void receive(replica::LinkId link, const consensus::ClientId& client, wire::ClientMessage message);
     void link_up(replica::LinkId link, const consensus::ClientId& client);
     void link_down(replica::LinkId link);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <exception>
 #include <limits>
+#include <numeric>
 #include <utility>
 
 #include "base/assert.h"
@@ -106,6 +107,7 @@ World::World(Scenario scenario, const RunOptions& options)
     make_clients();
     make_founders();
     make_twins();
+    place_processes();
     break_peer_links();
     start();
 }
@@ -124,6 +126,18 @@ void World::make_founders() {
         traitors_keys_.emplace(ReplicaId(traitor),
                                std::shared_ptr<const crypto::Signer>(std::shared_ptr<void>(), &founder_keys_[traitor]));
     }
+}
+
+void World::place_processes() {
+    if (!scenario_.geography) {
+        return;
+    }
+    std::vector<std::size_t> sites(addresses_);
+    std::iota(sites.begin(), sites.end(), std::size_t{0});
+    for (std::size_t client = 0; client < clients_.size(); ++client) {
+        sites.push_back((scenario_.workload.first_site + client) % scenario_.n);
+    }
+    network_.set_geography(*scenario_.geography, std::move(sites));
 }
 
 void World::make_clients() {
@@ -289,9 +303,23 @@ void World::count(RunNumbers& numbers) const {
     numbers.disagreed = disagreed_ ? 1 : 0;
     numbers.unsafe = failure_ && !only_slow_ ? 1 : 0;
     numbers.steady = endurance_.longest();
+    numbers.view_ends = view_changes_.ends();
+    numbers.traffic = traffic_.numbers();
+    numbers.catch_up_us = catch_up_us_;
+    for (const Host& host : hosts_) {
+        numbers.fetched_bytes = std::max(numbers.fetched_bytes, host.record.fetched_bytes);
+        if (host.up() && host.record.behind_since) {
+            numbers.catch_up_us = std::max(numbers.catch_up_us, now() - *host.record.behind_since);
+        }
+    }
+    std::vector<Completion> completions;
     for (const auto& client : clients_) {
         count_client(numbers, *client);
+        const std::vector<Completion>& own = client->counters().completions;
+        completions.insert(completions.end(), own.begin(), own.end());
     }
+    numbers.performance =
+        performance_of(std::move(completions), LoadShape::warm_up_us, std::min(now(), scenario_.faults_end_us));
 }
 
 CostsSeen World::costs() const {

@@ -15,6 +15,7 @@
 #include "sim/adversary.h"
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/signing_ledger.h"
+#include "sim/checkers/traffic_checker.h"
 #include "sim/checkers/validity_checker.h"
 #include "sim/clients/greedy_client.h"
 #include "sim/clients/hostile_client.h"
@@ -67,6 +68,14 @@ struct RunNumbers {
     // The worst liveness figures observed, such as the longest request latency. They cover only the phase of steady
     // client load after fault injection.
     Endurance::Longest steady;
+    ViewEnds view_ends;
+    // The remaining fields are set only in runs with a geography. `performance` covers the fault phase.
+    Performance performance;
+    TrafficNumbers traffic;
+    // The longest time from the restart of a replica until it was within one window of blocks of the others, and the
+    // most bytes of fetched blocks and state that were sent to one replica.
+    TimeUs catch_up_us = 0;
+    std::uint64_t fetched_bytes = 0;
 };
 
 struct RunResult {
@@ -177,6 +186,7 @@ class World final : private ClientWorld {
     void make_clients();
     void make_guests(std::uint8_t rights);
     void make_founders();
+    void place_processes();
     void start();
     void end_faults();
     void recover();
@@ -231,6 +241,7 @@ class World final : private ClientWorld {
     void check_sent(Host& from, const consensus::PeerMessage& message);
     void check_step(const Host& host, const consensus::CoreState& status);
     void check_view(consensus::View entered);
+    void check_traffic();
     void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
     void report(const Finding& finding);
@@ -278,6 +289,8 @@ class World final : private ClientWorld {
     void observe_cost(const Host& from, std::size_t bytes);
     void peer_send(Host& from, const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame);
     void send_frame(const std::shared_ptr<const Sent>& sent, Host& to);
+    [[nodiscard]] static Payload payload_of(const std::shared_ptr<const Sent>& sent, Host& to, std::size_t bytes);
+    [[nodiscard]] static std::optional<consensus::ReplicaId> sender_at(const Sent& sent, const Host& to);
     void deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id);
     bool deliver_frame(const Host& from, consensus::ReplicaId index, Host& to, ByteView frame, std::uint64_t id);
     void peer_links_tick();
@@ -323,6 +336,8 @@ class World final : private ClientWorld {
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
     ViewChangeChecker view_changes_{scenario_};
+    TrafficChecker traffic_{scenario_.n, scenario_.geography&& ViewChangeChecker::is_healthy(scenario_) &&
+                                             !scenario_.is_reconfigurable() && scenario_.twins.empty()};
     Endurance endurance_;
     struct LoneClock {
         const Host* host = nullptr;
@@ -364,7 +379,7 @@ class World final : private ClientWorld {
     // The fields in this group track the progress of the run and collect its statistics.
     consensus::Epoch proposed_epoch_;
     consensus::View highest_view_;
-    TimeUs steady_until_ = 0;
+    TimeUs steady_until_ = 0, catch_up_us_ = 0;
     std::optional<std::string> failure_;
     bool finished_ = false, completed_ = false, only_slow_ = false, disagreed_ = false;
     std::uint64_t crashes_ = 0, accusations_ = 0, moments_ = 0;

@@ -26,6 +26,9 @@ void World::report(const Finding& finding) {
 
 void World::on_starting(Host& host) {
     host.record.views.emplace();
+    if (scenario_.geography && chain_.height() > consensus::Height()) {
+        host.record.behind_since = now();
+    }
     observe(Observer::Happening::restart, host, "started");
 }
 
@@ -67,8 +70,10 @@ void World::on_crashed(Host& host) {
     host.record.views.reset();
     host.record.rogue_links.clear();
     view_changes_.crashed(name_of(host));
+    traffic_.stop_judging();
     for (ProcessIndex other = 0; other < addresses_; ++other) {
         peer_links_[std::min(other, host.address)][std::max(other, host.address)].reset();
+        network_.reset(other, host.address);
     }
     observe(Observer::Happening::crash, host, "crashed");
     for (std::size_t client = 0; client < clients_.size(); ++client) {
@@ -117,6 +122,7 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
         epoch_ends_.emplace(result.governance->epoch().value, result.governance->last);
     }
     endurance_.committed(block, scheduler_.now());
+    traffic_.committed(block);
     report(changes_.committed(result, chain_.model()));
     check_leases(block.header);
     witness_.committed(chain_.model(), client_ids_);
@@ -195,6 +201,10 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
         observe(Observer::Happening::view, status.leader,
                 fmt::format("view {}, primary {}", highest_view_.value, status.leader.value));
         endurance_.entered(status.entered, scheduler_.now());
+        traffic_.view_changed();
+    }
+    if (record.behind_since && host.process.executed().plus(scenario_.window) >= chain_.height()) {
+        catch_up_us_ = std::max(catch_up_us_, now() - *std::exchange(record.behind_since, std::nullopt));
     }
     if (host.is_correct()) {
         note_clock(host);
@@ -234,6 +244,13 @@ void World::check_view(consensus::View entered) {
     }
     only_slow_ = !failure_;
     violation(*finding);
+}
+
+void World::check_traffic() {
+    if (const Finding finding = traffic_.check(scheduler_.now_ms())) {
+        only_slow_ = !failure_;
+        violation(*finding);
+    }
 }
 
 // ---- Messages and evidence

@@ -123,6 +123,7 @@ void World::apply(std::size_t index) {
         }
     };
     view_changes_.injected(scenario_.plan[index]);
+    traffic_.stop_judging();
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
         trace_.event(sim::name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
         observe_injection(ReplicaId(own->a));

@@ -30,6 +30,17 @@ void corrupt(Bytes& frame, std::uint64_t entropy) {
     }
 }
 
+SendClass class_of_message(const consensus::PeerMessage& message) {
+    const auto* probe = std::get_if<consensus::ClockProbe>(&message);
+    if (std::holds_alternative<consensus::Blocks>(message) || std::holds_alternative<consensus::StateChunk>(message) ||
+        (probe != nullptr && probe->padding_bytes > 0)) {
+        return SendClass::bulk;
+    }
+    return std::holds_alternative<consensus::Propose>(message) ? SendClass::proposal
+           : std::holds_alternative<consensus::Relay>(message) ? SendClass::relay
+                                                               : SendClass::control;
+}
+
 }  // namespace
 
 // ---- What an observer sees of them
@@ -78,25 +89,49 @@ void World::send_frame(const std::shared_ptr<const Sent>& sent, Host& to) {
     const Host& from = *sent->from;
     const consensus::PeerMessage& message = sent->frame.message();
     const std::uint64_t id = observe_sent(from.party, to.party, message);
-    const bool measured = options_.observer != nullptr || network_.has_rate(from.address, to.address);
-    const std::size_t bytes = measured ? sent->frame.bytes()->size() : 0;
+    const bool has_rate = network_.has_rate(from.address, to.address);
+    const std::size_t bytes = has_rate || options_.observer != nullptr ? sent->frame.bytes()->size() : 0;
     if (options_.observer != nullptr) {
         observe_cost(from, bytes);
     }
-    if (is_split(from, to, message)) {
+    // A message to a replica that is down uses no bandwidth, because there is no connection.
+    if (is_split(from, to, message) || (has_rate && !to.up())) {
         return;
+    }
+    if (scenario_.geography && from.is_correct()) {
+        traffic_.sent(message, bytes);
+        to.record.fetched_bytes += class_of_message(message) == SendClass::bulk ? bytes : 0;
     }
     adversary_.schedule(name_of(from), name_of(to), message, [this, sent, &to, id, bytes] {
         network_.send(
             sent->from->address, to.address,
-            [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); }, bytes);
+            [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); },
+            payload_of(sent, to, bytes));
     });
 }
 
-// Replicas of different epochs have no connection, and neither have two that are not members.
-void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id) {
+Payload World::payload_of(const std::shared_ptr<const Sent>& sent, Host& to, std::size_t bytes) {
+    Payload payload{bytes, class_of_message(sent->frame.message())};
+    if (bytes > Bandwidth::fragment_bytes) {
+        payload.progress = [sent, &to, kind = payload.kind](std::size_t fragment_bytes, TimeUs elapsed_us) {
+            if (const auto index = sender_at(*sent, to)) {
+                to.process.receive(
+                    consensus::Transfer{*index, fragment_bytes, elapsed_us, kind == SendClass::proposal});
+            }
+        };
+    }
+    return payload;
+}
+
+// Returns the index by which `to` knows the sender, or nullopt if the two have no connection. Replicas of different
+// epochs have none, and neither have two that are not members.
+std::optional<ReplicaId> World::sender_at(const Sent& sent, const Host& to) {
     const bool is_connected = to.up() && to.epoch() == sent.epoch && (sent.by_member || to.is_member());
-    const auto index = is_connected ? to.index_of(sent.key) : std::nullopt;
+    return is_connected ? to.index_of(sent.key) : std::nullopt;
+}
+
+void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id) {
+    const auto index = sender_at(sent, to);
     if (!index) {
         return;
     }
@@ -165,6 +200,7 @@ void World::peer_links_tick() {
     if (scenario_.is_reconfigurable()) {
         hosts_follow_epochs();
     }
+    check_traffic();
     const std::size_t addresses = std::min(addresses_, hosts_.size());
     for (std::size_t a = 0; a < addresses; ++a) {
         for (std::size_t b = a + 1; b < addresses; ++b) {
@@ -268,6 +304,7 @@ void World::connect(std::size_t client, std::size_t index) {
 
 void World::close(ClientLink& link) {
     if (link.up()) {
+        network_.reset(client_address(link_ends_.at(link.id).first), link.server->address);
         link_ends_.erase(link.id);
         link.server->process.link_down(std::exchange(link.id, 0));
     }
@@ -329,7 +366,10 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
         server.process.receive(link, client_ids_[client], std::move(*decoded));
         server.record.verifications += signatures_.verifications() - before;
     };
-    if (!network_.send(client_address(client), server.address, deliver)) {
+    if (scenario_.geography) {
+        traffic_.sent(message, frame->size());
+    }
+    if (!network_.send(client_address(client), server.address, deliver, {frame->size()})) {
         drop_link(link);  // a stream loses nothing without breaking
     }
 }
@@ -362,7 +402,10 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
         observe_received(id);
         clients_[client]->receive(index, *decoded);
     };
-    if (!network_.send(from.address, client_address(client), deliver, frame->size())) {
+    if (scenario_.geography && from.is_correct()) {
+        traffic_.responded(frame->size());
+    }
+    if (!network_.send(from.address, client_address(client), deliver, {frame->size()})) {
         scheduler_.after(0, [this, link] { drop_link(link); });
     }
 }

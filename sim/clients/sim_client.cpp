@@ -9,6 +9,7 @@ namespace loyal::sim {
 namespace {
 
 constexpr std::uint64_t watch_stream = 10'000;
+constexpr const char* large_key = "big";  // It sorts before the keys that ranges and watches cover.
 
 // A transaction that took its other branch was executed, but changed nothing.
 bool was_applied(const kvstore::Operation& operation, const kvstore::Outcome& outcome) {
@@ -48,11 +49,18 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
         options.read_small_bytes = 32;
         options.read_bytes_max = draw == 0 ? 256 : options.read_bytes_max;
     }
+    if (context.scenario.workload.default_sessions) {
+        options = {.key = key, .session = session_id_};
+        options.timeout_ms = context.scenario.workload.timeout_ms;
+    }
     options.rules_off = context.scenario.state_rules_off;
     session_ = std::make_unique<client::Session>(context.membership, signer, options);
     next_issue_ = random_.below(2 * context.scenario.workload.think_us + 1);
     if (index + context.scenario.workload.people >= context.scenario.workload.clients) {
         issued_ = context.scenario.workload.operations;
+    }
+    if (const WorkloadShape& w = context.scenario.workload; index + (w.newcomer ? 2 : 1) == w.clients) {
+        large_writes_.assign(w.large_writes.begin(), w.large_writes.end());
     }
     may_ask_ = !is_newcomer();
     newcomer_waits_ = context.scenario.workload.newcomer && index == 0;
@@ -222,6 +230,9 @@ void SimClient::issue() {
     if (newcomer_waits_ && (now >= next_issue_ || last_phase_)) {
         admit_newcomer();
     }
+    if (!last_phase_ && !reading_back_) {
+        issue_large();
+    }
     while (outstanding_ < w.outstanding && issued_ < w.operations && !last_phase_ && !reading_back_ &&
            now >= next_issue_) {
         ++issued_;
@@ -233,6 +244,27 @@ void SimClient::issue() {
         issue_one(true);
     }
     read_back_next();
+}
+
+void SimClient::issue_large() {
+    const bool reads = large_to_read_.has_value();
+    if (!reads && (large_writes_.empty() || large_writes_.front().at > context_.scheduler.now())) {
+        return;
+    }
+    ++outstanding_;
+    Call call = begin(false);
+    call.key = large_key;
+    call.model_only = true;
+    if (reads) {
+        call.large = std::exchange(large_to_read_, std::nullopt);
+        call.large->is_read_back = false;
+        return read(std::move(call), Range{bytes_of(large_key)});
+    }
+    call.large = large_writes_.front();
+    large_writes_.pop_front();
+    call.op.kind = Kind::put;
+    Bytes value(call.large->bytes, static_cast<std::uint8_t>(calls_));
+    write(std::move(call), kvstore::Put{bytes_of(large_key), std::move(value)});
 }
 
 void SimClient::read_back_next() {
@@ -361,6 +393,11 @@ void SimClient::ended(const Call& call, bool success, const char* what) {
         --last_outstanding_;
         last_done_ += success ? 1 : 0;
     }
+    if (call.large && call.large->is_read_back) {
+        large_to_read_ = call.large;
+    } else if (!call.large && success && context_.scenario.geography) {
+        counters_.completions.push_back({context_.scheduler.now(), context_.scheduler.now() - call.begun});
+    }
     counters_.slowest_us = std::max(counters_.slowest_us, context_.scheduler.now() - call.begun);
     context_.trace.text([&] { return fmt::format("  {} {} {}", call.op.who, call.key, what); });
 }
@@ -435,8 +472,8 @@ void SimClient::write_ended(const Call& call, const Operation& operation, const 
 
 void SimClient::saw(const Call& call, const kvstore::RangeResult& range) {
     ++counters_.done;
-    if (call.is_range) {
-        return ended(call, true, "read a range");
+    if (call.is_range || call.large) {
+        return ended(call, true, call.large ? "read a large value" : "read a range");
     }
     Call seen = call;
     if (!range.items.empty()) {

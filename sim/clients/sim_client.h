@@ -15,6 +15,7 @@
 #include "sim/checkers/chain_checker.h"
 #include "sim/checkers/change_ledger.h"
 #include "sim/checkers/linearizability.h"
+#include "sim/checkers/performance.h"
 #include "sim/clients/sim_watch.h"
 #include "sim/observer.h"
 #include "sim/scenario.h"
@@ -52,6 +53,8 @@ struct ClientCounters {
     std::uint64_t done = 0, unknown = 0, not_applied = 0, reads_failed = 0;
     std::uint64_t reads_fast = 0, reads_ordered = 0;
     TimeUs slowest_us = 0;
+    // The successful operations other than large writes. They are recorded only in runs with a geography.
+    std::vector<Completion> completions;
 };
 
 class SimClient {
@@ -115,6 +118,7 @@ class SimClient {
         bool is_range = false;
         bool last = false;  // True if the call belongs to the last phase of the run, after faults have stopped.
         bool reads_back = false;
+        std::optional<LargeWrite> large;  // Set if the call is a large write, or the read that follows it.
         TimeUs begun = 0;
         ChainChecker::Mark mark;
     };
@@ -126,6 +130,7 @@ class SimClient {
     void issue();
     void issue_one(bool last);
     void issue_read(Call call, std::uint64_t draw);
+    void issue_large();
     void issue_txn(Call call);
     void issue_lease(Call call);
     void issue_any(Call call);
@@ -171,6 +176,8 @@ class SimClient {
     bool last_phase_ = false, reading_back_ = false, abandoned_ = false;
     std::vector<std::string> to_read_back_;
     std::size_t issued_ = 0, outstanding_ = 0, last_outstanding_ = 0, last_done_ = 0, further_ = 0;
+    std::deque<LargeWrite> large_writes_;  // The large writes that this client has yet to issue.
+    std::optional<LargeWrite> large_to_read_;
     std::uint64_t values_ = 0, calls_ = 0;
     TimeUs next_issue_ = 0;
     std::map<std::string, std::optional<std::string>> last_seen_;

@@ -145,8 +145,7 @@ TEST_F(NetworkTest, delay_and_jitter_add_up_and_a_rate_queues) {
     network_.set_fault(0, 1, fault);
     const TimeUs begin = scheduler_.now();
     for (int i = 0; i < 3; ++i) {
-        network_.send(
-            0, 1, [this](const Arrival&) { times_.push_back(scheduler_.now()); }, 500);
+        network_.send(0, 1, [this](const Arrival&) { times_.push_back(scheduler_.now()); }, {500});
     }
     run();
     EXPECT_EQ(times_, (std::vector<TimeUs>{begin + second / 2, begin + second, begin + 3 * second / 2}));
