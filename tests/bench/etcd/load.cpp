@@ -40,13 +40,19 @@ struct Caller {
     std::size_t connection = 0;
     cli::BenchOp op = cli::BenchOp::put;
     std::uint64_t count = 0;
-    std::uint64_t begin_ns = 0;
+    std::uint64_t key = 0;
+    std::uint64_t begin_ns = 0;  // with a target rate, the scheduled start
+    bool in_flight = false;
 };
 
 class Load {
  public:
-    Load(const cli::BenchPlan& plan, const Target& target)
-        : plan_(plan), chooser_(plan.shape.keys, plan.zipf), random_(plan.seed), callers_(plan.callers) {
+    Load(const cli::BenchPlan& plan, const Target& target, cli::HistoryFile* history)
+        : plan_(plan),
+          history_(history),
+          chooser_(plan.shape.keys, plan.zipf),
+          random_(plan.seed),
+          callers_(plan.callers) {
         const std::size_t connections = std::min(plan.callers, target.connections_max);
         for (std::size_t i = 0; i < connections; ++i) {
             connections_.push_back(std::make_unique<GrpcConnection>(
@@ -57,6 +63,7 @@ class Load {
         waits_to_send_.resize(connections);
         for (std::size_t i = 0; i < callers_.size(); ++i) {
             callers_[i].connection = i % connections;
+            idle_.push_back(callers_.size() - 1 - i);
         }
     }
     ~Load() { ::close(poll_); }
@@ -66,8 +73,8 @@ class Load {
     // Puts every key once, so that reads find something.
     void store_keys() {
         loading_ = true;
-        start_all();
-        while (under_way_ > 0) {
+        start_idle();
+        while (!all_idle()) {
             turn();
         }
         if (report_.by_op[0].failed > 0) {
@@ -75,13 +82,17 @@ class Load {
         }
     }
 
-    cli::BenchReport run() {
-        report_ = {};
+    cli::BenchReport run(const std::atomic<bool>& stop) {
         const std::uint64_t begin = now_ns();
-        const std::uint64_t end = begin + static_cast<std::uint64_t>(plan_.seconds * 1e9);
-        start_all();
-        while (now_ns() < end) {
+        due_ns_ = begin;
+        end_ns_ = begin + static_cast<std::uint64_t>(plan_.seconds * 1e9);
+        while (now_ns() < end_ns_ && !stop.load()) {
+            start_idle();
             turn();
+        }
+        end_ns_ = 0;
+        if (plan_.drain_ms > 0) {
+            drain();
         }
         report_.seconds = static_cast<double>(now_ns() - begin) / 1e9;
         return report_;
@@ -97,9 +108,53 @@ class Load {
         }
     }
 
-    void start_all() {
+    [[nodiscard]] bool all_idle() const { return idle_.size() == callers_.size(); }
+    [[nodiscard]] bool has_rate() const { return !loading_ && plan_.rate_per_s > 0.0; }
+
+    [[nodiscard]] bool may_begin() const {
+        if (loading_) {
+            return stored_ < plan_.shape.keys;
+        }
+        return due_ns_ < end_ns_ && (!has_rate() || due_ns_ <= now_ns());
+    }
+
+    // Waits for the operations in flight. Those that remain after plan_.drain_ms have an unknown outcome.
+    void drain() {
+        const std::uint64_t deadline = now_ns() + plan_.drain_ms * 1'000'000;
+        while (!all_idle() && now_ns() < deadline) {
+            turn();
+        }
         for (std::size_t i = 0; i < callers_.size(); ++i) {
-            begin(i);
+            if (callers_[i].in_flight) {
+                ++report_.by_op[static_cast<std::size_t>(callers_[i].op)].unknown;
+                report_.last_error = "an operation timed out";
+                record(i, cli::HistoryStatus::unknown);
+            }
+        }
+    }
+
+    void record(std::size_t number, cli::HistoryStatus status) {
+        if (history_ == nullptr) {
+            return;
+        }
+        const Caller& caller = callers_[number];
+        cli::HistoryEntry entry;
+        entry.client = number;
+        entry.op = cli::name_of(caller.op);
+        entry.key = cli::key_text(plan_.shape, caller.key);
+        entry.status = status;
+        entry.call_ns = caller.begin_ns;
+        entry.return_ns = now_ns();
+        history_->add(entry);
+    }
+
+    void start_idle() {
+        if (idle_.empty() || !may_begin()) {
+            return;
+        }
+        while (!idle_.empty() && may_begin()) {
+            begin(idle_.back());
+            idle_.pop_back();
         }
         for (std::size_t i = 0; i < connections_.size(); ++i) {
             flush(i);
@@ -107,37 +162,43 @@ class Load {
     }
 
     void begin(std::size_t number) {
-        if (loading_ && stored_ == plan_.shape.keys) {
-            return;
-        }
         Caller& caller = callers_[number];
-        const std::uint64_t rank = loading_ ? stored_++ : chooser_(random_);
+        caller.key = loading_ ? stored_++ : chooser_(random_);
         const bool reads =
             !loading_ && std::uniform_int_distribution<unsigned>(1, 100)(random_) <= plan_.mix.read_percent;
         caller.op = reads ? cli::BenchOp::get : cli::BenchOp::put;
         std::string message;
-        add_field(message, 1, cli::key_text(plan_.shape, rank));
+        add_field(message, 1, cli::key_text(plan_.shape, caller.key));
         if (!reads) {
             add_field(message, 2, cli::value_text(plan_.shape, number, caller.count++));
         }
-        caller.begin_ns = now_ns();
+        caller.begin_ns = has_rate() ? due_ns_ : now_ns();
+        caller.in_flight = true;
+        if (has_rate()) {
+            due_ns_ += static_cast<std::uint64_t>(1e9 / plan_.rate_per_s);
+        }
         connections_[caller.connection]->call(reads ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", message,
                                               number);
-        ++under_way_;
     }
 
     void complete(std::size_t number, const CallResult& result) {
-        const Caller& caller = callers_[number];
+        Caller& caller = callers_[number];
         cli::BenchTally& tally = report_.by_op[static_cast<std::size_t>(caller.op)];
         // A read that found nothing would be cheaper than the one that was meant.
         if (result.ok && (caller.op == cli::BenchOp::put || result.body_bytes > plan_.shape.value_bytes)) {
             tally.latency_ns.record(now_ns() - caller.begin_ns);
+            record(number, cli::HistoryStatus::ok);
         } else {
             ++tally.failed;
             report_.last_error = result.ok ? "a key was not found" : "etcd answered with an error";
+            record(number, cli::HistoryStatus::fail);
         }
-        --under_way_;
-        begin(number);
+        caller.in_flight = false;
+        if (may_begin()) {
+            begin(number);
+        } else {
+            idle_.push_back(number);
+        }
     }
 
     void flush(std::size_t connection) {
@@ -148,9 +209,19 @@ class Load {
         }
     }
 
+    // Returns how long turn() may wait for responses: until the next scheduled start, or at most 100 ms.
+    [[nodiscard]] int wait_ms() const {
+        constexpr std::uint64_t wait_ms_max = 100;
+        if (!has_rate() || idle_.empty() || due_ns_ >= end_ns_) {
+            return wait_ms_max;
+        }
+        const std::uint64_t left_ns = due_ns_ - std::min(due_ns_, now_ns());
+        return static_cast<int>(std::min(wait_ms_max, (left_ns + 999'999) / 1'000'000));
+    }
+
     void turn() {
         std::array<epoll_event, 64> events{};
-        const int ready = ::epoll_wait(poll_, events.data(), static_cast<int>(events.size()), 100);
+        const int ready = ::epoll_wait(poll_, events.data(), static_cast<int>(events.size()), wait_ms());
         for (int i = 0; i < ready; ++i) {
             const std::size_t connection = events[static_cast<std::size_t>(i)].data.u64;
             if ((events[static_cast<std::size_t>(i)].events & ~std::uint32_t{EPOLLOUT}) != 0) {
@@ -161,6 +232,7 @@ class Load {
     }
 
     const cli::BenchPlan plan_;
+    cli::HistoryFile* const history_;
     const cli::KeyChooser chooser_;
     std::mt19937_64 random_;
     std::vector<Caller> callers_;
@@ -169,19 +241,22 @@ class Load {
     std::vector<bool> waits_to_send_;
     bool loading_ = false;
     std::uint64_t stored_ = 0;
-    std::size_t under_way_ = 0;
+    std::vector<std::size_t> idle_;  // callers without an operation in flight
+    std::uint64_t due_ns_ = 0;       // with a target rate, the scheduled start of the next operation
+    std::uint64_t end_ns_ = 0;       // no operation is scheduled at or after this time
     cli::BenchReport report_;
 };
 
 }  // namespace
 
-cli::BenchReport run_load(const cli::BenchPlan& plan, const Target& target, bool keys_are_there) {
+cli::BenchReport run_load(const cli::BenchPlan& plan, const Target& target, bool keys_are_there,
+                          cli::HistoryFile* history, const std::atomic<bool>& stop) {
     if (!keys_are_there && plan.mix.read_percent > 0) {
         cli::BenchPlan storing = plan;
         storing.callers = std::max(plan.callers, storing_callers_min);
-        Load(storing, target).store_keys();
+        Load(storing, target, nullptr).store_keys();
     }
-    return Load(plan, target).run();
+    return Load(plan, target, history).run(stop);
 }
 
 }  // namespace loyal::etcd_load

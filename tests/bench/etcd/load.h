@@ -1,7 +1,8 @@
-// The same closed loop as that of `loyal bench` (cli/bench/engine.h), for etcd: callers that each have one operation
-// under way, the same keys, values and choices. One thread, because etcd needs the other core more than its load does.
+// Generates the load of `loyal bench` (cli/bench/engine.h) for etcd, with the same callers, keys, values and target
+// rate. It uses one thread, to leave the other cores to the servers.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <vector>
 
@@ -14,8 +15,10 @@ struct Target {
     std::size_t connections_max = 15;  // etcd is fastest with a few, each with many calls
 };
 
-// Stores all keys first when the mix has reads and they are not there. Throws std::runtime_error when a connection
-// breaks.
-[[nodiscard]] cli::BenchReport run_load(const cli::BenchPlan& plan, const Target& target, bool keys_are_there);
+// Runs the workload until its time is over or `stop` is set, and then waits up to plan.drain_ms for the operations in
+// flight. If the mix has reads and the keys do not exist yet, it stores them first. `history` may be null; its entries
+// omit the values. Throws std::runtime_error if a connection breaks.
+[[nodiscard]] cli::BenchReport run_load(const cli::BenchPlan& plan, const Target& target, bool keys_are_there,
+                                        cli::HistoryFile* history, const std::atomic<bool>& stop);
 
 }  // namespace loyal::etcd_load

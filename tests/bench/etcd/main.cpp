@@ -1,22 +1,41 @@
-// loyal-etcd-load: what `loyal bench` does to a cluster of LoyalKV, done to etcd 3.4 on 127.0.0.1. The same options,
-// the same document. script/bench starts the nodes that it is aimed at.
+// loyal-etcd-load runs the workload of `loyal bench` against etcd or loyal-gateway on 127.0.0.1, with the same options
+// and the same JSON report. script/bench starts the servers.
 #include <cstdio>
 #include <exception>
+#include <memory>
+#include <stdexcept>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/duration.h"
 #include "cli/bench/bench_report.h"
+#include "cli/terminal/interrupt.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
 #include "tests/bench/etcd/load.h"
+
+namespace {
+
+// Returns the value of a result, or throws its error message.
+template <class Expected>
+auto value_of(Expected result) {
+    if (!result) {
+        throw std::runtime_error(result.error().message);
+    }
+    return std::move(result).value();
+}
+
+}  // namespace
 
 int main(int argc, char** argv) {
     using namespace loyal;
     cli::BenchPlan plan;
     etcd_load::Target target;
     std::string mix = "write";
+    std::string history_path;
+    std::string timeout;
     CLI::App app("Run the workload of `loyal bench` against etcd nodes on this machine, and print a JSON report");
     app.add_option("--ports", target.ports, "Comma-separated client ports of the etcd nodes")
         ->delimiter(',')
@@ -36,6 +55,11 @@ int main(int argc, char** argv) {
     app.add_option("--mix", mix, "Operations to run: write, read, or percentages of reads and writes such as 95/5");
     app.add_option("--zipf", plan.zipf,
                    "Choose keys from a Zipf distribution with this exponent (default: 0, uniform)");
+    app.add_option("--rate", plan.rate_per_s, "Start this many operations per second (default: closed loop)")
+        ->check(CLI::Range(0.001, 1e7));
+    app.add_option("--timeout", timeout,
+                   "After the run, wait this long for the operations in flight, such as 30s (default: ignore them)");
+    app.add_option("--history", history_path, "Record the times and the outcome of every operation in this file");
     CLI11_PARSE(app, argc, argv);
 
     const cli::Answer<cli::Mix> parsed = cli::parse_mix(mix);
@@ -51,7 +75,15 @@ int main(int argc, char** argv) {
         plan.shape.prefix = fmt::format("bench/{:08x}/", plan.seed & 0xFFFFFFFFU);
     }
     try {
-        const cli::BenchReport report = etcd_load::run_load(plan, target, keys_are_there);
+        plan.drain_ms = timeout.empty() ? 0 : value_of(parse_duration_ms(timeout, 86'400'000));
+        const std::unique_ptr<cli::HistoryFile> history =
+            history_path.empty() ? nullptr : value_of(cli::HistoryFile::create(history_path));
+        // Ctrl-C stops the run early, and the report is still printed.
+        const std::atomic<bool>& interrupted = cli::catch_interrupt(cli::SecondInterrupt::ends_program);
+        const cli::BenchReport report = etcd_load::run_load(plan, target, keys_are_there, history.get(), interrupted);
+        if (const cli::Answer<void> closed = history ? history->close() : cli::Answer<void>(); !closed) {
+            throw std::runtime_error(closed.error().message);
+        }
         cli::print_json(cli::bench_document(plan, report));
     } catch (const std::exception& error) {
         fmt::print(stderr, "loyal-etcd-load: {}\n", error.what());

@@ -20,12 +20,14 @@ class Load:
     zipf: float = 0.0  # 0: all keys alike
     history: str = ""  # a file for every operation
     warm: bool = True  # a short run goes before it
-    timeout: str = ""  # of one operation; for LoyalKV alone
+    timeout: str = ""  # of one operation; loyal-etcd-load waits this long for the last operations
+    rate: float = 0.0  # operations to start per second; 0 selects a closed loop
 
     def options(self) -> list[str]:
         options = f"--clients {self.clients} --mix {self.mix} --seconds {self.seconds} --keys {self.keys}".split()
         options += f"--value-bytes {self.value_bytes} --zipf {self.zipf}".split()
         options += ["--timeout", self.timeout] if self.timeout else []
+        options += ["--rate", str(self.rate)] if self.rate else []
         return options + (["--history", self.history] if self.history else [])
 
 
