@@ -8,6 +8,10 @@ add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.
     ${PROJECT_SOURCE_DIR}/cli/without_lab.cpp)
 target_link_libraries(loyal-etcd-load PRIVATE loyal_cli CLI11::CLI11 fmt::fmt loyal_flags)
 
+# The emulated wide-area network of `script/bench wan`.
+add_executable(loyal-wan-relay wan/relay.cpp)
+target_link_libraries(loyal-wan-relay PRIVATE loyal_flags)
+
 # loyal-instructions performs writes in a single thread, so that callgrind can count their instructions
 # (instructions/compare). It uses the production node, log, state, connection and client code.
 find_path(CALLGRIND_HEADER valgrind/callgrind.h)

@@ -6,6 +6,7 @@ import shutil
 import signal
 import sys
 import tempfile
+import textwrap
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -15,33 +16,64 @@ from versus.page import page
 from versus.parts.catalogue import PARTS, QUICK
 from versus.progress import say
 from versus.report import PartReport, Report, new_report, part_text
-from versus.systems import Place
+from versus.systems import BUILT, TREE, Place
+from versus.wan.cases import CASES
 
-TREE = Path(__file__).resolve().parents[3]
+PROGRAMS = ("loyal", "loyald", "loyal-gateway", "loyal-sim")
+# The parts that can compare two builds.
+COMPARING = [name for name, part in PARTS.items() if part.beside_etcd and not part.needs_etcd]
 
 
-def arguments() -> argparse.Namespace:
+def directory(text: str) -> Path:
+    return Path(text).resolve()
+
+
+def arguments(words: list[str]) -> argparse.Namespace:
     listed = "\n".join(f"  {name:10} {part.what}" for name, part in PARTS.items())
     parser = argparse.ArgumentParser(
         prog="script/bench",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
         epilog=f"parts:\n{listed}\n  quick      short versions of {', '.join(QUICK)}; takes under three minutes\n"
-        "             (if you also name parts, runs short versions of those instead)",
+        "             (if you also name parts, runs short versions of those instead)\n\n"
+        + textwrap.fill(f"cases of the part wan: {', '.join(CASES)}", 100, subsequent_indent="  "),
     )
     parser.add_argument("part", nargs="*", choices=[*PARTS, "quick", []], metavar="PART", help="default: all parts")
     parser.add_argument("--rounds", type=int, help="number of times to measure each system")
     parser.add_argument("--seconds", type=float, help="duration of each measurement, in seconds")
     parser.add_argument(
-        "--only", default="", help="comma-separated behaviors (part traitors) or fast paths (part paths) to measure"
+        "--only",
+        nargs="+",
+        default=[],
+        metavar="NAME",
+        help="cases (part wan), behaviors and the roles primary or backup (part traitors), or fast paths (part paths) "
+        "to measure, separated by spaces or commas",
     )
-    parser.add_argument("--bin", type=Path, default=TREE / "build/release/bin", help="directory of the programs to run")
+    parser.add_argument("--bin", type=directory, help="directory of the programs to measure (default: this tree's)")
     parser.add_argument(
-        "--out", type=Path, default=TREE / "build/bench", help="directory for bench.json and bench.html"
+        "--against",
+        type=directory,
+        metavar="DIR",
+        help=f"compare with the programs in DIR instead of etcd (parts {', '.join(COMPARING)}; default: clients)",
     )
-    parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)  # only checks the prerequisites
-    parser.add_argument("--scratch", type=Path, help="directory for cluster data; use a real disk, not a tmpfs")
-    chosen = parser.parse_args()
+    parser.add_argument("--no-etcd", action="store_true", help="measure only LoyalKV")
+    parser.add_argument(
+        "--tools",
+        type=directory,
+        metavar="DIR",
+        help="directory of loyal-etcd-load and loyal-wan-relay (default: this tree's, even with --bin)",
+    )
+    parser.add_argument(
+        "--out", type=directory, default=TREE / "build/bench", help="directory for bench.json, bench.html and logs"
+    )
+    # Only checks the prerequisites, and prints the CMake targets that script/bench must build.
+    parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--scratch", type=directory, help="directory for cluster data; use a real disk, not a tmpfs")
+    chosen = parser.parse_args(words)
+    listed_only = [name for word in chosen.only for name in word.split(",") if name]
+    chosen.part = [*chosen.part, *(name for name in listed_only if name in (*PARTS, "quick"))]  # may follow --only
+    chosen.only = [name for name in listed_only if name not in chosen.part]
+    chosen.with_etcd = not (chosen.no_etcd or chosen.against)
     if (
         chosen.rounds is not None
         and chosen.rounds < 1
@@ -52,15 +84,57 @@ def arguments() -> argparse.Namespace:
     return chosen
 
 
+def obstacle(name: str, chosen: argparse.Namespace) -> str | None:
+    """Returns why a part cannot run on this machine or with these options, or None if it can."""
+    if chosen.against and name not in COMPARING:
+        return f"cannot compare two builds; --against works with {', '.join(COMPARING)}"
+    if PARTS[name].needs_etcd and not chosen.with_etcd:
+        return "cannot run with --no-etcd"
+    missing = PARTS[name].missing()
+    return f"needs {missing}" if missing else None
+
+
+def parts_to_run(chosen: argparse.Namespace) -> list[str]:
+    """Exits if a part that was named cannot run. Skips any other such part."""
+    named = [name for name in PARTS if name in chosen.part]
+    default = ["clients"] if chosen.against else list(QUICK if "quick" in chosen.part else PARTS)
+    names = []
+    for name in named or default:
+        reason = obstacle(name, chosen)
+        if reason is None:
+            names.append(name)
+        elif named:
+            sys.exit(f"the part {name} {reason}")
+        elif not chosen.check:
+            say(f"skipping the part {name}, which {reason}")
+    return names
+
+
+def tools_of(names: list[str], chosen: argparse.Namespace) -> list[str]:
+    tools = {tool for name in names for tool in PARTS[name].tools}
+    if chosen.with_etcd and any(PARTS[name].beside_etcd for name in names):
+        tools.add("loyal-etcd-load")
+    return sorted(tools)
+
+
+def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
+    servers = ["loyal", "loyald", *(["loyal-gateway"] if {"gateway", "wan"} & set(names) else [])]
+    needed = {"bin": servers, "against": servers, "tools": tools_of(names, chosen)}
+    for option, programs in needed.items():
+        given: Path | None = getattr(chosen, option)
+        for program in programs:
+            if given is not None and not (given / program).is_file():
+                sys.exit(f"--{option}: {given} does not contain {program}")
+
+
 def check_etcd(names: list[str]) -> None:
     needed = {"etcd": "etcd-server", "etcdctl": "etcd-client"}
     missing = [package for program, package in needed.items() if shutil.which(program) is None]
     if missing and any(PARTS[name].beside_etcd for name in names):
-        alone = " ".join(name for name, part in PARTS.items() if not part.beside_etcd)
         sys.exit(
             f"the comparison with etcd needs {' and '.join(missing)}. Installing etcd-server starts a system service, "
             "so etcd is not installed automatically: run `script/bootstrap servers`. You can stop that service, "
-            f"because script/bench starts its own etcd. To run only the parts without etcd: script/bench {alone}"
+            "because script/bench starts its own etcd. To measure only LoyalKV, pass --no-etcd"
         )
 
 
@@ -68,7 +142,7 @@ def run_part(name: str, place: Place, chosen: argparse.Namespace, quick: bool) -
     part = PARTS[name]
     effort = part.quick if quick else part.effort
     effort = replace(effort, rounds=chosen.rounds or effort.rounds, seconds=chosen.seconds or effort.seconds)
-    effort = replace(effort, only=tuple(filter(None, chosen.only.split(","))))
+    effort = replace(effort, only=tuple(chosen.only))
     say(f"{name}: {part.what}")
     begin = time.monotonic()
     figures = part.run(place, effort)
@@ -85,18 +159,24 @@ def write(report: Report, folder: Path) -> None:
 
 
 def main() -> int:
-    chosen = arguments()
-    for number in (signal.SIGTERM, signal.SIGHUP):  # clusters are stopped on the way out
+    chosen = arguments(sys.argv[1:])
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # clusters are stopped on the way out
         signal.signal(number, lambda caught, _: sys.exit(128 + caught))
     quick = "quick" in chosen.part
-    names = [name for name in PARTS if name in chosen.part] or list(QUICK if quick else PARTS)
-    check_etcd(names)
+    names = parts_to_run(chosen)
+    check_directories(names, chosen)
+    if chosen.with_etcd:
+        check_etcd(names)
     if chosen.check:
+        print(*(() if chosen.bin else PROGRAMS), *(() if chosen.tools else tools_of(names, chosen)))
         return 0
     report = new_report(shlex.join(["script/bench", *sys.argv[1:]]), TREE)
     with tempfile.TemporaryDirectory(prefix="loyal-bench-", dir=chosen.scratch) as scratch:
+        place = Place(
+            chosen.bin or BUILT, Path(scratch), chosen.tools or BUILT, chosen.out, chosen.against, chosen.with_etcd
+        )
         for name in names:
-            report.parts.append(run_part(name, Place(chosen.bin, Path(scratch)), chosen, quick))
+            report.parts.append(run_part(name, place, chosen, quick))
             write(report, chosen.out)
             print(part_text(report.parts[-1]), flush=True)
     print(table(report.parts))

@@ -126,7 +126,7 @@ def etcd_cluster(place: Place) -> Iterator[EtcdCluster]:
         try:
             for number in range(NODES):
                 processes.append(start_node(folder, number, ports[number], ports[NODES:]))
-            cluster = EtcdCluster(place.program("loyal-etcd-load"), processes, ports[:NODES])
+            cluster = EtcdCluster(place.tool("loyal-etcd-load"), processes, ports[:NODES])
             if is_up(processes, cluster):
                 yield cluster
                 return

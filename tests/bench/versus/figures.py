@@ -54,6 +54,7 @@ class Figures:
 
     def __init__(self) -> None:
         self.all: dict[tuple[str, str], Figure] = {}
+        self.table = ""  # if set, the text report shows this instead of one table per group
 
     def add(
         self, group: str, point: str, unit: str, contender: str, value: float, more_is_better: bool = True

@@ -1,10 +1,10 @@
-"""Runs the same workloads against LoyalKV and etcd."""
+"""Runs the same workloads against LoyalKV and against etcd or another build."""
 from versus.etcd_cluster import etcd
 from versus.figures import Figures
 from versus.load import Load
 from versus.loyal_cluster import loyal
 from versus.parts.effort import Effort
-from versus.systems import Place
+from versus.systems import ETCD, Contender, Place
 from versus.turns import Point, in_turns
 
 CLIENTS = (1, 16, 64, 256)
@@ -16,13 +16,21 @@ def clients_word(count: int) -> str:
     return "1 client" if count == 1 else f"{count} clients"
 
 
+def contenders(place: Place, replicas: int = 4, model: str = "byzantine") -> list[Contender]:
+    suffix = "" if model == "byzantine" else f", {model} model"
+    return [
+        etcd(place) if name == ETCD else loyal(programs, name + suffix, replicas, model)
+        for name, programs in place.systems().items()
+    ]
+
+
 def clients(place: Place, effort: Effort) -> Figures:
     points = [
         Point(f"{mix}s", clients_word(count), Load(clients=count, mix=mix, seconds=effort.seconds))
         for mix in ("write", "read")
         for count in CLIENTS
     ]
-    return in_turns([loyal(place), etcd(place)], points, effort.rounds)
+    return in_turns(contenders(place), points, effort.rounds)
 
 
 def ycsb(place: Place, effort: Effort) -> Figures:
@@ -31,15 +39,14 @@ def ycsb(place: Place, effort: Effort) -> Figures:
         for name, mix in (("YCSB A", "50/50"), ("YCSB B", "95/5"))
         for count in (16, 64, 256)
     ]
-    return in_turns([loyal(place), etcd(place)], points, effort.rounds)
+    return in_turns(contenders(place), points, effort.rounds)
 
 
 def crash(place: Place, effort: Effort) -> Figures:
     points = [
         Point("writes", clients_word(count), Load(clients=count, seconds=effort.seconds)) for count in CLIENTS
     ]
-    contenders = [loyal(place, "LoyalKV, crash model", replicas=3, model="crash"), etcd(place)]
-    return in_turns(contenders, points, effort.rounds)
+    return in_turns(contenders(place, replicas=3, model="crash"), points, effort.rounds)
 
 
 def values(place: Place, effort: Effort) -> Figures:
@@ -47,4 +54,4 @@ def values(place: Place, effort: Effort) -> Figures:
         Point("writes", name, Load(clients=16, seconds=effort.seconds, keys=1_000, value_bytes=size))
         for name, size in VALUES.items()
     ]
-    return in_turns([loyal(place), etcd(place)], points, effort.rounds)
+    return in_turns(contenders(place), points, effort.rounds)

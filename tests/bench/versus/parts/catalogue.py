@@ -11,7 +11,9 @@ from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
 from versus.parts.small_things import commands, idle, simulator
 from versus.parts.traitors import traitors
+from versus.parts.wan import wan
 from versus.systems import Place
+from versus.wan.network import missing_prerequisite
 
 
 @dataclass(frozen=True)
@@ -21,6 +23,9 @@ class Part:
     effort: Effort
     quick: Effort
     beside_etcd: bool = False
+    needs_etcd: bool = False  # it cannot run with --no-etcd or --against
+    missing: Callable[[], str | None] = lambda: None  # returns what this machine lacks to run it
+    tools: tuple[str, ...] = ()  # the programs of tests/bench that it needs even without etcd
 
 
 PARTS = {
@@ -38,7 +43,12 @@ PARTS = {
         "3 crash-tolerant replicas, compared with etcd", crash, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
     ),
     "gateway": Part(
-        "requests through the gateway, compared with etcd", gateway, Effort(3, 3), Effort(1, 2, True), beside_etcd=True
+        "requests through the gateway, compared with etcd",
+        gateway,
+        Effort(3, 3),
+        Effort(1, 2, True),
+        beside_etcd=True,
+        needs_etcd=True,
     ),
     "replicas": Part("7 replicas, compared with 4", replicas, Effort(3, 5), Effort(1, 2, True)),
     "values": Part(
@@ -47,7 +57,16 @@ PARTS = {
     "keys": Part("10 million keys, compared with 100,000", keys, Effort(3, 10), Effort(1, 5, True)),
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part(
-        "each Byzantine behavior, compared with a healthy run", traitors, Effort(1, 60), Effort(1, 6, True)
+        "each Byzantine behavior, compared with that replica switched off", traitors, Effort(1, 120), Effort(1, 6, True)
+    ),
+    "wan": Part(
+        "members on different continents, compared with etcd",
+        wan,
+        Effort(1, 10),
+        Effort(1, 2, True),
+        beside_etcd=True,
+        missing=missing_prerequisite,
+        tools=("loyal-etcd-load", "loyal-wan-relay"),
     ),
     "pauses": Part(
         "recovery from a 5 s outage of the network, disks or primary", pauses, Effort(3, 5), Effort(1, 5, True)
@@ -58,9 +77,15 @@ PARTS = {
         Effort(3, 10),
         Effort(1, 3, True),
         beside_etcd=True,
+        needs_etcd=True,
     ),
     "commands": Part(
-        "time of one `loyal put`, compared with etcdctl", commands, Effort(1, 1), Effort(1, 1, True), beside_etcd=True
+        "time of one `loyal put`, compared with etcdctl",
+        commands,
+        Effort(1, 1),
+        Effort(1, 1, True),
+        beside_etcd=True,
+        needs_etcd=True,
     ),
     "simulator": Part("simulator seeds per second", simulator, Effort(3, 1), Effort(1, 1, True)),
 }

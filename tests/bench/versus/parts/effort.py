@@ -9,7 +9,7 @@ class Effort:
     rounds: int
     seconds: float  # of one measurement
     quick: bool = False  # fewer points
-    only: tuple[str, ...] = ()  # of the lies or fast paths; none: all
+    only: tuple[str, ...] = ()  # the behaviors, fast paths or cases to measure; empty selects all
 
     def chosen(self, known: Sequence[str]) -> Sequence[str]:
         if unknown := [name for name in self.only if name not in known]:

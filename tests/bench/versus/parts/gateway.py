@@ -17,7 +17,7 @@ class Gateway:
     def __init__(self, place: Place, cluster: LoyalCluster) -> None:
         up = cluster.run("-w", "json", "cluster", "up", "--gateway", "--gateway-listen", "127.0.0.1:0")
         started = json.loads(up)["gateway"]
-        self.command = [place.program("loyal-etcd-load"), "--ports", started["url"].rpartition(":")[2]]
+        self.command = [place.tool("loyal-etcd-load"), "--ports", started["url"].rpartition(":")[2]]
         self.pids = [*cluster.pids, int(started["pid"])]
         self.loader = Loader(self.pids)
 

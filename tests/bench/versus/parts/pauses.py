@@ -1,13 +1,12 @@
 """Stalls the network, the disks or the primary for five seconds, and measures how soon latency returns to normal."""
-import json
 import subprocess
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
 from versus.figures import Figures
+from versus.history import Answered, answered, longest_silence_s
 from versus.load import Load
 from versus.loyal_cluster import LoyalCluster, loyal_cluster
 from versus.parts.effort import Effort
@@ -43,30 +42,12 @@ def primary(cluster: LoyalCluster) -> None:
 PAUSES: dict[str, Callable[[LoyalCluster], None]] = {"network": network, "disks": disks, "primary": primary}
 
 
-@dataclass(frozen=True)
-class Answered:
-    begun_ns: int
-    ended_ns: int
-
-
-def answered(history: Path) -> list[Answered]:
-    with open(history, encoding="utf-8") as lines:
-        entries = [json.loads(line) for line in lines]
-    return [Answered(entry["call"], entry["ret"]) for entry in entries if entry["status"] == "ok"]
-
-
-def longest_silence_s(operations: list[Answered], begin_ns: int) -> float:
-    """From the beginning of the pause on."""
-    ends = [begin_ns, *sorted(operation.ended_ns for operation in operations if operation.ended_ns > begin_ns)]
-    return max((later - earlier for earlier, later in zip(ends, ends[1:])), default=0) / 1e9
-
-
 def latencies(operations: list[Answered]) -> dict[int, list[float]]:
     """By window of the clock in which the operation began; milliseconds."""
     windows: dict[int, list[float]] = {}
     for operation in operations:
         window = operation.begun_ns // (WINDOW_MS * 1_000_000)
-        windows.setdefault(window, []).append((operation.ended_ns - operation.begun_ns) / 1e6)
+        windows.setdefault(window, []).append(operation.latency_ms)
     return windows
 
 
