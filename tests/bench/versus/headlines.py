@@ -6,6 +6,7 @@ from statistics import median
 from versus import words
 from versus.figures import Figure, Spread
 from versus.report import PartReport
+from versus.systems import ETCD
 
 
 @dataclass(frozen=True)
@@ -35,8 +36,8 @@ HEADLINES = (
     ratio("write throughput, 256 clients: crash fault model / etcd", "crash", WRITES, ["256 clients"], 4),
     ratio("write throughput, 256 clients: 7 replicas / 4 replicas", "replicas", WRITES, ["256 clients"], 0.7),
     ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.8),
-    ratio("write throughput: Byzantine backup replica / healthy", "traitors", f"{WRITES}, backup", [], 0.97),
-    ratio("write throughput: Byzantine primary / healthy", "traitors", f"{WRITES}, primary", [], 0.9),
+    ratio("write throughput, worst behavior: Byzantine replica / switched off", "traitors", WRITES, [], 0.9),
+    ratio("worst 5 s of write throughput, worst behavior: Byzantine / switched off", "traitors", "worst", [], 0.5),
     Headline(
         "time until latency is normal after a 5 s outage of the network, the disks or the primary",
         "pauses",
@@ -79,7 +80,9 @@ def reached(headline: Headline, parts: list[PartReport]) -> Spread | None:
     meant = [
         figure
         for figure in figures
-        if figure.group.startswith(headline.group) and (not headline.points or figure.point in headline.points)
+        if figure.group.startswith(headline.group)
+        and (not headline.points or figure.point in headline.points)
+        and (ETCD in figure.values or not headline.what.endswith(f"/ {ETCD}"))
     ]
     spreads = [spread for figure in meant if (spread := spread_of_figure(figure, headline.unit)) is not None]
     return worst(spreads, headline.more_is_better) if spreads else None
@@ -106,6 +109,8 @@ def rows(parts: list[PartReport]) -> list[Row]:
 
 def table(parts: list[PartReport]) -> str:
     """Markdown, for docs/reference/performance.md."""
+    if not rows(parts):
+        return ""
     lines = ["| Figure | Result | Goal |", "|---|---|---|"]
     lines += [
         f"| {row.what} | {row.reached}{'' if row.met else ' (not met)'} | {row.goal} |" for row in rows(parts)

@@ -1,6 +1,7 @@
 """Starts a LoyalKV cluster in a temporary directory, on ports that the kernel chooses."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -42,6 +43,11 @@ class LoyalCluster:
         )
         document: dict[str, Any] = json.loads(done.stdout)
         return document
+
+    def http_ports(self) -> list[int]:
+        """Returns the replicas' HTTP ports, in the order of their IDs."""
+        text = (self.folder / "cluster.toml").read_text(encoding="utf-8")
+        return [int(port) for port in re.findall(r"(?m)^http_port = (\d+)", text)]
 
     def primary(self) -> int:
         return next(
