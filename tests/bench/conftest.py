@@ -1,0 +1,8 @@
+from typing import Any
+
+
+def pytest_unconfigure(config: Any) -> None:
+    """Prints the totals as the last line, which script/test reads."""
+    stats = config.pluginmanager.get_plugin("terminalreporter").stats
+    passed, failed, errors = (len(stats.get(kind, [])) for kind in ("passed", "failed", "error"))
+    print(f"{passed} passed, {failed + errors} failed")

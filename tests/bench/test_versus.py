@@ -1,0 +1,139 @@
+"""Tests the calculations and the option handling of script/bench. These tests start no servers and need no root."""
+import json
+import threading
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from versus import __main__ as command_line
+from versus.figures import Figures
+from versus.headlines import rows
+from versus.history import Answered, answered, longest_silence_s, per_second
+from versus.parts import wan
+from versus.parts.catalogue import PARTS
+from versus.parts.effort import Effort
+from versus.parts.traitors import selection, worst_window
+from versus.report import PartReport
+from versus.systems import ETCD, LOYAL, OTHER_BUILD, Place
+from versus.wan.cases import CASES, Case
+from versus.wan.clusters import unplanned_changes, with_settings
+from versus.wan.network import Failed
+from versus.wan.table import FAILED, Row
+
+SECOND = 10**9
+
+
+def test_only_successful_operations_are_read(tmp_path):
+    entries = [{"status": status, "call": 1, "ret": 2} for status in ("ok", "fail", "unknown")]
+    (tmp_path / "history").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
+    assert answered(tmp_path / "history") == [Answered(1, 2)]
+
+
+def test_a_pause_that_lasts_until_the_end_counts():
+    operations = [Answered(0, seconds * SECOND) for seconds in (1, 2, 5)]
+    assert longest_silence_s(operations, 0) == 3
+    assert longest_silence_s(operations, 0, 12 * SECOND) == 7
+
+
+@pytest.mark.parametrize("begin_ms", [0, 100, 299])
+def test_throughput_does_not_depend_on_where_a_burst_falls(begin_ms):
+    bursts = [Answered(ms * 10**6, (ms + 300) * 10**6) for ms in range(0, 3000, 300)] * 60
+    assert per_second(bursts, begin_ms * 10**6, begin_ms * 10**6 + SECOND) == pytest.approx(200)
+
+
+def test_the_worst_window_is_found_at_any_offset():
+    stalled = [(second, 100 * (second - min(4, max(0, second - 3)))) for second in range(21)]  # from 3 s to 7 s
+    assert worst_window(stalled) == 20
+    assert worst_window([(0, 50), (2, 250)]) == 100
+
+
+def test_planned_rotations_are_not_counted():
+    assert unplanned_changes(view=1, deposed=0, seconds=45, tenure_s=30) == 0
+    assert unplanned_changes(view=1, deposed=1, seconds=45, tenure_s=30) == 1
+    assert unplanned_changes(view=2, deposed=0, seconds=20, tenure_s=30) == 2
+    assert unplanned_changes(view=1, deposed=0, seconds=45, tenure_s=0) == 1
+
+
+def test_a_setting_must_exist():
+    assert with_settings("tenure_ms = 30000  # ms\n", {"tenure_ms": 0}) == "tenure_ms = 0  # ms\n"
+    with pytest.raises(Failed):
+        with_settings("window = 8\n", {"tenure_ms": 0})
+
+
+@pytest.mark.parametrize(
+    "goal, more_is_better, cells, met",
+    [
+        (0, False, {LOYAL: 0}, True),
+        (0, False, {LOYAL: 1}, False),
+        (95, True, {LOYAL: 94}, False),
+        (ETCD, True, {LOYAL: 2, ETCD: 1}, True),
+        (ETCD, False, {LOYAL: 2, ETCD: 1}, False),
+        (ETCD, False, {LOYAL: 2}, None),
+        (ETCD, False, {LOYAL: 2, ETCD: FAILED}, None),
+        (ETCD, False, {LOYAL: FAILED}, False),
+    ],
+)
+def test_goals(goal, more_is_better, cells, met):
+    assert Row("key", "what", "s", goal, more_is_better).is_met(cells) is met
+
+
+def test_light_cases_run_together_and_a_failure_affects_only_its_cell(tmp_path, monkeypatch):
+    both_systems = threading.Barrier(2, timeout=60)
+
+    def light(trial):
+        both_systems.wait()
+        trial.values["time"] = 2 if trial.is_etcd else 1
+
+    def heavy(trial):
+        if not trial.is_etcd:
+            raise Failed("on purpose")
+        trial.values["time"] = 3
+
+    cases = {
+        "heavy": Case(heavy, (Row("time", "Heavy", "s", ETCD),), alone=True),
+        "light": Case(light, (Row("time", "Light", "s", ETCD),)),
+        "omitted": Case(None, (Row("time", "Omitted", "s"),)),
+    }
+    monkeypatch.setattr(wan, "CASES", cases)
+    figures = wan.wan(Place(tmp_path, tmp_path, out=tmp_path), Effort(1, 1, only=("light", "heavy")))
+    assert figures.table.splitlines()[2:] == [
+        "| Heavy | failed | 3.00 s | at most etcd's (not met) |",
+        "| Light | 1.00 s | 2.00 s | at most etcd's |",
+    ]
+
+
+def test_every_case_runs_once_and_the_longest_starts_first():
+    (light, _), (heavy, at_once) = wan.batches(list(CASES))
+    assert sorted(light + heavy) == sorted(CASES)
+    assert light[0] == "far" and at_once == 1
+
+
+def test_only_selects_roles_and_behaviors():
+    known = ["silent", "flood"]
+    assert selection(Effort(1, 1, only=("flood",)), known) == (["primary", "backup"], ["flood"])
+    assert selection(Effort(1, 1, only=("backup",)), known) == (["backup"], known)
+    with pytest.raises(SystemExit):
+        selection(Effort(1, 1, only=("unknown",)), known)
+
+
+def test_only_accepts_commas_and_spaces_and_a_part_after_it():
+    chosen = command_line.arguments(["--only", "far,put", "large", "wan"])
+    assert (chosen.part, chosen.only) == (["wan"], ["far", "put", "large"])
+
+
+def test_a_part_that_cannot_run_is_skipped_unless_it_is_named(monkeypatch, capsys):
+    monkeypatch.setitem(PARTS, "wan", replace(PARTS["wan"], missing=lambda: "root"))
+    assert command_line.parts_to_run(command_line.arguments([])) == [name for name in PARTS if name != "wan"]
+    assert "skipping the part wan, which needs root" in capsys.readouterr().err
+    with pytest.raises(SystemExit, match="needs root"):
+        command_line.parts_to_run(command_line.arguments(["wan"]))
+
+
+def test_another_build_is_not_reported_as_etcd():
+    place = Place(Path("new"), Path("scratch"), against=Path("old"), with_etcd=False)
+    assert {name: each.programs.name for name, each in place.systems().items()} == {LOYAL: "new", OTHER_BUILD: "old"}
+    for other, headlines in ((OTHER_BUILD, 0), (ETCD, 1)):
+        figures = Figures()
+        for system in (LOYAL, other):
+            figures.add("writes a second", "64 clients", "/s", system, 1)
+        assert len(rows([PartReport("clients", "", Effort(1, 1), 1, figures)])) == headlines
