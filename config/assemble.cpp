@@ -71,6 +71,7 @@ Result<Cluster> assemble_cluster(const Parties& parties, const InitOptions& opti
     cluster.experiments = options.experiments;
     cluster.checkpoint_interval = options.checkpoint_interval;
     cluster.history_revisions = options.history_revisions;
+    cluster.timers = options.timers;
     TRY(take_parties(parties, cluster));
 
     const auto approvers = static_cast<std::size_t>(std::count_if(

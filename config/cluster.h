@@ -14,6 +14,7 @@
 
 #include "base/limits.h"
 #include "base/result.h"
+#include "consensus/timers.h"
 #include "consensus/verifier.h"
 #include "crypto/digest.h"
 #include "crypto/signature.h"
@@ -74,23 +75,7 @@ struct ClientEntry {
     std::uint8_t rights = 0;
 };
 
-struct Timers {  // The [timers] table of cluster.toml. The defaults suit a LAN (protocol.md §11).
-    std::uint64_t heartbeat_ms = 50;
-    std::uint64_t order_latency_ms = 50;
-    std::uint64_t progress_min_ms = 400;
-    std::uint64_t progress_max_ms = 20'000;
-    std::uint64_t precision_ms = 250;
-    std::uint64_t message_delay_ms = 1'000;
-    bool adaptive = true;  // In cluster.toml: detector = "adaptive" or "fixed".
-    double phi_threshold = 8;
-    // Time after which the role of primary moves to the next replica even if nothing is wrong. If it is 0, a primary
-    // stays until it is replaced for a fault.
-    std::uint64_t tenure_ms = 30'000;
-    std::uint64_t tenure_blocks = 50'000;
-    // Minimum time between two view changes that are made to help a replica recover. A replica that has lost its record
-    // of past votes needs a view change before it can vote again (protocol rule A4).
-    std::uint64_t recovery_rotation_ms = 10'000;
-};
+using Timers = consensus::Timers;  // The [timers] table of cluster.toml.
 
 struct Cluster {
     std::filesystem::path directory;  // The directory of cluster.toml, which also holds keys/, data/ and run/.
@@ -113,7 +98,7 @@ struct Cluster {
     std::uint64_t checkpoint_interval = limits::checkpoint_interval_default;
     // How many revisions of history are kept; older ones are compacted. All replicas must agree on it.
     std::uint64_t history_revisions = limits::history_revisions_default;
-    Timers timers;
+    Timers timers;  // The agreed timers if a membership change has set them, and otherwise those of the file.
     // The current members, sorted by replica ID. A member's position here is its replica index, which can differ from
     // its ID once a member has been removed. Use replica() to find a member by ID.
     std::vector<ReplicaEntry> replicas;
@@ -123,8 +108,8 @@ struct Cluster {
     std::uint8_t approvals = 0;
 
     // The cluster as it was originally created, or null if its membership has never changed. The original is kept here
-    // because each membership change overwrites the member list and the settings `window`, `checkpoint_interval` and
-    // `history_revisions` in this object (config/epochs.h).
+    // because each membership change overwrites the member list and the settings `window`, `checkpoint_interval`,
+    // `history_revisions` and `timers` in this object (config/epochs.h).
     std::shared_ptr<const Cluster> as_founded = {};
     // The membership after the latest known membership change, or null if the membership has never changed.
     std::shared_ptr<const consensus::Membership> as_changed = {};
@@ -189,6 +174,7 @@ struct InitOptions {
     crypto::Digest genesis_state;
     crypto::Digest genesis_cluster;
     std::function<Result<void>(const Cluster& cluster, std::uint16_t id)> fill_data;
+    Timers timers = {};
 };
 struct InitReport {
     Cluster cluster;

@@ -117,6 +117,7 @@ Cluster in_epoch(const Cluster& cluster, const consensus::Membership& membership
     now.window = roster.window;
     now.checkpoint_interval = roster.checkpoint_interval;
     now.history_revisions = roster.history_revisions;
+    now.timers = membership.agreed_timers().value_or(now.timers);
     now.replicas.clear();
     for (const consensus::Member& member : roster.members) {
         now.replicas.push_back(entry_of(cluster, member));

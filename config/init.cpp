@@ -176,6 +176,7 @@ class Initializer {
         cluster_.experiments = options_.experiments;
         cluster_.checkpoint_interval = options_.checkpoint_interval;
         cluster_.history_revisions = options_.history_revisions;
+        cluster_.timers = options_.timers;
         cluster_.genesis_state = options_.genesis_state;
         cluster_.genesis_cluster = options_.genesis_cluster;
         cluster_.approvals = founders_.approvals;

@@ -190,7 +190,7 @@ class ClusterParser {
             {"heartbeat_ms", "order_latency_ms", "progress_min_ms", "progress_max_ms", "precision_ms",
              "message_delay_ms", "detector", "phi_threshold", "tenure_ms", "tenure_blocks", "recovery_rotation_ms"});
         const auto read = [&fields](std::string_view key, std::uint64_t& timer) {
-            timer = fields.number(key, 1, timer_ms_max, std::optional(timer));
+            timer = fields.number(key, 1, consensus::timer_ms_max, std::optional(timer));
         };
         read("heartbeat_ms", cluster_.timers.heartbeat_ms);
         read("order_latency_ms", cluster_.timers.order_latency_ms);
@@ -201,10 +201,11 @@ class ClusterParser {
         read("recovery_rotation_ms", cluster_.timers.recovery_rotation_ms);
         Timers& timers = cluster_.timers;
         timers.adaptive = fields.choice("detector", {"adaptive", "fixed"}, "adaptive") == 0;
-        timers.phi_threshold = fields.real("phi_threshold", phi_threshold_min, phi_threshold_max, timers.phi_threshold);
-        timers.tenure_ms = fields.number("tenure_ms", 0, tenure_ms_max, std::optional(timers.tenure_ms));
+        timers.phi_threshold = fields.real("phi_threshold", consensus::phi_threshold_min, consensus::phi_threshold_max,
+                                           timers.phi_threshold);
+        timers.tenure_ms = fields.number("tenure_ms", 0, consensus::tenure_ms_max, std::optional(timers.tenure_ms));
         timers.tenure_blocks =
-            fields.number("tenure_blocks", 0, tenure_blocks_max, std::optional(timers.tenure_blocks));
+            fields.number("tenure_blocks", 0, consensus::tenure_blocks_max, std::optional(timers.tenure_blocks));
     }
 
     void read_replica(const toml::table& table) {

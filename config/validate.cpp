@@ -165,50 +165,8 @@ void find_in_clients(const Cluster& cluster, Findings& found) {
 }
 
 void find_in_timers(const Timers& timers, Findings& found) {
-    const auto add = [&found](std::string_view field, const std::string& why) {
-        found.push_back(about_setting("timers", field, why));
-    };
-    const std::pair<const char*, std::uint64_t> all[] = {{"heartbeat_ms", timers.heartbeat_ms},
-                                                         {"order_latency_ms", timers.order_latency_ms},
-                                                         {"progress_min_ms", timers.progress_min_ms},
-                                                         {"progress_max_ms", timers.progress_max_ms},
-                                                         {"precision_ms", timers.precision_ms},
-                                                         {"message_delay_ms", timers.message_delay_ms},
-                                                         {"recovery_rotation_ms", timers.recovery_rotation_ms}};
-    for (const auto& [field, value] : all) {
-        if (value == 0 || value > timer_ms_max) {
-            add(field, fmt::format("{} is out of range; expected 1 to {}", value, timer_ms_max));
-        }
-    }
-    if (timers.progress_min_ms > timers.progress_max_ms) {
-        add("progress_min_ms", fmt::format("{} is more than progress_max_ms, which is {}", timers.progress_min_ms,
-                                           timers.progress_max_ms));
-    }
-    if (timers.heartbeat_ms > timers.progress_min_ms) {
-        add("heartbeat_ms",
-            fmt::format(
-                "{} is more than progress_min_ms, which is {}; the primary would time out between two heartbeats",
-                timers.heartbeat_ms, timers.progress_min_ms));
-    }
-    if (timers.order_latency_ms > timers.progress_max_ms) {
-        add("order_latency_ms", fmt::format("{} is more than progress_max_ms, which is {}", timers.order_latency_ms,
-                                            timers.progress_max_ms));
-    }
-    if (!(timers.phi_threshold >= phi_threshold_min && timers.phi_threshold <= phi_threshold_max)) {
-        add("phi_threshold", fmt::format("{} is out of range; expected {} to {}", timers.phi_threshold,
-                                         phi_threshold_min, phi_threshold_max));
-    }
-    if (timers.tenure_ms > tenure_ms_max) {
-        add("tenure_ms", fmt::format("{} is out of range; expected 0 to {}", timers.tenure_ms, tenure_ms_max));
-    }
-    if (timers.tenure_blocks > tenure_blocks_max) {
-        add("tenure_blocks",
-            fmt::format("{} is out of range; expected 0 to {}", timers.tenure_blocks, tenure_blocks_max));
-    }
-    if (timers.tenure_ms != 0 && timers.tenure_ms < timers.progress_min_ms) {
-        add("tenure_ms", fmt::format("{} is less than progress_min_ms, which is {}; use a larger value, or 0 to "
-                                     "disable planned rotation of the primary",
-                                     timers.tenure_ms, timers.progress_min_ms));
+    for (const consensus::TimerProblem& problem : consensus::problems_of(timers)) {
+        found.push_back(about_setting("timers", problem.name, problem.why));
     }
 }
 

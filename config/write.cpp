@@ -27,8 +27,8 @@ void write_cluster_table(Out out, const Cluster& cluster) {
 
 [cluster]
 # The cluster ID is a hash of the instance, the protocol settings, the fault model, and all keys and permissions, so
-# none of these can be edited. You can edit addresses, ports, timers and the log quota while the cluster is stopped;
-# make the same edit on every machine. After the first start, change the other limits with `loyal members set`.
+# none of these can be edited. You can edit addresses, ports and the log quota while the cluster is stopped; make the
+# same edit on every machine. After the first start, change the other limits and the timers with `loyal members set`.
 id = "{}"
 instance = "{}"
 protocol_version = {}
@@ -132,6 +132,12 @@ void write_members(Out out, const Cluster& cluster) {
         membership.epoch().value);
     for (const ReplicaEntry& replica : cluster.replicas) {
         fmt::format_to(out, "#   {} {} at {}\n", replica.id, replica.stem(), replica.advertise);
+    }
+    if (membership.agreed_timers()) {
+        fmt::format_to(out, "# They also set these timers, which override the table above:\n");
+        for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+            fmt::format_to(out, "#   {}: {}\n", setting.name, setting.text(setting.get(cluster.timers)));
+        }
     }
     fmt::format_to(out, "\n[members]\nhandovers = '''\n");
     const std::string encoded = crypto::to_base64(membership.handovers_from({}));

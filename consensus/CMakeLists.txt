@@ -2,7 +2,7 @@
 # checks its includes.
 loyal_library(loyal_consensus
     SOURCES
-        envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
+        timers.cpp envelope.cpp evidence.cpp evidence_check.cpp messages.cpp receipt.cpp verifier.cpp view_change_safety.cpp
         verifier_messages.cpp guard.cpp rules.cpp working_quorum.cpp governance.cpp membership.cpp roster.cpp roster_codec.cpp
         core/accountability.cpp core/amnesia.cpp core/block_tree.cpp core/catch_up.cpp core/chain.cpp
         core/checkpoints.cpp core/conductor.cpp core/conductor_blocks.cpp core/conductor_catch_up.cpp

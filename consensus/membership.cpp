@@ -43,6 +43,15 @@ CheckpointGrid Membership::grid() const {
     return heights;
 }
 
+std::optional<Timers> Membership::agreed_timers(Epoch of) const {
+    for (std::size_t count = std::min<std::size_t>(of.value, handovers.size()); count > 0; --count) {
+        if (const std::optional<TimerChange>& change = handovers[count - 1]->decision.roster.timers) {
+            return change->agreed;
+        }
+    }
+    return std::nullopt;
+}
+
 ReplicaId Membership::place_of(const crypto::PublicKey& key) const {
     const auto member = std::find(replicas.begin(), replicas.end(), key);
     const auto beyond = member == replicas.end() ? std::find(leavers.begin(), leavers.end(), key) - leavers.begin() : 0;

@@ -47,6 +47,10 @@ struct Membership {
     // Returns the last block of the previous epoch, which acts as this epoch's genesis block (protocol rule G7).
     [[nodiscard]] BlockRef first_block() const;
     [[nodiscard]] CheckpointGrid grid() const;
+    // Returns the timers that the membership changes up to epoch `of` have agreed on, or nullopt if the timers in
+    // cluster.toml apply (protocol rule G18).
+    [[nodiscard]] std::optional<Timers> agreed_timers(Epoch of) const;
+    [[nodiscard]] std::optional<Timers> agreed_timers() const { return agreed_timers(epoch()); }
     [[nodiscard]] std::size_t first_newcomer() const { return replicas.size() + leavers.size(); }
     // Returns the replica index ("place") for a public key. Each current member has its own index, as does each member
     // that the last membership change removed. For any other key, returns first_newcomer(), the first index that is

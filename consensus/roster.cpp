@@ -112,6 +112,17 @@ Result<void> check_settings(const Roster& roster, const Roster& next) {
                          limits::checkpoint_interval_max);
 }
 
+// The encoding carries the timers as one more approver, whose key is zero (roster_codec.cpp).
+Result<void> check_timer_change(const Roster& next) {
+    if (!next.timers) {
+        return {};
+    }
+    TRY(demand_within("the number of approvers in a change that sets timers", next.approvers.size(), 1,
+                      limits::approvers_max - 1));
+    TRY(demand(next.approver(crypto::PublicKey()) == nullptr, "an approver's key is zero; remove that approver"));
+    return next.timers->agreed ? check_agreed_timers(*next.timers->agreed) : Result<void>();
+}
+
 }  // namespace
 
 crypto::Digest Roster::id() const {
@@ -140,6 +151,7 @@ Roster Roster::successor() const {
     Roster next = *this;
     next.epoch = epoch.next();
     next.previous = id();
+    next.timers.reset();
     next.approvals = static_cast<std::uint8_t>(approvals_needed());
     return next;
 }
@@ -149,6 +161,7 @@ Result<void> check_successor(FaultModel model, const Roster& roster, const Roste
                "the proposed configuration is not a successor of epoch " + std::to_string(roster.epoch.value)));
     TRY(check_members(model, roster, next));
     TRY(check_approvers(next));
+    TRY(check_timer_change(next));
     return check_settings(roster, next);
 }
 

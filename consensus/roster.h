@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "consensus/messages.h"
+#include "consensus/timers.h"
 
 namespace loyal::consensus {
 
@@ -44,6 +45,12 @@ struct Approver {
     friend bool operator==(const Approver&, const Approver&) = default;
 };
 
+// Replaces all timers, from the epoch of the configuration that contains it (protocol rule G18).
+struct TimerChange {
+    std::optional<Timers> agreed = {};  // If nullopt, each replica uses the timers in its cluster.toml.
+    friend bool operator==(const TimerChange&, const TimerChange&) = default;
+};
+
 struct Roster {
     Epoch epoch;
     crypto::Digest previous;  // ID of the previous configuration. In epoch 0 it is the cluster ID.
@@ -58,6 +65,9 @@ struct Roster {
     std::uint8_t approvals = 0;
     std::vector<Approver> approvers;  // Sorted by public key.
     std::vector<Member> members;      // Sorted by replica ID.
+    // If nullopt, the timers stay as they are, so a change that release 0.2.0 proposes does not reset them.
+    // Membership::agreed_timers returns the timers in force.
+    std::optional<TimerChange> timers = {};
     friend bool operator==(const Roster&, const Roster&) = default;
 
     [[nodiscard]] crypto::Digest id() const;

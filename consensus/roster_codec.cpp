@@ -13,6 +13,76 @@ constexpr std::uint16_t roster_format = 1;
 constexpr std::size_t entries_max = 32;  // Maximum number of entries in any encoded list.
 static_assert(limits::replicas_max <= entries_max && limits::approvers_max <= entries_max);
 
+// ---- Timers (protocol rule G18)
+//
+// Clients of release 0.2.0 must be able to verify a change that sets timers, so the timers use the existing fields:
+// - The first approver has the key zero, which verifies no signature, and its name holds the values.
+// - The highest bit of `expires` is set. Replicas of that release reject such a distant deadline, so no configuration
+//   that they accepted has the bit. Clients do not check the deadline.
+constexpr std::uint64_t sets_timers_bit = std::uint64_t{1} << 63U;
+constexpr std::string_view timers_prefix = "timers.", timers_of_file = "timers.file";
+constexpr std::string_view timer_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+constexpr std::size_t digits_per_timer = 5, bits_per_digit = 6;
+constexpr std::size_t timers_name_bytes = timers_prefix.size() + timer_settings.size() * digits_per_timer;
+static_assert(timers_name_bytes <= limits::client_name_bytes_max);
+static_assert(std::all_of(timer_settings.begin(), timer_settings.end(), [](const TimerSetting& each) {
+    return each.most >> (digits_per_timer * bits_per_digit) == 0;
+}));
+
+std::string name_for_timers(const TimerChange& change) {
+    if (!change.agreed) {
+        return std::string(timers_of_file);
+    }
+    std::string name(timers_prefix);
+    for (const TimerSetting& setting : timer_settings) {
+        for (std::size_t left = digits_per_timer; left > 0; --left) {
+            name += timer_digits[(setting.get(*change.agreed) >> ((left - 1) * bits_per_digit)) % timer_digits.size()];
+        }
+    }
+    return name;
+}
+
+// Returns nullopt unless name_for_timers produces exactly this name.
+std::optional<TimerChange> timers_in_name(const std::string& name) {
+    TimerChange change;
+    if (name.size() == timers_name_bytes) {
+        Timers timers;
+        std::size_t at = timers_prefix.size();
+        for (const TimerSetting& setting : timer_settings) {
+            std::uint64_t value = 0;
+            for (std::size_t i = 0; i < digits_per_timer; ++i) {
+                value = (value << bits_per_digit) | (timer_digits.find(name[at++]) % timer_digits.size());
+            }
+            setting.set(timers, value);
+        }
+        change.agreed = timers;
+    }
+    return name_for_timers(change) == name ? std::optional(change) : std::nullopt;
+}
+
+Roster with_timers_packed(Roster roster) {
+    if (roster.timers) {
+        roster.expires.packed |= sets_timers_bit;
+        roster.approvers.insert(roster.approvers.begin(), Approver{name_for_timers(*roster.timers), {}});
+    }
+    return roster;
+}
+
+// A configuration with the bit but without well-formed timers stays as it is, and its deadline makes it invalid.
+void unpack_timers(Roster& roster) {
+    if ((roster.expires.packed & sets_timers_bit) == 0 || roster.approvers.empty() ||
+        roster.approvers.front().key != crypto::PublicKey()) {
+        return;
+    }
+    roster.timers = timers_in_name(roster.approvers.front().name);
+    if (roster.timers) {
+        roster.expires.packed &= ~sets_timers_bit;
+        roster.approvers.erase(roster.approvers.begin());
+    }
+}
+
+// ---- Layouts
+
 template <class Value, class Type>
 concept Is = std::is_same_v<std::remove_const_t<Value>, Type>;
 
@@ -57,6 +127,10 @@ struct LayoutWriter {
     void fixed(std::uint16_t number) { out.number(number); }
 
     void put(const std::string& text) { out.sized(view_of(text)); }
+    void put(const Roster& roster) {
+        const Roster packed = with_timers_packed(roster);
+        lay_out(*this, packed);
+    }
     void put(const Header& header) { out.raw(encode_header(header)); }
     void put(const Certificate& certificate) { out.sized(encode_certificate(certificate)); }
     template <class Value>
@@ -107,6 +181,10 @@ struct LayoutReader {
         flag = number == 1;
     }
     void take(std::string& text) { text = string_of(in.sized(limits::host_bytes_max)); }
+    void take(Roster& roster) {
+        lay_out(*this, roster);
+        unpack_timers(roster);
+    }
     void take(Header& header) { adopt(decode_header(in.raw(header_bytes)), header); }
     void take(Certificate& certificate) {
         adopt(decode_certificate(in.sized(limits::handover_bytes_max)), certificate);

@@ -34,17 +34,7 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     NodeOptions result;
     result.folder = data.nonce;
     result.core.self = self;
-    result.core.heartbeat_ms = timers.heartbeat_ms;
-    result.core.order_latency_ms = timers.order_latency_ms;
-    result.core.progress_min_ms = timers.progress_min_ms;
-    result.core.progress_max_ms = timers.progress_max_ms;
-    result.core.precision_ms = timers.precision_ms;
-    result.core.message_delay_ms = timers.message_delay_ms;
-    result.core.adaptive = timers.adaptive;
-    result.core.phi_threshold = timers.phi_threshold;
-    result.core.tenure_ms = timers.tenure_ms;
-    result.core.tenure_blocks = timers.tenure_blocks;
-    result.core.recovery_rotation_ms = timers.recovery_rotation_ms;
+    consensus::apply_timers(timers, result.core);
     result.core.upgrade = upgrade_stance(upgrade, cluster, data.log->rules());
     result.core.rules_off = rules_left_out();
     // These are the values of epoch 0. Later epochs have their own, but executing the first blocks and locating
@@ -220,6 +210,7 @@ Ending Replica::run() {
         host_.label(), membership_.replicas.size(), membership_.quorum().q, node_.executed_height().value,
         data_.recovered.committed.height.value, node_.stance().entered.value, data_.crashed_before,
         data_.executed_again, data_.opened_in_ms, membership_.epoch().value);
+    services_.note_timers(cluster_);
     for (const std::string& warning : data_.warnings) {
         spdlog::warn("event=recovery text=\"{}\"", warning);
     }

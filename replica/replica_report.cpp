@@ -53,6 +53,8 @@ Report Replica::report() const {
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;
     r.history_revisions = cluster_.history_revisions;
+    r.timers = cluster_.timers;
+    r.timers_agreed = membership_.agreed_timers().has_value();
     r.old_clients = node_.old_clients();
     r.core = node_.status();
     r.node = node_.counters();

@@ -285,6 +285,8 @@ std::string status_json(const Report& report) {
     json["settings"] = {{"window", report.window},
                         {"checkpoint_interval", report.checkpoint_interval},
                         {"history_revisions", report.history_revisions}};
+    json["timers"] = consensus::timers_as<Json>(report.timers);
+    json["timers_agreed"] = report.timers_agreed;
     json["old_clients"] = report.old_clients;
     return json.dump();
 }

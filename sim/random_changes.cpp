@@ -1,5 +1,6 @@
 #include "sim/random_changes.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "sim/fault_mix.h"
@@ -7,14 +8,48 @@
 namespace loyal::sim {
 namespace {
 
-constexpr std::uint64_t changes_stream = 23;
+constexpr std::uint64_t changes_stream = 23, timer_changes_stream = 2301;
 constexpr std::size_t changed_members_max = 7;
 constexpr TimeUs disturbance_max_us = 800 * ms;
+
+// Returns timers near those of the scenario, for which its network and its deadlines were chosen. The clocks and the
+// check of timestamps depend on precision_ms, so that timer keeps its value.
+consensus::Timers timers_near(const consensus::Options& given, Random& random) {
+    consensus::Timers timers;
+    timers.heartbeat_ms = random.between(given.heartbeat_ms * 3 / 4, given.heartbeat_ms);
+    timers.order_latency_ms = random.between(given.order_latency_ms, given.order_latency_ms * 3 / 2);
+    timers.progress_min_ms = random.between(given.progress_min_ms, given.progress_min_ms * 3 / 2);
+    timers.progress_max_ms = given.progress_max_ms;
+    timers.precision_ms = given.precision_ms;
+    timers.message_delay_ms = random.between(given.message_delay_ms, given.message_delay_ms + 400);
+    timers.adaptive = random.one_in(4) ? !given.adaptive : given.adaptive;
+    timers.phi_threshold = static_cast<double>(random.between(10, 24)) / 2;
+    timers.tenure_ms = random.one_in(3) ? random.between(300, 2'000) : given.tenure_ms;
+    timers.tenure_ms = timers.tenure_ms == 0 ? 0 : std::max(timers.tenure_ms, timers.progress_min_ms);
+    timers.tenure_blocks = random.one_in(3) ? random.between(5, 100) : given.tenure_blocks;
+    timers.recovery_rotation_ms = given.recovery_rotation_ms;
+    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+        setting.set(timers, std::clamp(setting.get(timers), setting.least, setting.most));
+    }
+    return timers;
+}
+
+std::optional<consensus::TimerChange> random_timer_change(const Scenario& scenario, Random& random) {
+    if (!random.one_in(3) || scenario.workload.greedy) {  // A greedy client's run relies on its exact timeouts.
+        return std::nullopt;
+    }
+    const consensus::Timers timers = timers_near(scenario.core, random);
+    const bool to_file = random.one_in(5) || !consensus::check_agreed_timers(timers);
+    return to_file ? consensus::TimerChange{} : consensus::TimerChange{timers};
+}
 
 }  // namespace
 
 RandomChanges::RandomChanges(World& world)
-    : world_(world), random_(world.scenario().seed, changes_stream), left_(world.scenario().changes_of_members) {
+    : world_(world),
+      random_(world.scenario().seed, changes_stream),
+      timers_random_(world.scenario().seed, timer_changes_stream),
+      left_(world.scenario().changes_of_members) {
     const Scenario& scenario = world_.scenario();
     const std::uint64_t plight = scenario.has_weak_disk ? 3 : random_.below(4);
     Host& victim = any_host();
@@ -82,6 +117,7 @@ void RandomChanges::change() {
         next.window = random_.pick(std::array<std::uint64_t, 6>{1, 2, 3, 4, 8, 32});
         next.checkpoint_interval = next.checkpoint_interval == 0 ? 0 : 4 * next.window + random_.below(6);
     }
+    next.timers = random_timer_change(world_.scenario(), timers_random_);
     world_.propose(next);
 }
 

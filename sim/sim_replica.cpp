@@ -52,6 +52,9 @@ void SimReplica::start() {
     }
     replica::NodeOptions options;
     options.core = context_.scenario.core;
+    if (const std::optional<consensus::Timers> agreed = context_.membership.agreed_timers()) {
+        consensus::apply_timers(*agreed, options.core);
+    }
     options.core.self = id_;
     if (upgraded_) {
         options.core.execution_rules = consensus::execution_rules_newest;

@@ -109,6 +109,9 @@ void World::on_handovers(ByteView handovers) {
     Scenario now = scenario_;
     now.n = membership_.replicas.size();
     now.window = membership_.window;
+    if (const std::optional<consensus::Timers> agreed = membership_.agreed_timers()) {
+        consensus::apply_timers(*agreed, now.core);
+    }
     now.traitors.clear();
     for (std::uint16_t index = 0; index < now.n; ++index) {
         if (!member_at(ReplicaId(index)).is_correct()) {

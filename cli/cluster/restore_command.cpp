@@ -27,6 +27,7 @@ struct RestoreArguments {
 };
 
 void settle_as(const config::Cluster& old, const InitArguments& given, config::InitOptions& init) {
+    init.timers = old.timers;
     if (!given.has("--checkpoint-interval")) {
         init.checkpoint_interval = old.checkpoint_interval;
     }

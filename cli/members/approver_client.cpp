@@ -63,6 +63,7 @@ Outlook ApproverClient::ask_members() {
     }
     outlook.cluster = client_->cluster();
     outlook.roster = roster_in_force(outlook.cluster, outlook.members);
+    outlook.timers = timers_in_force(outlook.cluster, outlook.members);
     return outlook;
 }
 
@@ -145,7 +146,9 @@ Answer<kvstore::Status> ApproverClient::take_step(kvstore::MembersStep::Kind kin
     }
     if (status == kvstore::Status::invalid && result.certainty == client::Certainty::done) {
         return refuse_input(
-            "the replicas rejected this membership change as invalid; check that this machine's clock is correct");
+            std::string(
+                "the replicas rejected this membership change as invalid; check that this machine's clock is correct") +
+            (next.timers ? ", and that `loyal status` shows no unfinished upgrade" : ""));
     }
     if (status != kvstore::Status::exists && status != kvstore::Status::mismatch &&
         status != kvstore::Status::not_found) {

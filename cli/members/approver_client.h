@@ -15,6 +15,7 @@ struct Outlook {
     std::vector<consensus::Proposal> proposals;
     // True if the cluster has committed to the pending membership change, which is about to take effect.
     bool decided = false;
+    consensus::Timers timers;  // The timers that the replicas run with.
 
     // Returns the pending proposal to change the cluster configuration to `next`, or null if there is none.
     [[nodiscard]] const consensus::Proposal* proposal(const consensus::Roster& next) const;

@@ -41,14 +41,21 @@ Answer<config::Description> typed_description(const std::string& file) {
 
 Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
     const WordHalves setting = halves_of(word, '=');
+    if (setting.right && is_timer_setting(setting.left)) {
+        return read_timer_setting(request.timers, setting.left, *setting.right);
+    }
     const bool is_number = setting.left == "approvals" ||
                            std::any_of(roster_settings.begin(), roster_settings.end(),
                                        [&](const RosterSetting& each) { return setting.left == each.name; });
     if (!setting.right || (!is_number && setting.left != "approvers")) {
+        std::string timers;
+        for (const consensus::TimerSetting& timer : consensus::timer_settings) {
+            timers += fmt::format("{}, ", timer.name);
+        }
         return refuse_input(
             fmt::format("\"{}\": expected NAME=VALUE, where NAME is window, checkpoint_interval, history_revisions, "
-                        "approvals or approvers",
-                        word));
+                        "{}timers, approvals or approvers",
+                        word, timers));
     }
     if (is_number ? request.settings.contains(setting.left) : request.approvers.has_value()) {
         return refuse_input(setting.left + " is set twice");

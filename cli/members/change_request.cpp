@@ -197,10 +197,11 @@ std::string machine_named(std::string host) {
 
 Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& cluster, const consensus::Roster& now,
                                                      const std::vector<consensus::Approver>& in_office,
-                                                     const ChangeRequest& request) {
+                                                     const consensus::Timers& timers, const ChangeRequest& request) {
     consensus::Roster unchanged = now.successor();
     unchanged.approvers = in_office;
-    const consensus::Roster next = TRY(RosterDraft(cluster, now, unchanged, request).write());
+    consensus::Roster next = TRY(RosterDraft(cluster, now, unchanged, request).write());
+    next.timers = timer_change_of(request.timers, timers, cluster.membership().agreed_timers().has_value());
     if (next == unchanged) {
         return std::optional<consensus::Roster>();
     }

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "cli/members/timer_request.h"
 #include "cli/terminal/failure.h"
 #include "config/cluster.h"
 #include "config/description.h"
@@ -33,6 +34,7 @@ struct ChangeRequest {
     // "history_revisions" and "approvals".
     std::map<std::string, std::uint64_t> settings;
     std::optional<std::vector<consensus::Approver>> approvers;
+    TimerRequest timers;
     bool keep_approvers = false;
     bool fewer_faults = false;
 };
@@ -41,7 +43,8 @@ struct ChangeRequest {
 // Returns nullopt if the request would change nothing. The caller must set the result's expiry time.
 //
 // The function also updates the approvers, which are the admin keys that may approve membership changes. `in_office`
-// lists the current approvers that still have admin permission on all keys.
+// lists the current approvers that still have admin permission on all keys. `timers` are the timers that the replicas
+// run with.
 //
 // In some clusters each replica has its own approver, named NAME-admin after the replica. Three more rules then apply:
 // - Adding or removing a replica also adds or removes its approver.
@@ -51,6 +54,7 @@ struct ChangeRequest {
 [[nodiscard]] Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& cluster,
                                                                    const consensus::Roster& now,
                                                                    const std::vector<consensus::Approver>& in_office,
+                                                                   const consensus::Timers& timers,
                                                                    const ChangeRequest& request);
 
 // Checks the proposed configuration `next` for mistakes that the replicas themselves would not reject. It fails in any

@@ -87,6 +87,13 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
             "the membership cannot change until the upgrade is complete; `loyal status` shows which replica it is "
             "waiting for. If that replica is permanently lost, restart the others with `loyald --upgrade-without ID`");
     }
+    if (next.timers && timers_await_upgrade(outlook.cluster, outlook.members)) {
+        return refuse(
+            Exit::negative, "upgrade_first",
+            "timers can be set only when all replicas run release 0.3.0 or later and the upgrade is complete; "
+            "`loyal status` shows what it is waiting for. Until then, edit [timers] in cluster.toml and "
+            "restart the replicas");
+    }
     const bool any_old = std::any_of(outlook.members.begin(), outlook.members.end(),
                                      [](const MemberStatus& each) { return each.old_clients > 0; });
     if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.roster) &&
@@ -105,6 +112,11 @@ void show_change(const Globals& globals, const Outlook& outlook, const consensus
         print_error(fmt::format(
             "warning: the local cluster file has {}, but the replicas run with {}; the replicas' values apply\n",
             settings_text(in_file), settings_text(outlook.roster)));
+    }
+    if (const std::string local = consensus::timers_unlike(outlook.cluster.timers, outlook.timers);
+        next.timers && !local.empty()) {
+        print_error(fmt::format("warning: the local cluster file has {}, but the replicas run with {}\n", local,
+                                consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
     }
     for (const std::string& warning : warnings_of_change(outlook.cluster.fault_model, outlook.roster, next)) {
         print_error("warning: " + warning + "\n");
@@ -226,7 +238,8 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
 
     const consensus::Proposal* approved =
         !outlook.proposals.empty() && outlook.proposals.front().approved ? &outlook.proposals.front() : nullptr;
-    std::optional<consensus::Roster> next = TRY(next_roster(outlook.cluster, outlook.roster, in_office, request));
+    std::optional<consensus::Roster> next =
+        TRY(next_roster(outlook.cluster, outlook.roster, in_office, outlook.timers, request));
     if (!next) {
         print(globals.format == OutputFormat::json
                   ? ""

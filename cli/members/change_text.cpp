@@ -65,6 +65,23 @@ void add_approver_differences(std::vector<std::string>& lines, const consensus::
     }
 }
 
+// The last line has all timers, because the change also fixes those that equal the values in the local file.
+void add_timer_differences(std::vector<std::string>& lines, const config::Cluster& cluster,
+                           const consensus::Roster& now, const consensus::TimerChange& change) {
+    const consensus::Timers& in_file = cluster.founded().timers;
+    const consensus::Timers before = cluster.membership().agreed_timers(now.epoch).value_or(in_file);
+    const consensus::Timers after = change.agreed.value_or(in_file);
+    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+        if (setting.get(before) != setting.get(after)) {
+            lines.push_back(fmt::format("{} becomes {} instead of {}", setting.name, setting.text(setting.get(after)),
+                                        setting.text(setting.get(before))));
+        }
+    }
+    lines.push_back(change.agreed
+                        ? "these timers override every copy of cluster.toml: " + consensus::timers_text(after)
+                        : "each replica uses the timers in its own cluster.toml, which may differ from this machine's");
+}
+
 }  // namespace
 
 std::string change_id(const consensus::Roster& roster) {
@@ -116,6 +133,9 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
                 fmt::format("{} becomes {} instead of {}", setting.name, next.*setting.value, now.*setting.value));
         }
     }
+    if (next.timers) {
+        add_timer_differences(lines, cluster, now, *next.timers);
+    }
     add_approver_differences(lines, now, next);
     const auto before = consensus::Quorum::of(cluster.fault_model, now.members.size());
     const auto after = consensus::Quorum::of(cluster.fault_model, next.members.size());
@@ -159,12 +179,16 @@ Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster
     for (const consensus::Approver& approver : roster.approvers) {
         approvers.push_back({{"name", approver.name}, {"public_key", to_hex(approver.key.bytes)}});
     }
+    const std::optional<consensus::Timers> agreed =
+        roster.timers ? roster.timers->agreed : cluster.membership().agreed_timers(roster.epoch);
     return {{"epoch", roster.epoch.value},
             {"n", quorum.n},
             {"f", quorum.f},
             {"quorum", quorum.q},
             {"members", members},
             {"settings", settings},
+            {"timers", consensus::timers_as<Json>(agreed.value_or(cluster.founded().timers))},
+            {"timers_agreed", agreed.has_value()},
             {"approvals", roster.approvals_needed()},
             {"approvers", approvers}};
 }

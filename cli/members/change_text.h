@@ -31,8 +31,8 @@ namespace loyal::cli {
 [[nodiscard]] std::vector<std::string> warnings_of_change(consensus::FaultModel model, const consensus::Roster& now,
                                                           const consensus::Roster& next);
 
-// Returns a configuration as a JSON object with the fields epoch, n, f, quorum, members, settings, approvals and
-// approvers.
+// Returns a configuration as a JSON object with the fields epoch, n, f, quorum, members, settings, timers,
+// timers_agreed, approvals and approvers.
 [[nodiscard]] Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster);
 
 }  // namespace loyal::cli

@@ -23,6 +23,36 @@ std::optional<std::uint64_t> whole_number_of(const Json& said, const char* field
     return value.is_number_unsigned() ? std::optional(value.get<std::uint64_t>()) : std::nullopt;
 }
 
+void read_reported_timers(const Json& timers, MemberStatus& status) {
+    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+        const Json& said = part_of(timers, setting.name);
+        const std::string text = said.is_string() ? said.get<std::string>() : said.is_number() ? said.dump() : "";
+        if (const auto value = timer_value_of(setting, text)) {
+            status.settings[setting.name] = *value;
+        }
+    }
+}
+
+// Returns the value of a setting that replicas report most often, or `local` if fewer than `enough` report that value.
+std::uint64_t reported_setting(const std::vector<MemberStatus>& members, const char* name, std::uint64_t local,
+                               std::size_t enough) {
+    std::map<std::uint64_t, std::size_t> told;
+    for (const MemberStatus& member : members) {
+        if (const auto value = member.settings.find(name); value != member.settings.end()) {
+            ++told[value->second];
+        }
+    }
+    std::uint64_t chosen = local;
+    std::size_t most = std::max(told[local], enough - 1);
+    for (const auto& [value, replicas] : told) {
+        if (replicas > most) {
+            most = replicas;
+            chosen = value;
+        }
+    }
+    return chosen;
+}
+
 }  // namespace
 
 MemberStatus member_status_of(const client::ReplicaStatus& answer) {
@@ -34,6 +64,7 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.knows_changes = whole_number_of(said, "execution_rules").value_or(0) >= consensus::execution_rules_members;
     const auto in_force = whole_number_of(said, "execution_rules_in_force");
     status.rules_wait = in_force && *in_force < consensus::execution_rules_members;
+    status.timers_wait = in_force && *in_force < consensus::execution_rules_timers;
     status.epoch = whole_number_of(said, "epoch").value_or(0);
     status.executed = whole_number_of(said, "executed").value_or(0);
     status.old_clients = whole_number_of(said, "old_clients").value_or(0);
@@ -49,6 +80,7 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
             status.settings[setting.name] = *value;
         }
     }
+    read_reported_timers(part_of(said, "timers"), status);
     return status;
 }
 
@@ -70,6 +102,12 @@ bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStat
     return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
 }
 
+bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const auto waiting =
+        std::count_if(members.begin(), members.end(), [](const MemberStatus& each) { return each.timers_wait; });
+    return static_cast<std::size_t>(waiting) >= cluster.membership().quorum().w;
+}
+
 ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members) {
     ReplicaNumbers numbers;
     for (const MemberStatus& member : members) {
@@ -87,21 +125,24 @@ consensus::Roster roster_in_force(const config::Cluster& cluster, const std::vec
         return roster;
     }
     for (const RosterSetting& setting : roster_settings) {
-        std::map<std::uint64_t, std::size_t> told;
-        for (const MemberStatus& member : members) {
-            if (const auto value = member.settings.find(setting.name); value != member.settings.end()) {
-                ++told[value->second];
-            }
-        }
-        std::size_t most = std::max(told[roster.*setting.value], membership.quorum().w - 1);
-        for (const auto& [value, replicas] : told) {
-            if (replicas > most) {
-                most = replicas;
-                roster.*setting.value = value;
-            }
-        }
+        roster.*setting.value = reported_setting(members, setting.name, roster.*setting.value, membership.quorum().w);
     }
     return roster;
+}
+
+consensus::Timers timers_in_force(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    const consensus::Membership membership = cluster.membership();
+    consensus::Timers timers = cluster.timers;
+    if (membership.agreed_timers()) {
+        return timers;
+    }
+    // A replica that is still in an earlier epoch may report timers that were agreed then.
+    std::vector<MemberStatus> current = members;
+    std::erase_if(current, [&](const MemberStatus& each) { return each.epoch != membership.epoch().value; });
+    for (const consensus::TimerSetting& setting : consensus::timer_settings) {
+        setting.set(timers, reported_setting(current, setting.name, setting.get(timers), membership.quorum().w));
+    }
+    return timers;
 }
 
 }  // namespace loyal::cli

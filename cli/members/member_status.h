@@ -17,10 +17,11 @@ struct MemberStatus {
     // True if the replica reports that membership changes must wait, because the cluster has not yet activated the
     // feature version that supports them.
     bool rules_wait = false;
+    bool timers_wait = false;  // The same for membership changes that set timers.
     std::uint64_t epoch = 0, executed = 0, old_clients = 0;
     // Percentage of the state that the replica has copied, if a state transfer is running.
     std::optional<std::uint64_t> copied_percent;
-    std::map<std::string, std::uint64_t> settings;  // The cluster-wide settings that the replica runs with, by name.
+    std::map<std::string, std::uint64_t> settings;  // The settings and timers that the replica runs with, by name.
     std::string problem;  // Why the replica is not ready for the pending change, escaped for printing on a terminal.
 };
 
@@ -31,6 +32,8 @@ struct MemberStatus {
 // Returns true if membership changes must wait for a software upgrade of the cluster to finish. The answer is true only
 // if enough members report this that one of them is honest (f+1, or 1 in the crash fault model).
 [[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
+// The same for membership changes that set timers.
+[[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the IDs of the reachable members whose release does not support membership changes.
 [[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);
 // Returns the configuration (members and settings) that the cluster is running with.
@@ -38,6 +41,10 @@ struct MemberStatus {
 // wrong. The function then overrides a local setting with the value that replicas report most often, provided that at
 // least f+1 of them (1 in the crash fault model) report it.
 [[nodiscard]] consensus::Roster roster_in_force(const config::Cluster& cluster,
+                                                const std::vector<MemberStatus>& members);
+// Returns the timers that the cluster is running with: the agreed ones, or else those that replicas report, chosen in
+// the same way.
+[[nodiscard]] consensus::Timers timers_in_force(const config::Cluster& cluster,
                                                 const std::vector<MemberStatus>& members);
 
 }  // namespace loyal::cli

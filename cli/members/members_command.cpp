@@ -24,6 +24,15 @@ Answer<void> check_key_is_known(const Outlook& outlook) {
     return {};
 }
 
+std::string timer_lines(const Outlook& outlook) {
+    const std::string local = consensus::timers_unlike(outlook.cluster.founded().timers, outlook.timers);
+    return fmt::format(
+        "timers ({}): {}\n{}",
+        outlook.cluster.membership().agreed_timers() ? "agreed" : "from each replica's cluster.toml",
+        consensus::timers_text(outlook.timers),
+        local.empty() ? "" : "note: the replicas do not use these values of the local cluster.toml: " + local + "\n");
+}
+
 std::string roster_text(const Outlook& outlook, std::size_t knowing) {
     const consensus::Quorum quorum = outlook.cluster.membership().quorum();
     std::vector<std::vector<std::string>> rows{{"ID", "NAME", "ADDRESS", "KEY", "ANSWERS"}};
@@ -36,11 +45,11 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
     const bool possible = knowing >= quorum.q && of_older_releases(outlook.members).empty() &&
                           !awaits_upgrade(outlook.cluster, outlook.members);
     return fmt::format(
-        "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}\na change needs {} of {} approvals: "
+        "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}\n{}a change needs {} of {} approvals: "
         "{}\nmembership changes are {}: {} of {} replicas support them\n",
         outlook.roster.epoch.value, quorum.n, quorum.f, quorum.q, table(rows), settings_text(outlook.roster),
-        outlook.roster.approvals_needed(), outlook.roster.approvers.size(), approver_names(outlook.roster),
-        possible ? "possible" : "not possible", knowing, quorum.n);
+        timer_lines(outlook), outlook.roster.approvals_needed(), outlook.roster.approvers.size(),
+        approver_names(outlook.roster), possible ? "possible" : "not possible", knowing, quorum.n);
 }
 
 // Prints the known members even if the cluster does not respond.
@@ -62,6 +71,7 @@ Answer<Exit> show_members(const Globals& globals) {
     const bool is_no_operator = !asked && asked.error().exit == Exit::not_allowed;
     if (globals.format == OutputFormat::json) {
         Json document = roster_json(outlook.cluster, outlook.roster);
+        document["timers"] = consensus::timers_as<Json>(outlook.timers);
         document["know_changes"] = knowing;
         document["changes"] = asked ? changes : Json();
         print_json(document);
@@ -212,15 +222,18 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         ->type_name("PORT");
 
     const ChangeParser set(group, context, "set",
-                           "Change cluster-wide settings, or the approvers of membership changes",
+                           "Change cluster-wide settings, timers, or the approvers of membership changes",
                            "loyal members set history_revisions=500000 window=16\n"
+                           "  loyal members set heartbeat_ms=100 tenure_ms=default\n"
                            "  loyal members set approvers=admin,alice,bob.toml approvals=2");
     set.command
         ->add_option("setting", set.typed->words.set,
                      "One or more NAME=VALUE pairs. NAME is window (maximum number of blocks in flight), "
                      "checkpoint_interval (blocks between checkpoints), history_revisions (past revisions to keep), "
-                     "approvals (number of approvals that a change needs) or approvers (the complete comma-separated "
-                     "list, as client names or public description files)")
+                     "approvals (number of approvals that a change needs), approvers (the complete comma-separated "
+                     "list, as client names or public description files), or a key of [timers] in cluster.toml, whose "
+                     "VALUE may be \"default\". timers=default resets all timers, and timers=file makes each replica "
+                     "use the timers in its cluster.toml")
         ->required();
 }
 

@@ -2,6 +2,7 @@
 #include "faults/mutation/fields.h"
 
 #include <algorithm>
+#include <bit>
 #include <boost/pfr/core.hpp>
 #include <tuple>
 #include <type_traits>
@@ -67,6 +68,14 @@ constexpr void describe_number(FieldType& type) {
         auto& raw = number_in(value_at<T>(number));
         raw = static_cast<std::remove_reference_t<decltype(raw)>>(value);
     };
+}
+
+// A floating-point number is mutated through its bits, which also yields NaN and infinity.
+constexpr void describe_real(FieldType& type) {
+    type.shape = Shape::number;
+    type.width = sizeof(double);
+    type.get = [](const void* number) { return std::bit_cast<std::uint64_t>(value_at<double>(number)); };
+    type.set = [](void* number, std::uint64_t value) { value_at<double>(number) = std::bit_cast<double>(value); };
 }
 
 // ---- Byte strings
@@ -221,6 +230,8 @@ constexpr FieldType describe_type() {
     type.assign = [](void* to, const void* from) { value_at<T>(to) = value_at<T>(from); };
     if constexpr (is_number<T>) {
         describe_number<T>(type);
+    } else if constexpr (std::is_same_v<T, double>) {
+        describe_real(type);
     } else if constexpr (is_bytes<T>) {
         type.shape = Shape::bytes;
         type.width = is_fixed_bytes<T> ? sizeof(T) : 0;

@@ -112,6 +112,10 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     if (next && next->previous != roster().id()) {
         return Status::mismatch;
     }
+    // Release 0.2.0 gives the same status, because it reads the timers' encoding as a deadline that is too distant.
+    if (next && next->timers && writer_.rules() < consensus::execution_rules_timers) {
+        return Status::invalid;
+    }
     const consensus::Hlc now = writer_.meta().hlc;
     const auto was_dismissed = [this](const consensus::Approver& each) {
         return roster().approver(each.key) != nullptr && !operates(each.key);

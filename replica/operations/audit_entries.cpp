@@ -147,6 +147,10 @@ void add_roster_change(AuditFields& fields, const consensus::Roster& now, const 
             fields["settings"][setting.key()] = {{"from", from.at(setting.key())}, {"to", setting.value()}};
         }
     }
+    if (next.timers) {
+        const std::optional<consensus::Timers>& agreed = next.timers->agreed;
+        fields["timers"] = agreed ? consensus::timers_as<AuditFields>(*agreed) : AuditFields("file");
+    }
 }
 
 class BlockEntries {

@@ -218,6 +218,15 @@ void HostServices::reload() {
     log_always(is_taken ? "event=hangup settings=new" : "event=hangup settings=kept");
 }
 
+void HostServices::note_timers(const config::Cluster& cluster) {
+    timers_agreed_ = cluster.membership().agreed_timers().has_value();
+    const config::Timers& in_file = cluster.founded().timers;
+    if (const std::string agreed = consensus::timers_unlike(cluster.timers, in_file); !agreed.empty()) {
+        spdlog::info("event=timers_overridden agreed=\"{}\" file=\"{}\"", agreed,
+                     consensus::timers_unlike(in_file, cluster.timers));
+    }
+}
+
 void HostServices::name_what_needs_restart(const LocalSetup& next) const {
     std::vector<std::string> fields;
     const config::ExaminedCluster file = config::examine_cluster(whose_.cluster_file);
@@ -225,6 +234,12 @@ void HostServices::name_what_needs_restart(const LocalSetup& next) const {
         fields = fields_that_differ(whose_.cluster, file.cluster);
     } else {
         spdlog::warn("event=next_start_fails why={}", in_quotes(problem_text(file.file, file.problems.front())));
+    }
+    const auto is_timer = [](const std::string& field) { return field.starts_with("[timers]"); };
+    if (timers_agreed_ && std::erase_if(fields, is_timer) > 0) {
+        spdlog::warn(
+            "event=timers_ignored text=\"the agreed timers override [timers] in cluster.toml, even after a restart; "
+            "change them with `loyal members set`\"");
     }
     if (next.settings.http_listen != http_listen_) {
         fields.emplace_back("[http] listen");

@@ -37,6 +37,9 @@ class HostServices {
     // stalled.
     void stop(const std::string& why);
 
+    // Call at the start of each epoch. Logs the timers of cluster.toml that agreed timers override (protocol rule G18).
+    void note_timers(const config::Cluster& cluster);
+
     // ---- Accessors that may be called from any thread
     [[nodiscard]] AuditLog& audit() { return audit_; }
     [[nodiscard]] std::string http_host(const config::ReplicaEntry& own) const {
@@ -67,7 +70,7 @@ class HostServices {
     AuditLog audit_;
     mutable std::mutex mutex_;
     std::shared_ptr<const LocalSetup> setup_;
-    std::atomic<bool> reload_failed_{false}, stopped_{false};
+    std::atomic<bool> reload_failed_{false}, stopped_{false}, timers_agreed_{false};
     config::TlsReloader tls_reloader_;
     std::thread hangups_;
 };

@@ -200,6 +200,30 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old_version):
     assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
+def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    new, old = machines.new, machines.old
+    for number in range(4):
+        machines.start(number, old)
+    machines.await_health()
+    new.loyal("put a 1 --timeout 90s")
+    for number in range(3):
+        machines.stop(number)
+        machines.start(number, new)
+        machines.await_health()
+    change = "members set progress_min_ms=800 --timeout 90s"
+    assert "all replicas run release 0.3.0" in new.loyal(change, 1)
+    machines.stop(3)
+    machines.start(3, new)
+    machines.await_switch()
+    new.loyal(change)
+
+    (new.folder / "cluster.epochs").unlink(missing_ok=True)  # so that the old client fetches the certificate itself
+    assert old.loyal("get a --timeout 90s").strip() == "1"
+    assert old.json("members set history_revisions=5000 --timeout 90s")["epoch"] == 2
+    machines.await_all("epoch 2", lambda row: (row["epoch"], row["timers"]["progress_min_ms"]) == (2, 800))
+
+
 def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old: Path = rig.PROGRAMS) -> Machines:
     """Its stored cluster, on free ports."""
     subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{COMMITS[FIRST]}.tar.zst", "-C", tmp_path], check=True)

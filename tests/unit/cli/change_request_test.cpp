@@ -30,7 +30,9 @@ class Wishes : public testing::Test {
         return config::assemble_cluster(all, {}).value();
     }
     [[nodiscard]] consensus::Roster now() const { return cluster_.membership().roster(); }
-    [[nodiscard]] auto granted() const { return next_roster(cluster_, now(), now().approvers, request_); }
+    [[nodiscard]] auto granted() const {
+        return next_roster(cluster_, now(), now().approvers, cluster_.timers, request_);
+    }
     [[nodiscard]] consensus::Roster next() const { return granted().value().value(); }
     [[nodiscard]] std::string refusal() const { return granted() ? "" : granted().error().message; }
 

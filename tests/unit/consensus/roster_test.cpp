@@ -113,6 +113,74 @@ void expect_canonical(const Bytes& bytes, Decode decode, Encode encode) {
     EXPECT_FALSE(decode(longer));
 }
 
+TEST_F(Successor, sets_only_timers_with_which_the_cluster_can_change_them_again) {
+    const auto with = [this](const Timers& timers) {
+        return refusal([&](Roster& r) { r.timers = TimerChange{timers}; });
+    };
+    EXPECT_EQ(with({}), "");
+    EXPECT_EQ(with({.precision_ms = 650}), "");
+    EXPECT_THAT(with({.precision_ms = 651}), HasSubstr("at most 2300"));
+    EXPECT_THAT(with({.heartbeat_ms = 401}), HasSubstr("more than progress_min_ms"));
+    EXPECT_THAT(with({.tenure_ms = 399}), HasSubstr("less than progress_min_ms"));
+    EXPECT_THAT(with({.progress_max_ms = 400}), HasSubstr("from 2000 to 600000"));
+    for (const TimerSetting& setting : timer_settings) {
+        for (const std::uint64_t value : {setting.least - 1, setting.most + 1}) {
+            Timers timers;
+            setting.set(timers, value);
+            EXPECT_THAT(with(timers), HasSubstr(setting.kind == TimerSetting::Kind::detector ? "" : setting.name));
+        }
+    }
+}
+
+TEST_F(Successor, that_sets_timers_leaves_their_place_among_the_approvers_free) {
+    const auto with_approvers = [this](std::uint8_t first, std::uint8_t last) {
+        return refusal([&](Roster& r) {
+            r.timers = TimerChange{};
+            r.approvers.clear();
+            for (std::uint8_t key = first; key <= last; ++key) {
+                r.approvers.emplace_back().name = "a";
+                r.approvers.back().key.bytes[0] = key;
+            }
+        });
+    };
+    EXPECT_EQ(with_approvers(1, 31), "");
+    EXPECT_THAT(with_approvers(1, 32), HasSubstr("from 1 to 31"));
+    EXPECT_THAT(with_approvers(0, 3), HasSubstr("key is zero"));
+}
+
+TEST_F(Successor, keeps_the_agreed_timers_until_a_change_replaces_them) {
+    const Timers slow{.heartbeat_ms = 100};
+    for (const std::optional<TimerChange>& change :
+         {std::optional(TimerChange{slow}), std::optional<TimerChange>(), std::optional(TimerChange{})}) {
+        Roster roster = membership.roster().successor();
+        EXPECT_FALSE(roster.timers);
+        roster.timers = change;
+        enter(roster);
+    }
+    Membership learner = membership.in(Epoch());
+    ASSERT_TRUE(learner.learn(membership.handovers_from({}), signatures));
+    EXPECT_FALSE(learner.agreed_timers(Epoch(0)));
+    EXPECT_EQ(learner.agreed_timers(Epoch(1)), slow);
+    EXPECT_EQ(learner.agreed_timers(Epoch(2)), slow);
+    EXPECT_FALSE(learner.agreed_timers());
+}
+
+// `plain` is the configuration as release 0.2.0 decodes it.
+TEST_F(Successor, carries_timers_in_fields_that_earlier_clients_accept) {
+    Roster roster = membership.roster().successor(), plain = roster;
+    roster.timers = TimerChange{Timers{10, 11, 100, 2'000, 101, 500, false, 1.5, 0, 64, 1'000}};
+    plain.expires.packed |= std::uint64_t{1} << 63U;
+    plain.approvers.insert(plain.approvers.begin(),
+                           Approver{"timers.AAAAKAAAALAAABkAAAfQAAABlAAAH0AAAAAAAAXcAAAAAAAABAAAAPo", {}});
+    EXPECT_EQ(encode_roster(roster), encode_roster(plain));
+    EXPECT_TRUE(check_successor(FaultModel::byzantine, membership.roster(), plain));
+    EXPECT_EQ(decode_roster(encode_roster(plain)).value(), roster);
+    expect_canonical(encode_roster(roster), decode_roster, encode_roster);
+
+    plain.expires = roster.expires;
+    EXPECT_EQ(decode_roster(encode_roster(plain)).value(), plain) << "release 0.2.0 may have accepted this approver";
+}
+
 TEST(EpochBytes, are_canonical) {
     Epochs epochs;
     Roster roster = epochs.next();

@@ -217,6 +217,11 @@ consensus::Roster BlockGenerator::next_roster(const consensus::Roster& current) 
     next.expires = consensus::Hlc(now_ms_ + dice_.any_of<std::uint64_t>({2'000, 10 * horizon_ms}), 0);
     next.history_revisions =
         dice_.any_of<std::uint64_t>({limits::history_revisions_min, limits::history_revisions_default});
+    if (dice_.one_in(4)) {  // Valid only from feature version 6, and only with a heartbeat of 100 ms.
+        consensus::Timers timers;
+        timers.heartbeat_ms = dice_.any_of<std::uint64_t>({0, 100, 100, 100, 500});
+        next.timers = dice_.one_in(4) ? consensus::TimerChange{} : consensus::TimerChange{timers};
+    }
     if (dice_.one_in(3)) {
         const std::uint16_t number = next.unused_number++;
         next.members.push_back({number, "", key_of(static_cast<char>('0' + number)), {"host", 1, 2, 3}});

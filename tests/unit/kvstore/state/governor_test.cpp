@@ -130,6 +130,24 @@ TEST(Governor, what_cannot_follow_is_not_even_a_proposal) {
     EXPECT_TRUE(cluster.state().proposals.empty());
 }
 
+TEST(Governor, timers_are_checked_and_need_feature_version_6) {
+    Governed cluster;
+    Roster roster = cluster.next();
+    roster.timers = consensus::TimerChange{consensus::Timers()};
+    const auto under_version_5 = cluster.machine.execute(
+        test::block_on(nullptr, {cluster.envelope('x', cluster.step(Step::propose, 'x', roster))},
+                       cluster.machine.now_ms(), consensus::View(0), consensus::execution_rules_members));
+    EXPECT_EQ(under_version_5.replies.at(0).outcomes.at(0).status, Status::invalid);
+
+    Roster stalling = roster;
+    stalling.timers->agreed->message_delay_ms = 1;
+    EXPECT_EQ(cluster.propose('x', stalling), Status::invalid);
+    EXPECT_TRUE(cluster.state().proposals.empty());
+    cluster.agree_on(roster);
+    ASSERT_TRUE(cluster.are_ready("012", roster));
+    EXPECT_EQ(cluster.state().decision->roster, roster);
+}
+
 TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_ends_the_others) {
     Governed cluster;
     const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
