@@ -9,5 +9,6 @@ loyal_library(loyal_consensus
         core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp
         core/journal.cpp core/known_rules.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
-        core/voting_start.cpp core/conductor_epochs.cpp core/distances.cpp any_epoch.cpp
+        core/voting_start.cpp core/conductor_epochs.cpp core/distances.cpp core/ranking.cpp
+        core/turnaround.cpp any_epoch.cpp
     PUBLIC loyal_base loyal_crypto)

@@ -87,7 +87,7 @@ FORBIDDEN = (
     (r"(?!tests/)", TESTS),
     # The protocol must be a deterministic function of its inputs.
     (r"consensus/", "|".join((NETWORK, THREADS, FILES, CHANCE, PROTOBUF, ARGUMENTS, TEXT, "sodium"))),
-    (r"consensus/", r"base/(?!(limits|bytes|assert|result|overloaded)\.h)"),
+    (r"consensus/", r"base/(?!(limits|bytes|assert|result|overloaded|connection_estimate)\.h)"),
     (r"consensus/", r"crypto/(?!(digest|signature|canonical|verified)\.h)"),
     (r"(crypto|kvstore)/", "|".join((NETWORK, PROTOBUF, ARGUMENTS))),
     # The storage code may use the block and message types, but not the protocol logic.

@@ -59,6 +59,9 @@ class Amnesia {
     [[nodiscard]] std::optional<std::uint64_t> open_question(MemberIndex from, std::uint64_t tick) const;
     void answer_sent(MemberIndex to, std::uint64_t tick);
     [[nodiscard]] bool somebody_recovers(std::uint64_t tick) const;
+    [[nodiscard]] bool is_recovering(MemberIndex peer, std::uint64_t tick) const {
+        return recovers(questions_[peer], tick);
+    }
     [[nodiscard]] bool wants_next_view(MemberIndex leader, std::uint64_t entered_tick, std::uint64_t tick) const;
 
  private:

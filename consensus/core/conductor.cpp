@@ -10,14 +10,16 @@ namespace loyal::consensus {
 
 Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, VotingStart start)
     : setup_(setup),
+      distances_(setup_),
       journal_(out_, start.durable),
       chain_(setup_, journal_, recovered),
       checkpoints_(setup_, out_, recovered, chain_.committed_headers(), chain_.committed().height),
       voter_(setup_, journal_, chain_, start),
-      proposals_(setup_, checkpoints_, voter_.head()),
+      proposals_(setup_, distances_, checkpoints_, voter_.head()),
       view_changes_(setup_, std::move(start.new_view), std::move(start.view_change)),
-      distances_(setup_),
-      pacemaker_(setup_),
+      pacemaker_(setup_, distances_),
+      turnaround_(setup_, distances_),
+      ranking_(setup_, distances_),
       catch_up_(setup_),
       known_rules_(setup_),
       unanimity_(setup_),
@@ -48,6 +50,7 @@ void Core::Conductor::accuse(const Evidence& evidence, Effects& effects) {
 // (D3).
 void Core::Conductor::begin() {
     pacemaker_.start(voter_.entered(), tick_);
+    turnaround_.begin_turn(voter_.leader());
     if (checkpoints_.start(chain_.certified().height, now())) {
         forget_old_blocks();
     }
@@ -158,6 +161,7 @@ void Core::Conductor::end_batch() {
     learn_commit();
     follow_commit();
     hand_over_lead();
+    rotate();
     try_new_view();
     accept_held();
     propose();
@@ -223,6 +227,10 @@ Status Core::Conductor::status() const {
     for (const MemberIndex member : setup_.members) {
         const ReplicaId peer = member;
         const ConnectionEstimate& connection = distances_.of(peer);
+        const std::size_t n = setup_.quorum.n;
+        const View next_turn = voter_.entered().plus(1 + (peer.value + n - 1 - voter_.leader().value) % n);
+        status.suspicion[peer.value].on_trial = ranking_.on_trial(peer);
+        status.suspicion[peer.value].passed_over = ranking_.passes_over(next_turn);
         if (distances_.responds(peer)) {
             status.suspicion[peer.value].round_trip_ms = static_cast<double>(connection.smoothed_us()) / 1'000;
         }

@@ -14,6 +14,8 @@
 //   ViewChanges     VIEW-CHANGE and NEW-VIEW messages
 //   Distances       the round trips and transfer rates of the peer connections
 //   Pacemaker       all timeouts
+//   Turnaround      how quickly the primary proposes requests
+//   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
 //   KnownRules      the cluster feature version that all members support
 //   Unanimity       whether fast commits can be expected
@@ -36,7 +38,9 @@
 #include "consensus/core/outbox.h"
 #include "consensus/core/pacemaker.h"
 #include "consensus/core/proposals.h"
+#include "consensus/core/ranking.h"
 #include "consensus/core/setup.h"
+#include "consensus/core/turnaround.h"
 #include "consensus/core/unanimity.h"
 #include "consensus/core/view_changes.h"
 #include "consensus/core/voter.h"
@@ -72,6 +76,7 @@ class Core::Conductor {
     void on_persisted(PersistId id);
     void halt(const std::string& why);
     [[nodiscard]] Now now() const { return chain_.now(tick_); }
+    [[nodiscard]] Instant instant() const { return {tick_, wall_ms_}; }
 
     // ---- conductor_blocks.cpp: proposing, voting, committing and executing (protocol rules N1 to N8)
     void on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by);
@@ -80,6 +85,7 @@ class Core::Conductor {
     [[nodiscard]] bool may_propose() const;
     [[nodiscard]] Proposals::Place next_place() const;
     void propose();
+    [[nodiscard]] Height hold_floor() const;
     void accept_held();
     void accept(const BlockPtr& block);
     void write_block(const crypto::Digest& id);
@@ -119,6 +125,13 @@ class Core::Conductor {
     void accept_base();
     void hand_over_lead();
     void time_out(const char* why);
+    // A view change that this replica wants although the primary has not timed out.
+    struct Rotation {
+        ViewChangeReason why;
+        std::size_t supporters;  // The number of replicas that must want it.
+    };
+    [[nodiscard]] std::optional<Rotation> wanted_rotation() const;
+    bool rotate();
     void withdraw_complaint();
     void on_pre_vote(MemberIndex from, const PreVote& message);
     void on_pre_vote_grant(MemberIndex from, const PreVoteGrant& message);
@@ -164,17 +177,22 @@ class Core::Conductor {
     // ---- conductor_time.cpp: timers and heartbeats
     void on_tick();
     void relay_envelopes();
+    void relay(Envelope envelope);
+    [[nodiscard]] bool times_primary() const;
+    void send_padded_probes();
     void check_leader();
     [[nodiscard]] Pacemaker::ViewFacts view_facts() const;
     void check_view_change_timer();
     void help_amnesiacs();
     void resend();
     void heartbeat();
+    [[nodiscard]] Heartbeat make_heartbeat();
     void on_heartbeat(MemberIndex from, const Heartbeat& message);
     void on_transfer(const Transfer& transfer);
     void heard_from_leader(View view);
 
     const Setup setup_;
+    Distances distances_;
     Outbox out_;
     Journal journal_;
     Chain chain_;
@@ -182,8 +200,9 @@ class Core::Conductor {
     Voter voter_;
     Proposals proposals_;
     ViewChanges view_changes_;
-    Distances distances_;
     Pacemaker pacemaker_;
+    Turnaround turnaround_;
+    Ranking ranking_;
     CatchUp catch_up_;
     KnownRules known_rules_;
     Unanimity unanimity_;
@@ -191,6 +210,7 @@ class Core::Conductor {
     Accountability accountability_;
     std::uint64_t tick_ = 0;
     std::uint64_t wall_ms_ = 0;  // The latest wall-clock time given to the core, in ms.
+    std::uint64_t next_padded_probe_tick_ = 0;
     const bool restarted_;
 };
 

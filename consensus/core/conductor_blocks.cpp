@@ -14,7 +14,10 @@ void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<Repli
     if (relayed_by && (!at_leader || !member)) {
         return;  // Only the primary accepts relayed envelopes, and only from voting members.
     }
-    proposals_.submit(envelope, tick_, at_leader, member);
+    if (proposals_.submit(envelope, tick_, at_leader, member) && times_primary() &&
+        proposals_.take_sample(envelope, voter_.leader(), tick_)) {
+        relay(envelope);
+    }
 }
 
 // ---- Proposing (N1, N2)
@@ -69,7 +72,7 @@ void Core::Conductor::propose() {
         }
         const Height settled = setup_.crash_mode ? std::max(chain_.committed().height, voter_.base().height)
                                                  : std::max(voter_.locked_in_view(), voter_.prepared());
-        const BlockPtr block = proposals_.propose(place, settled, ends, wall_ms_);
+        const BlockPtr block = proposals_.propose(place, settled, ends, instant());
         if (block == nullptr) {
             return;
         }
@@ -83,6 +86,11 @@ void Core::Conductor::propose() {
             known_rules_.proposed_first_block();
         }
         accept(block);
+        if (proposals_.needs_announcement()) {
+            Heartbeat announcement = make_heartbeat();
+            announcement.proposed = block->id;
+            journal_.send_behind({std::nullopt, announcement, proposals_.leading_persist()});
+        }
         // The proposal is queued after any NEW-VIEW of the same batch, because backup replicas ignore it until they
         // have entered the view.
         journal_.send_behind({std::nullopt, Propose{block, committed_to_tell()}, proposals_.leading_persist()});
@@ -123,8 +131,12 @@ void Core::Conductor::hold_proposal(const BlockPtr& block) {
         }
         return;
     }
-    const BlockRef& floor = voter_.base_ready() ? voter_.head() : voter_.base();
-    proposals_.hold(block, floor.height, wall_ms_, pacemaker_.message_delay_ms());
+    proposals_.hold(block, hold_floor(), wall_ms_, pacemaker_.message_delay_ms());
+}
+
+// Returns the height of the block after which this replica will accept its next proposal.
+Height Core::Conductor::hold_floor() const {
+    return voter_.base_ready() ? voter_.head().height : voter_.base().height;
 }
 
 void Core::Conductor::accept_held() {
@@ -135,6 +147,10 @@ void Core::Conductor::accept_held() {
             break;
         }
         accept(next->block);
+        if (times_primary()) {
+            turnaround_.accepted(*next->block, {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()},
+                                 instant());
+        }
     }
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));
 }
@@ -222,11 +238,13 @@ void Core::Conductor::learn_prepared() {
 
 // Returns true if the lock should be advanced now. While fast commits succeed, a lock has only two uses: a later fast
 // commit needs a lock at most one window below it, and commit certificates need commit votes. Both can wait for a log
-// write that happens anyway, or for an idle moment.
+// write that happens anyway, or for an idle moment. Between distant replicas a lock costs little, and two rounds among
+// the nearest quorum can be faster than one round with all replicas.
 bool Core::Conductor::lock_is_due() const {
     const Lock& lock = voter_.decided().lock;
     if (!setup_.rules.has("N5-wait") || !setup_.rules.has("N6-fast") || !voter_.on_fast_chain() ||
-        !lock.view.is(voter_.entered()) || voter_.view_ends() || chain_.end() || !unanimity_.expected()) {
+        !lock.view.is(voter_.entered()) || voter_.view_ends() || chain_.end() || !unanimity_.expected() ||
+        distances_.is_wide_area()) {
         return true;
     }
     if (voter_.prepared() <= lock.block.height) {
@@ -367,6 +385,8 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
         chain_.certify(block);
     }
     pacemaker_.progressed(tick_);
+    turnaround_.committed(block.height, instant());
+    ranking_.committed();
     view_changes_.stop_asking();
     execute_committed();
     for (const Header& header : headers) {
@@ -402,7 +422,7 @@ void Core::Conductor::on_executed(const Executed& result) {
     pacemaker_.executed(tick_);
     const BlockTree::Node* node = chain_.committed_node(result.height);
     if (node != nullptr && node->block != nullptr) {
-        proposals_.executed(*node->block);
+        proposals_.executed(*node->block, instant());
         proposals_.expire(node->header.hlc);
     }
     check_executed_digest(result.height.plus(setup_.window));
@@ -431,7 +451,7 @@ void Core::Conductor::lose_state(const StateLost& loss) {
 void Core::Conductor::forget_old_blocks() {
     if (checkpoints_.state_lost()) {
         for (const BlockPtr& block : chain_.not_executed()) {
-            proposals_.executed(*block);
+            proposals_.executed(*block, instant());
         }
     }
     // Keep the committed ID at the height of the prepare head, because Voter::follow_commit compares the two.

@@ -5,6 +5,12 @@
 #include "consensus/core/conductor.h"
 
 namespace loyal::consensus {
+namespace {
+
+constexpr std::uint64_t trial_ms = 10'000;  // A primary that works for this long has passed its trial (L3).
+constexpr std::uint64_t padded_probe_interval_ms = 30'000;
+
+}  // namespace
 
 void Core::Conductor::on_tick() {
     ++tick_;
@@ -15,6 +21,7 @@ void Core::Conductor::on_tick() {
     if (!setup_.is_guest()) {
         relay_envelopes();
         check_leader();
+        send_padded_probes();
         check_view_change_timer();
         help_amnesiacs();
         resend();
@@ -37,16 +44,45 @@ void Core::Conductor::relay_envelopes() {
         return;
     }
     const std::uint64_t patience = pacemaker_.relay_ticks(tick_);
-    const std::uint64_t again = pacemaker_.relay_again_ticks(voter_.entered());
-    EnvelopePool::Due due = proposals_.to_relay(tick_, patience, again);
+    const std::uint64_t again = pacemaker_.relay_again_ticks(voter_.entered(), proposals_.pool().left_out_bytes());
+    EnvelopePool::Due due = proposals_.to_relay(tick_, patience, again, pacemaker_.relay_bytes_per_ms(tick_));
     for (Envelope& envelope : due.relay) {
-        out_.send(voter_.leader(), Relay{std::move(envelope)});
+        relay(std::move(envelope));
     }
     for (Envelope& envelope : due.readmit) {
         if (serving()) {
             out_.emit(Readmit{std::move(envelope)});
         } else {
             proposals_.readmitted({envelope.digest, false}, tick_);  // Admission would reject it too.
+        }
+    }
+}
+
+void Core::Conductor::relay(Envelope envelope) {
+    if (times_primary()) {
+        turnaround_.relayed(envelope, instant());
+    }
+    out_.send(voter_.leader(), Relay{std::move(envelope)});
+}
+
+// Returns true if this replica measures the primary's turnaround time (T7).
+bool Core::Conductor::times_primary() const {
+    return setup_.options.adaptive && !setup_.crash_mode && voter_.in_view() && !setup_.leads(voter_.entered()) &&
+           !setup_.is_guest() && setup_.rules.has("T3") && setup_.rules.has("T7");
+}
+
+// A backup replica that receives data slowly cannot tell whether the primary or the network is to blame. It therefore
+// sends a padded probe to the other backup replicas. They are in the same situation and do the same, so each of them
+// learns the rates of its other connections (W1).
+void Core::Conductor::send_padded_probes() {
+    const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
+    if (!(for_timeout || for_sample) || tick_ < next_padded_probe_tick_ || setup_.leads(voter_.entered())) {
+        return;
+    }
+    next_padded_probe_tick_ = tick_ + setup_.ticks_of(padded_probe_interval_ms);
+    for (const MemberIndex member : setup_.members) {
+        if (!setup_.is_self(member) && member != voter_.leader()) {
+            out_.send(member, ClockProbe{0, ClockProbe::padding_bytes_max});
         }
     }
 }
@@ -62,10 +98,17 @@ void Core::Conductor::check_leader() {
         start_view_change(voter_.entered().next(), ViewChangeReason::tenure_ended);
         return;
     }
-    if (const char* why = pacemaker_.why_leave(view_facts(), tick_)) {
+    const Pacemaker::ViewFacts facts = view_facts();
+    if (facts.executing || facts.catches_up) {
+        turnaround_.busy();
+    }
+    if (const char* why = pacemaker_.why_leave(facts, tick_)) {
         time_out(why);
-    } else {
+    } else if (!rotate()) {
         withdraw_complaint();
+        if (pacemaker_.tenure_ms(tick_) >= trial_ms) {
+            ranking_.proved(voter_.leader());
+        }
     }
 }
 
@@ -88,6 +131,13 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
         lags_behind || executed < setup_.genesis.height || checkpoints_.awaits_own_root(head.next(), executed);
     facts.executing =
         executed < chain_.committed().height && !checkpoints_.state_lost() && setup_.rules.has("T1-executing");
+    facts.delays_requests = turnaround_.is_slow(tick_);
+    facts.relayed_bytes = setup_.leads(facts.view) ? 0 : proposals_.pool().left_out_bytes();
+    const BlockRef& top = voter_.base_ready() ? voter_.head() : voter_.base();
+    if (const auto id = chain_.tree().ancestor(top, chain_.committed().height.next())) {
+        const BlockTree::Node* node = chain_.tree().find(*id);
+        facts.block_bytes = node != nullptr ? node->header.body_bytes : 0;
+    }
     facts.may_ask_again = view_changes_.may_ask_again(tick_);
     return facts;
 }
@@ -112,8 +162,7 @@ void Core::Conductor::check_view_change_timer() {
 // ---- Retransmission
 
 void Core::Conductor::help_amnesiacs() {
-    const bool silent = voter_.must_stay_silent();
-    if (silent) {
+    if (voter_.must_stay_silent()) {
         if (const auto question = amnesia_.question(tick_, wall_ms_)) {
             out_.send(std::nullopt, *question);
         }
@@ -121,24 +170,21 @@ void Core::Conductor::help_amnesiacs() {
     for (const MemberIndex member : setup_.members) {
         answer_recover(member);
     }
-    const MemberIndex leader = setup_.leader_index(voter_.entered());
-    if (!silent && voter_.in_view() && amnesia_.wants_next_view(leader, pacemaker_.entered_tick(), tick_)) {
-        start_view_change(voter_.entered().next(), ViewChangeReason::recovering);
-    }
 }
 
 void Core::Conductor::resend() {
     if (voter_.must_stay_silent()) {
         return;
     }
+    const std::uint64_t interval = setup_.resend_ticks() + 2 * distances_.quorum_ms() / setup_.options.tick_ms;
     // Resend the same VIEW-CHANGE byte for byte, and only once it is durable (pitfalls 2 and 14).
-    const ViewChange* change = voter_.in_view() ? nullptr : view_changes_.resend(tick_);
+    const ViewChange* change = voter_.in_view() ? nullptr : view_changes_.resend(tick_, interval);
     if (change != nullptr && journal_.durable().promised == change->new_view) {
         for (Send& copy : copies_of(*change, PersistId())) {
             out_.emit(std::move(copy));
         }
     }
-    const Vote* vote = voter_.resend(tick_);
+    const Vote* vote = voter_.resend(tick_, interval);
     if (vote != nullptr && !setup_.crash_mode) {
         out_.send(std::nullopt, *vote);
     } else if (vote != nullptr && !setup_.leads(voter_.entered())) {
@@ -154,10 +200,14 @@ void Core::Conductor::heartbeat() {
         return;
     }
     pacemaker_.heartbeat_sent(committed, tick_);
+    out_.send(std::nullopt, make_heartbeat());
+}
+
+Heartbeat Core::Conductor::make_heartbeat() {
     Heartbeat beat{voter_.entered(), voter_.promised(), committed_to_tell(), voter_.head().height};
     known_rules_.committed(chain_.tree().header(chain_.committed()));
     beat.execution_rules = known_rules_.to_tell(tick_).packed();
-    out_.send(std::nullopt, beat);
+    return beat;
 }
 
 void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
@@ -169,6 +219,9 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     }
     if (from == leader && message.entered == voter_.entered() && message.promised == message.entered) {
         heard_from_leader(message.entered);
+        if (!message.proposed.is_zero()) {
+            proposals_.expect({message.prepared, message.proposed}, hold_floor(), wall_ms_);
+        }
         trust_committed(from, message.entered, message.committed);
     } else if (!setup_.rules.has("8c") && from == setup_.leader_of(message.entered)) {
         trust_committed(leader, message.entered, message.committed);
@@ -185,7 +238,7 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
     catch_up_.receives_from(from, tick_);
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
-        pacemaker_.receives(tick_);
+        pacemaker_.receives(tick_, transfer.bytes);
         catch_up_.receives(tick_);
     }
 }

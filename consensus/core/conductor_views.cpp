@@ -18,8 +18,21 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
     if (!setup_.rules.has("V2-after-commit") && voter_.voted_to_commit()) {
         return;
     }
+    // A replica can be overtaken by the view change that it was itself asking for.
+    if (const auto rotation = wanted_rotation(); rotation && why == ViewChangeReason::joined) {
+        why = rotation->why;
+    }
     const bool by_plan = voter_.view_ends() || amnesia_.somebody_recovers(tick_);
     pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
+    if (why == ViewChangeReason::tenure_ended) {
+        ranking_.proved(voter_.leader());
+    }
+    for (const MemberIndex member : setup_.members) {
+        if (why == ViewChangeReason::recovering && amnesia_.is_recovering(member, tick_)) {
+            ranking_.cut_short(voter_.entered(), member);
+        }
+    }
+    ranking_.promised(view, tick_ + pacemaker_.progress_ticks(view));
     end_amnesia_if_proven(view);
     voter_.promise(view);
     const ViewChange& message =
@@ -150,9 +163,47 @@ void Core::Conductor::time_out(const char* why) {
             out_.send(std::nullopt, setup_.crash_mode ? view_changes_.ask(target, tick_) : PreVote{target});
         }
     }
-    if (!setup_.crash_mode && (alone_is_enough || view_changes_.enough_complain(target, tick_))) {
+    if (!setup_.crash_mode && (alone_is_enough || view_changes_.complaints(target, tick_) >= setup_.quorum.w)) {
         start_view_change(target, ViewChangeReason::timed_out);
     }
+}
+
+// Skipping a view, and ending one for a recovering peer, need the support of a quorum. Byzantine replicas therefore
+// cannot cause either by misleading one correct replica, and cannot make all correct primaries lose their turns. f+1
+// replicas can shorten the turns that follow a recovery, because no more correct ones may have seen the RECOVER (L4).
+std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() const {
+    if (ranking_.wants_to_skip(voter_.promised(), tick_)) {
+        return Rotation{ViewChangeReason::passed_over, setup_.quorum.q};
+    }
+    if (!voter_.in_view() || voter_.must_stay_silent()) {
+        return std::nullopt;
+    }
+    if (amnesia_.wants_next_view(setup_.leader_index(voter_.entered()), pacemaker_.entered_tick(), tick_)) {
+        return Rotation{ViewChangeReason::recovering, setup_.crash_mode ? 0 : setup_.quorum.q};
+    }
+    if (ranking_.is_short(voter_.entered()) && pacemaker_.tenure_ms(tick_) >= setup_.options.recovery_rotation_ms) {
+        return Rotation{ViewChangeReason::passed_over, setup_.quorum.w};
+    }
+    return std::nullopt;
+}
+
+// Asks for a planned view change with a complaint, and starts it when enough replicas agree. Returns true if this
+// replica wants one. A view is skipped only after a quorum has requested it, so that views still advance one at a time,
+// on which the recovery of a lost disk depends (V1, A3).
+bool Core::Conductor::rotate() {
+    const auto rotation = wanted_rotation();
+    const View target = voter_.promised().next();
+    if (!rotation || !may_speak_in(target)) {
+        return false;
+    }
+    if (!setup_.crash_mode && view_changes_.complain(target, tick_)) {
+        out_.send(std::nullopt, PreVote{target});
+    }
+    if (view_changes_.complaints(target, tick_) >= rotation->supporters &&
+        (voter_.in_view() || view_changes_.quorum_wants(voter_.promised()))) {
+        start_view_change(target, rotation->why);
+    }
+    return true;
 }
 
 // Withdraws this replica's complaint, because the primary is working again or the delay had another cause.
@@ -272,7 +323,10 @@ void Core::Conductor::on_new_view(ReplicaId from, const NewView& message) {
 }
 
 void Core::Conductor::enter_view(const NewView& message) {
-    pacemaker_.entered(message, voter_.entered(), tick_);
+    for (const ReplicaId deposed : pacemaker_.entered(message, voter_.entered(), tick_)) {
+        ranking_.failed(deposed, message.view);
+    }
+    turnaround_.begin_turn(setup_.leader_of(message.view));
     end_amnesia_if_proven(message.view);
     voter_.enter(message);
     view_changes_.entered(message);

@@ -10,6 +10,8 @@ namespace {
 // A peer is probed once per second, and stops counting after this long without a response.
 constexpr std::uint64_t unresponsive_ms = 4'000;
 constexpr std::uint64_t wide_area_us = 4'000;
+// However fast the network is, a busy host needs time to decrypt, copy and hash a block.
+constexpr std::uint64_t hashing_bytes_per_ms = 32'768;
 
 }  // namespace
 
@@ -29,11 +31,15 @@ void Distances::add_transfer(ReplicaId peer, std::uint64_t bytes, std::uint64_t 
 }
 
 void Distances::expire(std::uint64_t tick) {
+    bool changed = false;
     for (Peer& peer : peers_) {
         if (peer.measured_tick && setup_.ms_of(tick - *peer.measured_tick) > unresponsive_ms) {
             peer.measured_tick.reset();
-            combine();
+            changed = true;
         }
+    }
+    if (changed) {
+        combine();
     }
 }
 
@@ -80,7 +86,7 @@ std::uint64_t Distances::lowest_bytes_per_ms() const {
 
 // Takes the (f+1)-th highest rate, which f Byzantine peers cannot raise above that of a correct one. A primary sends
 // each block to all peers, so it is expected to reach only a part of the rate that one connection showed.
-std::uint64_t Distances::expected_bytes_per_ms(ReplicaId primary) const {
+std::uint64_t Distances::shared_bytes_per_ms(ReplicaId primary) const {
     std::vector<std::uint64_t> rates;
     for (ReplicaId id; id.value < setup_.quorum.n; id = id.next()) {
         if (const auto rate = of(id).bytes_per_ms(); rate && id != primary) {
@@ -89,7 +95,11 @@ std::uint64_t Distances::expected_bytes_per_ms(ReplicaId primary) const {
     }
     const std::size_t rank = rates.size() - std::min(rates.size(), setup_.quorum.fb);
     const std::uint64_t shared = nth_smallest(rates, rank) / (2 * (setup_.quorum.n - 1));
-    return std::clamp<std::uint64_t>(shared, lowest_bytes_per_ms(), limits::bytes_per_ms_min);
+    return std::clamp(shared, lowest_bytes_per_ms(), hashing_bytes_per_ms);
+}
+
+std::uint64_t Distances::expected_bytes_per_ms(ReplicaId primary) const {
+    return std::min<std::uint64_t>(shared_bytes_per_ms(primary), limits::bytes_per_ms_min);
 }
 
 }  // namespace loyal::consensus

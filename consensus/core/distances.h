@@ -40,8 +40,10 @@ class Distances {
     // Returns the lowest rate at which a correct primary sends to this replica: the slowest supported uplink, shared
     // by all peers, and with half of it left for other traffic.
     [[nodiscard]] std::uint64_t lowest_bytes_per_ms() const;
-    // Returns the rate to expect from `primary`, judged by the connections to the other members. It is the lowest rate
-    // until f+1 of those have been measured, and at most limits::bytes_per_ms_min.
+    // Returns the rate at which `primary` could send, judged by the connections to the other members. It is the lowest
+    // rate until f+1 of those have been measured.
+    [[nodiscard]] std::uint64_t shared_bytes_per_ms(ReplicaId primary) const;
+    // Returns the rate that timeouts allow for: the same, but at most limits::bytes_per_ms_min.
     [[nodiscard]] std::uint64_t expected_bytes_per_ms(ReplicaId primary) const;
 
  private:

@@ -319,6 +319,36 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
     return due;
 }
 
+bool EnvelopePool::relay_newest(std::uint64_t tick) {
+    Share open;
+    std::size_t operations = 0;
+    for (const Entry& entry : entries_) {
+        if (entry.held_back) {
+            return false;
+        }
+        if (entry.at_leader_tick) {
+            open.add(entry.envelope);
+            operations += entry.envelope.count;
+        }
+    }
+    Entry& newest = entries_.back();
+    if (!open.has_room(newest.envelope, relayed_envelopes_max, relayed_bytes_max) ||
+        operations + newest.envelope.count > relayed_operations_max_) {
+        return false;
+    }
+    newest.at_leader_tick = newest.relayed_tick = tick;
+    shares_.at(newest.envelope.client).relay_turn = ++relay_turns_;
+    return true;
+}
+
+std::size_t EnvelopePool::left_out_bytes() const {
+    std::size_t bytes = 0;
+    for (const Entry& entry : entries_) {
+        bytes += entry.at_leader_tick && !entry.in_chain ? entry.envelope.bytes.size() : 0;
+    }
+    return bytes;
+}
+
 void EnvelopePool::readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick) {
     const auto found = by_digest_.find(envelope);
     if (found == by_digest_.end()) {
@@ -372,6 +402,15 @@ const EnvelopePool::Entry* EnvelopePool::find(const crypto::Digest& digest) cons
 
 bool EnvelopePool::has_unproposed() const {
     return std::any_of(entries_.begin(), entries_.end(), [](const Entry& entry) { return !entry.in_chain; });
+}
+
+bool EnvelopePool::has_full_batch() const {
+    std::size_t bytes = 0, operations = 0;
+    return std::any_of(entries_.begin(), entries_.end(), [&](const Entry& entry) {
+        bytes += entry.in_chain ? 0 : entry.envelope.bytes.size();
+        operations += entry.in_chain ? 0 : entry.envelope.count;
+        return bytes >= limits::body_bytes_target || operations >= limits::block_ops_target;
+    });
 }
 
 void EnvelopePool::mark_in_chain(const Block& block, bool in_chain) {

@@ -97,6 +97,8 @@ class EnvelopePool {
     // first.
     [[nodiscard]] std::vector<Envelope> next_batch() const;
     [[nodiscard]] bool has_unproposed() const;
+    // Returns true if the unproposed requests fill a block.
+    [[nodiscard]] bool has_full_batch() const;
 
     void mark_in_chain(const Block& block, bool in_chain);
     void clear_in_chain();
@@ -130,6 +132,11 @@ class EnvelopePool {
     // Returns the pending requests that are due to be forwarded to the primary (at most 32 per call), and those whose
     // admission checks must be repeated.
     [[nodiscard]] Due to_relay(std::uint64_t tick, const RelayPolicy& policy);
+    // Marks the newest request as forwarded to the primary without the usual wait, so that it can serve as a sample of
+    // the primary's speed. Returns false if that would exceed the relay quota or overtake a waiting request.
+    [[nodiscard]] bool relay_newest(std::uint64_t tick);
+    // Returns the size of the requests that the primary was given and has not proposed yet.
+    [[nodiscard]] std::size_t left_out_bytes() const;
     // Records the result of repeating the admission checks for a pending request. A rejected request is removed from
     // the pool.
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);

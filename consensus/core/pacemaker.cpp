@@ -22,14 +22,19 @@ constexpr std::uint64_t queued_blocks = 6;
 // Two consecutive blocks that were limited by size hold more than the target size, or they would have been one block.
 constexpr std::uint64_t full_block_bytes_min = limits::body_bytes_target / 2;
 constexpr std::uint64_t backoff_max = 16;
-constexpr std::size_t piece_bytes = 64U << 10;  // Connections report a large message in chunks of this size (T1).
+constexpr std::size_t piece_bytes = 64U << 10;  // Connections report a large message at least this often (T1).
+// The progress timeout is at least this many round trips. Ordering a relayed request takes up to three (T1).
+constexpr std::uint64_t progress_round_trips = 6;
+// The most data that can delay one commit: a block, and the relays of one backup replica (T1).
+constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + EnvelopePool::relayed_bytes_max;
 // A "slow" verdict lasts until the next measurement window has been evaluated (T3).
 constexpr std::uint64_t slow_lasts_ms = LeaderStats::window_ms * 11 / 10;
 
 }  // namespace
 
-Pacemaker::Pacemaker(const Setup& setup)
+Pacemaker::Pacemaker(const Setup& setup, const Distances& distances)
     : setup_(setup),
+      distances_(distances),
       heartbeats_(setup.quorum.n),
       leaders_({setup.quorum.n, setup.quorum.f, setup.options.order_latency_ms, setup.options.progress_max_ms,
                 !setup.rules.has("T2-others")}),
@@ -41,14 +46,16 @@ std::uint64_t Pacemaker::doubled(std::uint64_t ms) const {
     return ms << backoff_;
 }
 
-// Returns the progress timeout Tp: 8 times the expected ordering latency, clamped to [Tmin, Tmax], then doubled for
-// each backoff step and capped at Tmax again (T1, T2, T6).
+// Returns the progress timeout Tp: 8 times the expected ordering latency or 6 round trips, clamped to [Tmin, Tmax],
+// then doubled for each backoff step and capped at Tmax again (T1, T2, T6).
 std::uint64_t Pacemaker::progress_ms(View view) const {
     const Options& options = setup_.options;
     const std::uint64_t latency = options.adaptive && setup_.rules.has("T2")
                                       ? leaders_.expected_latency_ms(setup_.leader_of(view))
                                       : options.order_latency_ms;
-    const std::uint64_t first = std::clamp(order_latencies * latency, options.progress_min_ms, options.progress_max_ms);
+    const std::uint64_t reach_ms = options.adaptive ? distances_.reach_ms(setup_.leader_of(view)) : 0;
+    const std::uint64_t needed_ms = std::max(order_latencies * latency, progress_round_trips * reach_ms);
+    const std::uint64_t first = std::clamp(needed_ms, options.progress_min_ms, options.progress_max_ms);
     return setup_.rules.has("T6") ? std::min(doubled(first), options.progress_max_ms) : doubled(first);
 }
 
@@ -68,10 +75,21 @@ std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     if (!options.adaptive || !setup_.rules.has("L2") || !suspects_.suspected(setup_.leader_of(view))) {
         return progress_ticks(view);
     }
-    const std::uint64_t least_ms = shortest_ms();
+    const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.leader_of(view));
     const std::uint64_t needed_ms = std::clamp(suspects_.first_timeout_ms(options.order_latency_ms), least_ms,
                                                std::max(least_ms, options.progress_max_ms));
     return std::max<std::uint64_t>(1, setup_.ticks_of(std::min(doubled(needed_ms), progress_ms(view))));
+}
+
+std::uint64_t Pacemaker::transfer_ticks(std::uint64_t bytes) const {
+    return bytes / distances_.expected_bytes_per_ms(primary_) / setup_.options.tick_ms;
+}
+
+// Returns how long a lost packet can hold up the primary's connection. The primary cannot raise it above the round trip
+// to the other replicas.
+std::uint64_t Pacemaker::retransmission_ms() const {
+    const std::uint64_t round_trip_ms = distances_.of(primary_).least_us() / 1'000;
+    return setup_.options.adaptive ? std::min(round_trip_ms, distances_.reach_ms(primary_)) * 3 / 2 : 0;
 }
 
 // The allowed message delay grows by 10% with each backoff step, so that the cluster recovers from a setting that is
@@ -112,8 +130,9 @@ void Pacemaker::start(View view, std::uint64_t tick) {
 void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, bool by_plan) {
     const bool leaves_view = entered == promised;
     const bool joined_by_plan = why == ViewChangeReason::joined && by_plan;
-    const bool planned =
-        leaves_view && (why == ViewChangeReason::tenure_ended || why == ViewChangeReason::recovering || joined_by_plan);
+    const bool ends_by_plan =
+        why == ViewChangeReason::tenure_ended || why == ViewChangeReason::recovering || joined_by_plan;
+    const bool planned = why == ViewChangeReason::passed_over || (leaves_view && ends_by_plan);
     const bool at_cap = progress_ms(promised) >= setup_.options.progress_max_ms && setup_.rules.has("T6");
     if (!planned && !committed_in_view_ && !at_cap) {
         backoff_ = std::min(backoff_ + 1, backoff_max);
@@ -134,19 +153,20 @@ void Pacemaker::stop_timers() {
     view_change_deadline_.reset();
 }
 
-void Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
-    remember_deposed(message, former);
+std::vector<ReplicaId> Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
+    std::vector<ReplicaId> deposed = remember_deposed(message, former);
     led_until_ = setup_.leads(former) ? std::optional(tick) : std::nullopt;
     entered_tick_ = last_leader_sign_ = tick;
     committed_in_view_ = false;
     stop_timers();
     begin_tenure(setup_.leader_of(former), setup_.leader_of(message.view), tick);
+    return deposed;
 }
 
 // Records the primaries that were replaced after a timeout. A replica that merely joined the view change may learn only
 // here, from an END block as the base, that the rotation was planned. It then undoes the backoff and does not blame
 // that primary.
-void Pacemaker::remember_deposed(const NewView& message, View former) {
+std::vector<ReplicaId> Pacemaker::remember_deposed(const NewView& message, View former) {
     std::optional<ReplicaId> retired;
     const Header* base = header_of_base(setup_.context, message);
     if (base != nullptr && (base->flags & flag_end) != 0) {
@@ -155,13 +175,12 @@ void Pacemaker::remember_deposed(const NewView& message, View former) {
             --backoff_;
         }
     }
+    std::erase(left_by_time_out_, retired);
     for (const ReplicaId leader : left_by_time_out_) {
-        if (leader != retired) {
-            suspects_.deposed(leader);
-        }
+        suspects_.deposed(leader);
     }
-    left_by_time_out_.clear();
     backoff_raised_ = false;
+    return std::exchange(left_by_time_out_, {});
 }
 
 void Pacemaker::begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t tick) {
@@ -171,6 +190,8 @@ void Pacemaker::begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t t
     heartbeats_.at(leader.value).restart(now_ms, setup_.options.heartbeat_ms);
     slow_ = LeaderStats::Slow::no;
     tenure_began_.reset();
+    primary_ = leader;
+    received_bytes_ = 0;
 }
 
 // ---- Events
@@ -187,8 +208,9 @@ void Pacemaker::heard_from_leader(ReplicaId leader, std::uint64_t tick) {
 // Extends the progress deadline, because the primary is alive and the awaited block may be in the arriving message. The
 // extension is capped, so a Byzantine primary gains no more time by trickling a message than by omitting an envelope
 // (T5).
-void Pacemaker::receives(std::uint64_t tick) {
-    const std::uint64_t piece_ticks = setup_.ticks_of(piece_bytes / limits::bytes_per_ms_min);
+void Pacemaker::receives(std::uint64_t tick, std::uint64_t bytes) {
+    const std::uint64_t piece_ticks = setup_.ticks_of(piece_bytes / distances_.expected_bytes_per_ms(primary_));
+    received_bytes_ = std::min<std::uint64_t>(received_bytes_ + bytes, limits::body_bytes_max);
     receiving_.add(tick, std::min(tick - last_piece_, piece_ticks));
     last_piece_ = last_leader_sign_ = tick;
     if (progress_deadline_) {
@@ -197,7 +219,12 @@ void Pacemaker::receives(std::uint64_t tick) {
     }
 }
 
+bool Pacemaker::is_receiving(std::uint64_t tick) const {
+    return last_piece_ != 0 && setup_.ms_of(tick - last_piece_) < shortest_ms() + 2 * distances_.reach_ms(primary_);
+}
+
 void Pacemaker::progressed(std::uint64_t tick) {
+    received_bytes_ = 0;
     last_commit_ = tick;
     committed_in_view_ = true;
     progress_deadline_.reset();
@@ -212,7 +239,8 @@ std::uint64_t Pacemaker::transfer_ms(std::uint64_t since, std::uint64_t latency_
     }
     const std::uint64_t seen_ms = setup_.ms_of(receiving_.since(since));
     const std::uint64_t at_most_ms = setup_.rules.has("T2-seen") ? std::max(latency_ms / 2, seen_ms) : latency_ms;
-    return std::min({latency_ms, at_most_ms, committed_bytes_.since(since) / limits::bytes_per_ms_min});
+    const std::uint64_t bytes = committed_bytes_.since(since) + received_bytes_;
+    return std::min({latency_ms, at_most_ms, bytes / distances_.expected_bytes_per_ms(primary_)});
 }
 
 // Returns how long an envelope has waited for the primary (T2, T3, T5). Time spent executing blocks is excluded,
@@ -280,6 +308,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         executing_.add(tick, 1);
     }
+    leaders_.set_distance(progress_round_trips / 2 * distances_.reach_ms(primary_));
     const char* slow = slow_leader(facts, tick);
     if (silent_leader(facts.view, tick)) {
         return facts.may_ask_again ? "the primary is silent" : nullptr;
@@ -302,15 +331,16 @@ bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
     const std::uint64_t silence_ms = setup_.ms_of(tick - last_leader_sign_);
     const auto limit_ms = [&](std::uint64_t missing) {
         const std::uint64_t first = missing * options.heartbeat_ms;
-        return std::min(setup_.rules.has("T4-backoff") ? doubled(first) : first,
-                        std::max(options.progress_max_ms, first));
+        return retransmission_ms() + std::min(setup_.rules.has("T4-backoff") ? doubled(first) : first,
+                                              std::max(options.progress_max_ms, first));
     };
-    if (setup_.leads(view) || silence_ms < limit_ms(silence_heartbeats_min)) {
+    if (setup_.leads(view) || silence_ms < silence_heartbeats_min * options.heartbeat_ms ||
+        silence_ms < limit_ms(silence_heartbeats_min)) {
         return false;
     }
     const HeartbeatWindow& heard = heartbeats_.at(setup_.leader_of(view).value);
     const bool suspicious = options.adaptive && setup_.rules.has("T4-phi") && heard.trained() &&
-                            heard.phi(setup_.ms_of(tick)) >= options.phi_threshold;
+                            heard.phi(setup_.ms_of(tick) - retransmission_ms()) >= options.phi_threshold;
     return suspicious || silence_ms >= limit_ms(silence_heartbeats);
 }
 
@@ -321,7 +351,8 @@ bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
         return false;
     }
     const std::uint64_t normal_ms = leaders_.normal_latency_ms(setup_.leader_of(facts.view));
-    return setup_.ms_of(ticks_waited(*facts.left_out_since, tick)) > normal_ms || !setup_.rules.has("T3-backlog");
+    const std::uint64_t waited_ms = setup_.ms_of(ticks_waited(*facts.left_out_since, tick));
+    return waited_ms - transfer_ms(*facts.left_out_since, waited_ms) > normal_ms || !setup_.rules.has("T3-backlog");
 }
 
 const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
@@ -337,6 +368,9 @@ const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
     // (§8 (f)).
     if (!setup_.options.adaptive || setup_.crash_mode || !setup_.rules.has("T3") || setup_.leads(facts.view)) {
         return nullptr;
+    }
+    if (facts.delays_requests) {
+        return "the primary delays requests";
     }
     switch (slow_) {
         case LeaderStats::Slow::late: return setup_.rules.has("T3-latency") ? "the primary orders late" : nullptr;
@@ -371,14 +405,38 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         start_progress(facts.view, tick);
     }
-    if (tick >= *progress_deadline_ && setup_.rules.has("T1")) {
+    // The primary cannot measure its own connections, so it assumes the lowest rate.
+    const std::uint64_t bytes =
+        std::min(std::max(facts.block_bytes, received_bytes_) + facts.relayed_bytes, in_transit_bytes_max);
+    const std::uint64_t slowest_ticks = bytes / distances_.lowest_bytes_per_ms() / setup_.options.tick_ms;
+    transit_ticks_ = setup_.leads(facts.view) ? slowest_ticks : transfer_ticks(bytes);
+    if (is_overdue(tick, *progress_deadline_, transit_ticks_) && setup_.rules.has("T1")) {
         return facts.may_ask_again ? "no progress" : nullptr;
     }
-    const bool unfair = facts.left_out_since &&
-                        ticks_waited(*facts.left_out_since, tick) >= fairness_progress * progress_ticks(facts.view);
-    return unfair && !setup_.leads(facts.view) && facts.may_ask_again && setup_.rules.has("T5")
-               ? "the primary leaves an envelope out"
-               : nullptr;
+    return leaves_out(facts, tick) && facts.may_ask_again ? "the primary leaves an envelope out" : nullptr;
+}
+
+// Returns true if `waited` has reached `limit` plus the time allowed for data in transit. If only that allowance
+// prevents the timeout, the rates of the other connections should be measured, because they bound the allowance (W1).
+bool Pacemaker::is_overdue(std::uint64_t waited, std::uint64_t limit, std::uint64_t for_transfer) {
+    const bool is_postponed = waited >= limit && waited < limit + for_transfer;
+    needs_rates_ = needs_rates_ || is_postponed;
+    return waited >= limit && !is_postponed;
+}
+
+// Returns true if a relayed envelope has not been proposed in time (T5). The envelope may wait behind blocks that were
+// seen arriving, but only behind as many bytes as a correct primary could have put ahead of it.
+bool Pacemaker::leaves_out(const ViewFacts& facts, std::uint64_t tick) {
+    if (!facts.left_out_since || setup_.leads(facts.view) || !setup_.rules.has("T5")) {
+        return false;
+    }
+    const std::uint64_t since = *facts.left_out_since;
+    const std::uint64_t ahead_bytes_max =
+        (setup_.quorum.n - 1) * EnvelopePool::relayed_bytes_max + setup_.window * limits::body_bytes_target;
+    const std::uint64_t ahead_ticks =
+        std::min(receiving_.since(since), transfer_ticks(std::min(committed_bytes_.since(since), ahead_bytes_max)));
+    return is_overdue(ticks_waited(since, tick), fairness_progress * progress_ticks(facts.view),
+                      ahead_ticks + transit_ticks_);
 }
 
 bool Pacemaker::new_view_overdue(View promised, std::uint64_t tick) {
@@ -415,29 +473,43 @@ bool Pacemaker::tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, s
     }
     // The grace period is at least twice the minimum progress timeout, so that with short turns a primary is not
     // replaced while its END block is in transit.
+    // That block may also be queued behind large ones.
+    const std::uint64_t in_transit_ms = 2 * options.progress_min_ms + 3 * distances_.reach_ms(primary_);
+    const std::uint64_t queued_ms = is_receiving(tick) ? setup_.ms_of(transfer_ticks(limits::body_bytes_max)) : 0;
     const std::uint64_t grace_ms =
-        grace_percent == 0 ? 0 : std::max(options.tenure_ms * grace_percent / 100, 2 * options.progress_min_ms);
+        grace_percent == 0 ? 0 : std::max(options.tenure_ms * grace_percent / 100, in_transit_ms) + queued_ms;
     const bool too_many = options.tenure_blocks != 0 && blocks * 100 >= options.tenure_blocks * (100 + grace_percent);
     return too_many || setup_.ms_of(tick - *tenure_began_) >= options.tenure_ms + grace_ms;
 }
 
 bool Pacemaker::misses_leader(std::uint64_t tick) const {
-    return tick - last_leader_sign_ >= setup_.ticks_of(silence_heartbeats_min * setup_.options.heartbeat_ms);
+    return tick - last_leader_sign_ >=
+           setup_.ticks_of(silence_heartbeats_min * setup_.options.heartbeat_ms + retransmission_ms());
 }
 
 bool Pacemaker::is_stuck(View view, std::uint64_t tick) const {
-    return progress_deadline_ && *progress_deadline_ < tick + progress_ticks(view) / 2;
+    return progress_deadline_ && *progress_deadline_ + transit_ticks_ < tick + progress_ticks(view) / 2;
 }
 
 // A replica that was primary until recently relays immediately, because clients sent it their envelopes on the
 // assumption that it still is.
 std::uint64_t Pacemaker::relay_ticks(std::uint64_t tick) const {
     const bool former = led_until_ && tick - *led_until_ < setup_.ticks_of(former_leader_ms);
-    return former ? 0 : setup_.ticks_of(setup_.options.order_latency_ms);
+    const std::uint64_t distance_ticks = 2 * distances_.reach_ms(primary_) / setup_.options.tick_ms;
+    return former ? 0 : setup_.ticks_of(setup_.options.order_latency_ms) + distance_ticks;
 }
 
-std::uint64_t Pacemaker::relay_again_ticks(View view) const {
-    return std::max(progress_ticks(view) / 4, setup_.resend_ticks());
+// A request that is already on its way back in a large proposal should not be relayed. If nothing is arriving, waiting
+// for a slow network would only delay a client that cannot reach the primary.
+std::uint64_t Pacemaker::relay_bytes_per_ms(std::uint64_t tick) const {
+    return is_receiving(tick) ? distances_.expected_bytes_per_ms(primary_) : limits::bytes_per_ms_min;
+}
+
+// A relay is repeated only when it could have reached the primary and come back in a proposal.
+std::uint64_t Pacemaker::relay_again_ticks(View view, std::uint64_t relayed_bytes) const {
+    const std::uint64_t round_trips = 3 * distances_.reach_ms(primary_) / setup_.options.tick_ms;
+    return std::max({progress_ticks(view) / 4, setup_.resend_ticks(), round_trips}) +
+           transfer_ticks(relayed_bytes + received_bytes_);
 }
 
 void Pacemaker::fill(Status& status, View view, std::uint64_t tick) const {

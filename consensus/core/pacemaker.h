@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/core/distances.h"
 #include "consensus/core/setup.h"
 #include "consensus/core/suspicion.h"
 
@@ -40,12 +41,15 @@ enum class ViewChangeReason : std::uint8_t {
     // A peer has lost its record of its votes, and can safely vote again only after several view changes (protocol rule
     // A4).
     recovering,
+    // The view is skipped or shortened because of its primary's rank, and not because it failed (protocol rules L3,
+    // L4).
+    passed_over,
     state_lost,  // This replica is the primary but has lost its state, so it cannot build block headers.
 };
 
 class Pacemaker {
  public:
-    explicit Pacemaker(const Setup& setup);
+    Pacemaker(const Setup& setup, const Distances& distances);
 
     // A snapshot of the current view, from which why_leave() decides whether to replace the primary.
     struct ViewFacts {
@@ -61,6 +65,11 @@ class Pacemaker {
         bool catches_up = false;
         bool may_ask_again = true;  // Crash mode only: true if enough time has passed to send another pre-vote request.
         bool executing = false;     // True if committed blocks are waiting to be executed on this replica.
+        bool delays_requests = false;  // True if the primary's turnaround time is too long (protocol rule T7).
+        // The size of the oldest uncommitted block, which other replicas may still be receiving.
+        std::uint64_t block_bytes = 0;
+        // The size of the requests that this replica has relayed and that the primary has not proposed yet.
+        std::uint64_t relayed_bytes = 0;
     };
 
     // ---- Views
@@ -72,13 +81,15 @@ class Pacemaker {
     // `by_plan` is true if the view change is a planned rotation: the primary's turn has ended, or a peer that has lost
     // its votes needs a new view. A planned rotation does not increase the timeout backoff.
     void left_view(ViewChangeReason why, View entered, View promised, bool by_plan);
-    void entered(const NewView& message, View former, std::uint64_t tick);
+    // Returns the primaries that were replaced after a timeout on the way to this view.
+    std::vector<ReplicaId> entered(const NewView& message, View former, std::uint64_t tick);
     void stop_timers();
 
     // ---- Events
     void heard(ReplicaId peer, std::uint64_t tick);
     void heard_from_leader(ReplicaId leader, std::uint64_t tick);  // Records a sign of life from the current primary.
-    void receives(std::uint64_t tick);    // Records that part of a large message from the primary arrived.
+    // Records that another `bytes` of a large message from the primary arrived.
+    void receives(std::uint64_t tick, std::uint64_t bytes = 0);
     void progressed(std::uint64_t tick);  // Records that at least one block was committed.
     // Adds a committed block to the primary's latency and throughput statistics. For each of the block's request
     // batches (envelopes), `given` holds the tick at which the primary was given the batch, and from which its latency
@@ -123,17 +134,26 @@ class Pacemaker {
     // Returns the currently assumed upper bound on network delay. It is used to decide whether a proposal's timestamp
     // is too old.
     [[nodiscard]] std::uint64_t message_delay_ms() const;
+    // Returns the rate at which a client's request is assumed to reach this replica again, inside a proposal.
+    [[nodiscard]] std::uint64_t relay_bytes_per_ms(std::uint64_t tick) const;
+    // Returns true, once, after a timeout was postponed for data that a fast network would have delivered by then.
+    [[nodiscard]] bool take_needs_rates() { return std::exchange(needs_rates_, false); }
+    [[nodiscard]] bool has_low_throughput() const { return leaders_.has_low_throughput(); }
+    // Returns how long the current primary has been proposing blocks in this view.
+    [[nodiscard]] std::uint64_t tenure_ms(std::uint64_t tick) const {
+        return setup_.ms_of(tick - tenure_began_.value_or(tick));
+    }
     // relay_ticks() returns how long a backup replica waits before it forwards a pending client request to the primary.
     // relay_again_ticks() returns how long it waits before forwarding the same request again (protocol rule C2).
     [[nodiscard]] std::uint64_t relay_ticks(std::uint64_t tick) const;
-    [[nodiscard]] std::uint64_t relay_again_ticks(View view) const;
+    [[nodiscard]] std::uint64_t relay_again_ticks(View view, std::uint64_t relayed_bytes) const;
     [[nodiscard]] std::uint64_t last_commit() const { return last_commit_; }
     [[nodiscard]] std::uint64_t entered_tick() const { return entered_tick_; }
     void fill(Status& status, View view, std::uint64_t tick) const;
 
  private:
     void begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t tick);
-    void remember_deposed(const NewView& message, View former);
+    [[nodiscard]] std::vector<ReplicaId> remember_deposed(const NewView& message, View former);
     [[nodiscard]] std::uint64_t doubled(std::uint64_t ms) const;
     [[nodiscard]] std::uint64_t progress_ms(View view) const;
     [[nodiscard]] std::uint64_t first_progress_ticks(View view) const;
@@ -141,6 +161,11 @@ class Pacemaker {
     // limit of that timeout.
     [[nodiscard]] std::uint64_t shortest_ms() const;
     [[nodiscard]] std::uint64_t transfer_ms(std::uint64_t since, std::uint64_t latency_ms) const;
+    [[nodiscard]] std::uint64_t transfer_ticks(std::uint64_t bytes) const;
+    [[nodiscard]] bool is_receiving(std::uint64_t tick) const;
+    [[nodiscard]] std::uint64_t retransmission_ms() const;
+    [[nodiscard]] bool is_overdue(std::uint64_t waited, std::uint64_t limit, std::uint64_t for_transfer);
+    [[nodiscard]] bool leaves_out(const ViewFacts& facts, std::uint64_t tick);
     void start_progress(View view, std::uint64_t tick);
     [[nodiscard]] bool silent_leader(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
@@ -150,7 +175,9 @@ class Pacemaker {
     [[nodiscard]] bool tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, std::uint64_t tick) const;
 
     const Setup& setup_;
+    const Distances& distances_;
     // The following fields describe the current view.
+    ReplicaId primary_;
     std::uint64_t entered_tick_ = 0;
     std::uint64_t last_leader_sign_ = 0;  // Tick of the last message from the primary in this view.
     // Tick at which the current primary's turn ("tenure") began, which is when the first block of its view arrived
@@ -162,6 +189,9 @@ class Pacemaker {
     std::uint64_t progress_patience_ = 0;
     // Latest tick to which the progress timeout can be postponed while a large message from the primary is arriving.
     std::uint64_t progress_latest_ = 0;
+    std::uint64_t received_bytes_ = 0;  // Bytes of large messages from the primary since the last commit.
+    std::uint64_t transit_ticks_ = 0;   // The time by which data in transit currently extends the progress timeout.
+    bool needs_rates_ = false;
     std::optional<std::uint64_t> view_change_deadline_;  // Tick by which the NEW-VIEW must arrive (protocol rule T6).
     bool committed_in_view_ = true;                      // True if a block was committed in the current view.
     std::uint64_t last_commit_ = 0;

@@ -9,6 +9,12 @@
 namespace loyal::consensus {
 namespace {
 
+constexpr std::size_t sample_bytes_max = 32U << 10U;
+// After it had to relay a request, a backup replica relays all small ones immediately for this long, unless its pool is
+// larger than the limit (C2).
+constexpr std::uint64_t eager_ms = 1'000;
+constexpr std::size_t eager_pool_max = 64;
+
 // Returns the smallest timestamp after `parent`. A counter overflow carries into the milliseconds.
 Hlc after(Hlc parent) {
     return Hlc(parent.packed + 1);
@@ -41,10 +47,13 @@ std::size_t relayed_operations_max(const Setup& setup) {
 
 }  // namespace
 
-Proposals::Proposals(const Setup& setup, const Checkpoints& checkpoints, const BlockRef& head)
+Proposals::Proposals(const Setup& setup, const Distances& distances, const Checkpoints& checkpoints,
+                     const BlockRef& head)
     : setup_(setup),
+      distances_(distances),
       checkpoints_(checkpoints),
       pool_(setup.options.pool_bytes_of_client, relayed_operations_max(setup)),
+      pipeline_(setup, distances),
       last_proposed_(head) {}
 
 // ---- Proposing (N1, N2, H1)
@@ -71,12 +80,16 @@ bool Proposals::is_due(const Place& place, std::uint64_t wall_ms) const {
 }
 
 // The primary proposes immediately if its previous block is prepared. Otherwise it collects envelopes until that
-// happens (B1, B2).
-BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, std::uint64_t wall_ms) {
+// happens, or until the pipeline has a place for another block (B1 to B3).
+BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Instant now) {
+    pipeline_.settled(settled, now.tick);
+    if (last_proposed_.height > settled && !pipeline_.may_run_ahead(pool_, now)) {
+        return nullptr;
+    }
     const auto checkpoint = checkpoints_.to_carry(place.height());
     const Header parent = place.parent_header != nullptr ? *place.parent_header : Header();
-    const auto hlc = next_hlc(parent.hlc, wall_ms);
-    if (last_proposed_.height > settled || !place.executed_digest || !checkpoint || !hlc) {
+    const auto hlc = next_hlc(parent.hlc, now.wall_ms);
+    if (!place.executed_digest || !checkpoint || !hlc) {
         return nullptr;
     }
     std::vector<Envelope> envelopes = place.decision ? std::vector<Envelope>() : pool_.next_batch();
@@ -105,11 +118,26 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, std::
     BlockPtr block = own_block(setup_.context, header, signature, body, std::move(envelopes));
     last_proposed_ = block->ref();
     end_proposed_ = ends;
+    pipeline_.proposed(header, now);
     return block;
+}
+
+bool Proposals::needs_announcement() const {
+    return pipeline_.unsettled_bytes() >= distances_.lowest_bytes_per_ms() * setup_.options.message_delay_ms / 4;
 }
 
 // ---- Proposals received from the primary (N3, H2)
 
+void Proposals::expect(const BlockRef& block, Height floor, std::uint64_t wall_ms) {
+    const auto is_near = [&](Height height) { return height > floor && height <= floor.plus(2 * setup_.window); };
+    std::erase_if(expected_, [&](const auto& entry) { return !is_near(entry.first); });
+    if (is_near(block.height) && setup_.rules.has("H2-announced")) {
+        expected_.try_emplace(block.height, block.id, wall_ms);
+    }
+}
+
+// A block is not too old if its ID arrived in time. The ID is a hash of the whole block, so the clients had sent their
+// requests by then, and the timestamp is no earlier relative to them than that of any other accepted block (H2, H5).
 void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms, std::uint64_t message_delay_ms) {
     const Header& header = block->header;
     if (header.height <= floor || header.height > floor.plus(2 * setup_.window)) {
@@ -118,11 +146,17 @@ void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms,
     Time time = Time::timely;
     const std::uint64_t physical = header.hlc.wall_ms();
     const std::uint64_t precision = setup_.options.precision_ms;
+    std::uint64_t arrived_ms = wall_ms;
+    if (const auto found = expected_.find(header.height); found != expected_.end()) {
+        const auto& [id, announced_ms] = found->second;
+        arrived_ms =
+            id == block->id && wall_ms - announced_ms <= setup_.options.progress_max_ms ? announced_ms : wall_ms;
+    }
     if (setup_.rules.has("H2")) {
         if (physical > wall_ms + precision) {
             const std::uint64_t early_max = 2 * precision + message_delay_ms;
             time = physical > wall_ms + precision + early_max ? Time::far : Time::early;
-        } else if (physical + precision + message_delay_ms < wall_ms) {
+        } else if (physical + precision + message_delay_ms < arrived_ms) {
             time = Time::late;
         }
     }
@@ -206,12 +240,13 @@ std::vector<BlockPtr> Proposals::chain_on(const BlockRef& head) const {
 
 // ---- Relaying envelopes (C2)
 
-EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again) {
+EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
+                                      std::uint64_t bytes_per_ms) {
     if (!setup_.rules.has("C2")) {
         pool_.pretend_relayed();
         return {};
     }
-    EnvelopePool::RelayPolicy policy{patience, again, limits::bytes_per_ms_min * setup_.options.tick_ms,
+    EnvelopePool::RelayPolicy policy{patience, again, bytes_per_ms * setup_.options.tick_ms,
                                      setup_.rules.has("C2-room")};
     policy.operations_max = relayed_operations_max(setup_);
     // An admission result stays valid for less than any timeout, but long enough that the envelope can be relayed on
@@ -220,7 +255,25 @@ EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience
         const std::uint64_t lasts_ms = std::min(setup_.options.order_latency_ms, setup_.options.heartbeat_ms) / 2;
         policy.admission_lasts = std::max<std::uint64_t>(2, setup_.ticks_of(lasts_ms));
     }
-    return pool_.to_relay(tick, policy);
+    EnvelopePool::Due due = pool_.to_relay(tick, policy);
+    if (!due.relay.empty()) {
+        eager_until_tick_ = tick + setup_.ticks_of(eager_ms);
+    }
+    return due;
+}
+
+// Samples take at most half of the rate that a primary's blocks may take. A primary cannot escape by serving only the
+// samples quickly, because all small requests are then relayed.
+bool Proposals::take_sample(const Envelope& envelope, ReplicaId primary, std::uint64_t tick) {
+    const std::size_t bytes = envelope.bytes.size();
+    if (tick < next_sample_tick_ || bytes > sample_bytes_max || !setup_.rules.has("C2")) {
+        return false;
+    }
+    const bool is_eager = tick < eager_until_tick_ && pool_.size() <= eager_pool_max;
+    const std::uint64_t transfer_ms = 2 * bytes / distances_.expected_bytes_per_ms(primary);
+    next_sample_tick_ =
+        tick + std::max(is_eager ? 0 : setup_.options.heartbeat_ms / 2, transfer_ms) / setup_.options.tick_ms;
+    return pool_.relay_newest(tick);
 }
 
 // ---- Block and view events
@@ -236,13 +289,16 @@ void Proposals::committed(const BlockRef& head) {
     }
 }
 
-void Proposals::executed(const Block& block) {
+void Proposals::executed(const Block& block, Instant now) {
+    pipeline_.executed(block.header.height, now);
     pool_.executed(block, setup_.rules.has("T1-pending"));
 }
 
 void Proposals::entered(const BlockRef& base, std::uint64_t tick, bool leading) {
     held_.clear();
     announced_ = Height();
+    expected_.clear();
+    pipeline_.clear();
     last_proposed_ = base;
     end_proposed_ = false;
     pool_.clear_in_chain();
@@ -250,7 +306,7 @@ void Proposals::entered(const BlockRef& base, std::uint64_t tick, bool leading) 
 }
 
 bool Proposals::within_bounds() const {
-    return held_.size() <= 2 * setup_.window + 1 && pool_.within_bounds();
+    return held_.size() <= 2 * setup_.window + 1 && expected_.size() <= 2 * setup_.window && pool_.within_bounds();
 }
 
 }  // namespace loyal::consensus

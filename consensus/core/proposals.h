@@ -1,4 +1,4 @@
-// Proposals manages the candidates for the next block (protocol.md §5 N1 to N3; §9 B1, B2 and B5; §10 C2; §12 H1 and
+// Proposals manages the candidates for the next block (protocol.md §5 N1 to N3; §9 B1 to B5; §10 C2; §12 H1 and
 // H2). It pools the client request batches (envelopes) that wait to be ordered. On the primary, it builds blocks from
 // them. On a backup replica, it buffers ("holds") the primary's proposals until they can be accepted. The Conductor,
 // which coordinates the components of the consensus core, passes in envelopes and verified proposals, and appends the
@@ -10,14 +10,16 @@
 #include <vector>
 
 #include "consensus/core/checkpoints.h"
+#include "consensus/core/distances.h"
 #include "consensus/core/envelope_pool.h"
+#include "consensus/core/pipeline.h"
 #include "consensus/core/setup.h"
 
 namespace loyal::consensus {
 
 class Proposals {
  public:
-    Proposals(const Setup& setup, const Checkpoints& checkpoints, const BlockRef& head);
+    Proposals(const Setup& setup, const Distances& distances, const Checkpoints& checkpoints, const BlockRef& head);
 
     // Describes the place in the chain where the next block goes, directly after the last accepted block, and what that
     // block's header must contain.
@@ -68,17 +70,21 @@ class Proposals {
     [[nodiscard]] bool may_go_on() const;
     // Returns true if a block is needed even without client writes, for example to expire a lease (protocol rule B5).
     [[nodiscard]] bool is_due(const Place& place, std::uint64_t wall_ms) const;
-    // Builds and signs the next block, or returns null if it cannot be proposed yet. The primary proposes a block only
-    // after a quorum has prepared its previous proposal (in crash mode, after that proposal is committed). `settled` is
-    // the height of the highest block that has reached this stage. If `ends` is true, the new block is marked as the
-    // last of this view.
-    [[nodiscard]] BlockPtr propose(const Place& place, Height settled, bool ends, std::uint64_t wall_ms);
+    // Builds and signs the next block, or returns null if it should not be proposed yet (see Pipeline). `settled` is
+    // the height of the highest block that a quorum has prepared (in crash mode, that is committed). If `ends` is true,
+    // the new block is marked as the last of this view.
+    [[nodiscard]] BlockPtr propose(const Place& place, Height settled, bool ends, Instant now);
+    // Returns true if the newest proposal may take so long to arrive that its ID should be sent ahead (protocol rule
+    // H2).
+    [[nodiscard]] bool needs_announcement() const;
 
     // ---- Proposals received from the primary
     // Buffers a proposal until it can be accepted, and checks its timestamp against the local clock (protocol rule H2).
     // `floor` is the height of the block after which this replica will accept its next block. To bound memory, a
     // proposal is buffered only if its height is from floor + 1 to floor + 2 * window.
     void hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms, std::uint64_t message_delay_ms);
+    // Records when the primary announced the ID of a block that it is about to send. `floor` is as for hold().
+    void expect(const BlockRef& block, Height floor, std::uint64_t wall_ms);
     struct Candidate {
         BlockPtr block;
         bool needs_certificate = false;  // True if the block may be accepted only after a quorum has voted for it.
@@ -99,10 +105,15 @@ class Proposals {
     [[nodiscard]] std::vector<BlockPtr> chain_on(const BlockRef& head) const;
 
     // ---- Pending client request batches (envelopes)
-    void submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<MemberIndex> relayed_by) {
-        pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt);
+    // Returns true if the envelope is new and fits into the pool.
+    bool submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<MemberIndex> relayed_by) {
+        return pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt);
     }
-    [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again);
+    [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
+                                             std::uint64_t bytes_per_ms);
+    // Returns true if `envelope`, which was just submitted to this backup replica, should be relayed to `primary`
+    // immediately, as a sample of the primary's speed (protocol rule T7).
+    [[nodiscard]] bool take_sample(const Envelope& envelope, ReplicaId primary, std::uint64_t tick);
     void readmitted(const Readmitted& verdict, std::uint64_t tick) {
         pool_.readmitted(verdict.envelope, verdict.accepted, tick);
     }
@@ -113,7 +124,7 @@ class Proposals {
     // Called when this replica has fallen behind and skips forward to the committed block `head`, which becomes its
     // last accepted block.
     void committed(const BlockRef& head);
-    void executed(const Block& block);
+    void executed(const Block& block, Instant now);
     void expire(Hlc committed) { pool_.expire(committed); }
     void entered(const BlockRef& base, std::uint64_t tick, bool leading);
     // Returns true if the buffered proposals and the pending client requests are within their memory limits.
@@ -133,10 +144,16 @@ class Proposals {
     [[nodiscard]] bool fits(const Header& header, const Place& place) const;
 
     const Setup& setup_;
+    const Distances& distances_;
     const Checkpoints& checkpoints_;
     EnvelopePool pool_;
     std::map<Height, Held> held_;  // Proposals of the current view that are not accepted yet; one per height.
     Height announced_;
+    // The ID of each announced block that is not accepted yet, and the time at which the announcement arrived.
+    std::map<Height, std::pair<crypto::Digest, std::uint64_t>> expected_;
+    Pipeline pipeline_;
+    // The tick from which the next sample may be relayed, and the tick until which every small request is one.
+    std::uint64_t next_sample_tick_ = 0, eager_until_tick_ = 0;
     BlockRef last_proposed_;
     PersistId leading_persist_;
     bool end_proposed_ = false;

@@ -1,5 +1,7 @@
 #include "consensus/core/setup.h"
 
+#include <algorithm>
+
 #include "base/assert.h"
 #include "base/limits.h"
 
@@ -28,6 +30,11 @@ MemberIndex Setup::own_index() const {
     const auto own = members.find(options.self);
     LOYAL_ASSERT(own.has_value(), "only a voting member has a member index");
     return *own;
+}
+
+std::uint64_t Setup::elapsed_ms(Instant from, Instant to) const {
+    const std::uint64_t ticks = to.tick - from.tick;
+    return std::clamp(to.wall_ms - from.wall_ms, ms_of(ticks - std::min<std::uint64_t>(ticks, 1)), ms_of(ticks + 1));
 }
 
 }  // namespace loyal::consensus

@@ -8,6 +8,12 @@
 
 namespace loyal::consensus {
 
+// A point in time on both of the core's clocks. Ticks are reliable but coarse; the wall clock is precise but may jump.
+struct Instant {
+    std::uint64_t tick = 0;
+    std::uint64_t wall_ms = 0;
+};
+
 struct Setup {
     Setup(const Options& core_options, const MessageVerifier& message_verifier, const crypto::Signer& core_signer);
 
@@ -48,6 +54,8 @@ struct Setup {
         return (ms + options.tick_ms - 1) / options.tick_ms;
     }
     [[nodiscard]] std::uint64_t ms_of(std::uint64_t ticks) const { return ticks * options.tick_ms; }
+    // Returns the wall-clock time between two instants, corrected to within one tick of the ticks between them.
+    [[nodiscard]] std::uint64_t elapsed_ms(Instant from, Instant to) const;
     // Returns the interval, in ticks, at which messages that may have been lost are resent.
     [[nodiscard]] std::uint64_t resend_ticks() const { return ticks_of(4 * options.heartbeat_ms); }
 };

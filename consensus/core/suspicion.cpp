@@ -113,7 +113,7 @@ void LeaderStats::begin_tenure(ReplicaId leader, std::uint64_t now_ms) {
     leader_ = leader;
     tenure_latencies_.clear();
     best_rate_ = 0;
-    had_backlog_ = false;
+    had_backlog_ = low_throughput_ = false;
     slow_windows_ = 0;
     last_slow_ = Slow::no;
     close_window(now_ms);
@@ -128,7 +128,7 @@ void LeaderStats::end_tenure() {
     }
     Record& record = records_.at(leader_->value);
     if (tenure_latencies_.size() >= tenure_samples_min) {
-        const std::uint64_t before = std::max(limits_.order_latency_ms, record.latency_ms.value_or(0));
+        const std::uint64_t before = std::max(limits_.order_latency_ms + distance_ms_, record.latency_ms.value_or(0));
         record.latency_ms = std::min(*tenure_latencies_.percentile(90), growth_max * before);
     }
     // Without a backlog the clients determine the throughput, so a low rate in such a turn does not lower the recorded
@@ -165,10 +165,11 @@ LeaderStats::Slow LeaderStats::check(std::uint64_t now_ms) {
     const bool backlog = ticks_ > 0 && backlog_ticks_ * 100 >= ticks_ * backlog_percent;
     const std::uint64_t normal_ms = normal_latency_ms(*leader_);
     const bool judged = window_latencies_.size() >= window_samples_min;
+    low_throughput_ = 2 * rate < expected_rate(*leader_);
     Slow slow = Slow::no;
     if (judged && *window_latencies_.percentile(50) > slow_factor * normal_ms) {
         slow = Slow::late;
-    } else if (backlog && 2 * rate < expected_rate(*leader_)) {
+    } else if (backlog && low_throughput_) {
         slow = Slow::few;
     }
     if (slow != Slow::no) {
@@ -206,7 +207,7 @@ std::uint64_t LeaderStats::expected_latency_ms(ReplicaId leader) const {
 }
 
 std::uint64_t LeaderStats::normal_latency_ms(ReplicaId leader) const {
-    return std::max(limits_.order_latency_ms, expected_latency_ms(leader));
+    return std::max(limits_.order_latency_ms + distance_ms_, expected_latency_ms(leader));
 }
 
 std::uint64_t LeaderStats::expected_rate(ReplicaId leader) const {

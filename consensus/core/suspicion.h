@@ -130,6 +130,10 @@ class LeaderStats {
     // as primary. The unit is work per second, where each operation and each KiB counts as one.
     [[nodiscard]] std::uint64_t expected_rate(ReplicaId leader) const;
     [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaId leader) const;
+    // Returns true if the current primary's last period had less than half of the expected throughput.
+    [[nodiscard]] bool has_low_throughput() const { return low_throughput_; }
+    // Sets the latency that the distance between the replicas adds to the configured order_latency_ms.
+    void set_distance(std::uint64_t ms) { distance_ms_ = ms; }
 
     static constexpr std::uint64_t window_ms = 2'000;
     static constexpr std::uint64_t slow_windows_max = 3;
@@ -147,12 +151,14 @@ class LeaderStats {
                                                        std::uint64_t (*value)(const Limits&, const Record&)) const;
 
     Limits limits_;
+    std::uint64_t distance_ms_ = 0;
     std::vector<Record> records_;
     // The following fields hold the measurements of the current primary's turn.
     std::optional<ReplicaId> leader_;
     Samples tenure_latencies_{1024};
     std::uint64_t best_rate_ = 0;
     bool had_backlog_ = false;
+    bool low_throughput_ = false;
     // The following fields hold the measurements of the current two-second period.
     std::uint64_t window_began_ms_ = 0;
     Samples window_latencies_{256};

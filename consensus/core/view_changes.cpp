@@ -61,8 +61,8 @@ const ViewChange* ViewChanges::restart(const VotingState& decided, const std::op
     return &*own_;
 }
 
-const ViewChange* ViewChanges::resend(std::uint64_t tick) {
-    if (!own_ || tick - own_sent_ < setup_.resend_ticks()) {
+const ViewChange* ViewChanges::resend(std::uint64_t tick, std::uint64_t interval) {
+    if (!own_ || tick - own_sent_ < interval) {
         return nullptr;
     }
     own_sent_ = tick;
@@ -115,7 +115,7 @@ bool ViewChanges::complain(View view, std::uint64_t tick) {
     return true;
 }
 
-bool ViewChanges::enough_complain(View view, std::uint64_t tick) const {
+std::size_t ViewChanges::complaints(View view, std::uint64_t tick) const {
     std::size_t wanting = 0;
     for (const MemberIndex member : setup_.members) {
         const auto& complaint = complaints_[member];
@@ -123,7 +123,7 @@ bool ViewChanges::enough_complain(View view, std::uint64_t tick) const {
                                tick - complaint->tick <= complaint_repetitions * setup_.resend_ticks();
         wanting += complains || (latest_[member] && latest_[member]->new_view >= view) ? 1 : 0;
     }
-    return wanting >= setup_.quorum.w;
+    return wanting;
 }
 
 // ---- NEW-VIEW

@@ -43,9 +43,8 @@ class ViewChanges {
     // The log stores the message without them, so the caller supplies them in `headers`.
     const ViewChange* restart(const VotingState& decided, const std::optional<Certificate>& lock_certificate,
                               std::vector<Header> headers);
-    // Returns this replica's VIEW-CHANGE if it is due to be resent. Returns null if there is none or it was sent
-    // recently.
-    const ViewChange* resend(std::uint64_t tick);
+    // Returns this replica's VIEW-CHANGE if it was last sent at least `interval` ticks ago, or null.
+    const ViewChange* resend(std::uint64_t tick, std::uint64_t interval);
     // Stores a peer's VIEW-CHANGE and returns true, if it is for a higher view than the peer's previous one. Otherwise
     // returns false. A VIEW-CHANGE can have the headers of the sender's last accepted blocks attached. If the peer
     // resends the stored message with more headers attached, the stored headers are updated.
@@ -69,9 +68,9 @@ class ViewChanges {
     // case the peers should be notified.
     bool withdraw() { return std::exchange(complaints_[setup_.own_index()], std::nullopt).has_value(); }
     void complained(MemberIndex from, View view, std::uint64_t tick) { complaints_[from] = {view, tick}; }
-    // Returns true if f+1 replicas, including this one, want to change to `view` or a later view. A replica counts if
-    // it has reported a timeout (a "complaint") or sent VIEW-CHANGE.
-    [[nodiscard]] bool enough_complain(View view, std::uint64_t tick) const;
+    // Returns the number of replicas, including this one, that want to change to `view` or a later view. A replica
+    // counts if it has reported a timeout (a "complaint") or sent VIEW-CHANGE.
+    [[nodiscard]] std::size_t complaints(View view, std::uint64_t tick) const;
     [[nodiscard]] bool complains() const { return complaints_[setup_.own_index()].has_value(); }
 
     // ---- NEW-VIEW (protocol rules V4, V5)

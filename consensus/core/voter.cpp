@@ -486,11 +486,11 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
     return vote;
 }
 
-const Vote* Voter::resend(std::uint64_t tick) {
+const Vote* Voter::resend(std::uint64_t tick, std::uint64_t interval) {
     const bool uncommitted = head().height > std::min(chain_.certified(), chain_.committed()).height;
     if (!last_vote_ || guard("resend-in-view", !in_view()) || guard("resend-uncommitted", !uncommitted) ||
         guard("resend-own-view", last_vote_->view != vs_.entered) ||
-        guard("resend-interval", tick - last_vote_sent_ < setup_.resend_ticks())) {
+        guard("resend-interval", tick - last_vote_sent_ < interval)) {
         return nullptr;
     }
     last_vote_sent_ = tick;

@@ -138,7 +138,8 @@ class Voter {
     // from this view, if any (to commit it), both as they are already durable in the log. Returns nullopt if the vote
     // would repeat the previous one, or if this replica may not vote now.
     [[nodiscard]] std::optional<Vote> next_vote(std::uint64_t tick);
-    [[nodiscard]] const Vote* resend(std::uint64_t tick);  // Returns the last vote if it is due to be resent, or null.
+    // Returns the last vote if it was sent at least `interval` ticks ago and is still needed, or null.
+    [[nodiscard]] const Vote* resend(std::uint64_t tick, std::uint64_t interval);
 
     // ---- Recovery after votes or blocks were lost from the disk (protocol.md §14)
     void become_amnesiac() { vs_.amnesiac = true; }

@@ -2,12 +2,8 @@
 
 #include <utility>
 
-#include "base/limits.h"
-
 namespace loyal::replica {
 namespace {
-
-constexpr std::uint64_t padded_probe_interval_ms = 60'000;
 
 // Correct clocks are within half of PRECISION of real time, so that any two are within it (rule H2).
 ClockSyncOptions clock_options(const NodeState& standing) {
@@ -212,25 +208,6 @@ void Node::peer_message(consensus::ReplicaId from, crypto::Verified<consensus::P
         clients_.relayed(from, std::move(*relayed));
     } else {
         step(consensus::Received{from, std::move(message)});
-    }
-}
-
-// A backup replica that receives a proposal slowly cannot tell whether the primary or the network is to blame. It
-// therefore sends a padded probe to the other backup replicas, which do the same, so that each learns the rates of its
-// other connections (W1).
-void Node::peer_transfers(const consensus::Transfer& transfer) {
-    step(transfer);
-    const bool is_slow = transfer.bytes * 1'000 < transfer.elapsed_us * limits::bytes_per_ms_min;
-    const bool is_due = !padded_probes_ms_ || monotonic_ms_ - *padded_probes_ms_ >= padded_probe_interval_ms;
-    if (!is_slow || !is_due || !transfer.is_proposal || transfer.from != standing_.primary || standing_.is_guest() ||
-        standing_.membership.fault_model == consensus::FaultModel::crash) {
-        return;
-    }
-    padded_probes_ms_ = monotonic_ms_;
-    for (consensus::ReplicaId peer; peer.value < standing_.quorum.n; peer = peer.next()) {
-        if (peer != standing_.self && peer != standing_.primary) {
-            peers_.send(peer, consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max});
-        }
     }
 }
 

@@ -73,7 +73,7 @@ class Node {
     // Passes to the core the evidence of misbehavior that was found in a rejected peer message (refused_frames.h).
     void refused_peer_message(const consensus::Evidence& evidence);
     // Signals that another part of a large message from this peer has arrived.
-    void peer_transfers(const consensus::Transfer& transfer);
+    void peer_transfers(const consensus::Transfer& transfer) { step(transfer); }
     // Signals that the connection to a peer is established. The node then sends the peer two things:
     // - this replica's settings, so that the peer can compare them with its own;
     // - the latest vote and view change that it received from that peer, so that the peer can detect whether it has
@@ -236,8 +236,6 @@ class Node {
     Reconfiguration reconfiguration_;
     EpochEntryCheck entry_check_;
     std::uint64_t monotonic_ms_ = 0;  // Monotonic time, advanced by one tick interval on each tick().
-    // The monotonic time at which this replica last sent padded probes, with which its peers measure its rate.
-    std::optional<std::uint64_t> padded_probes_ms_;
     bool view_moved_ = false;
     bool log_waits_ = false;
     std::uint64_t envelopes_admitted_ = 0, blocks_executed_ = 0, operations_executed_ = 0;

@@ -28,6 +28,7 @@ loyal_test(consensus_test
         core/pitfalls_view_change_test.cpp
         core/pitfalls_votes_test.cpp
         core/random_test.cpp
+        core/ranking_test.cpp
         core/suspicion_test.cpp
         core/tenure_test.cpp
         core/transfer_decision_test.cpp
@@ -36,6 +37,7 @@ loyal_test(consensus_test
         verifier_test.cpp
         view_change_safety_test.cpp
         core/voter_test.cpp
+        core/wide_area_test.cpp
         working_quorum_test.cpp
     LINK consensus_test_support rapidcheck rapidcheck_gtest
     LABELS unit

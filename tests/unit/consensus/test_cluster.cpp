@@ -224,7 +224,22 @@ void TestCluster::drop(const Filter& filter) {
     std::erase_if(bag, filter);
 }
 
+void TestCluster::measure_rates() {
+    for (std::size_t from = 0; from < shape.n; ++from) {
+        for (std::size_t to = 0; to < shape.n; ++to) {
+            if (from != to) {
+                inject(from, to, ClockProbe{0, ClockProbe::padding_bytes_max});
+            }
+        }
+    }
+}
+
 bool TestCluster::inject(std::size_t from, std::size_t to, const PeerMessage& message) {
+    if (const auto* probe = std::get_if<ClockProbe>(&message); probe != nullptr && probe->padding_bytes > 0) {
+        step(to, Transfer{ReplicaId(static_cast<std::uint16_t>(from)), probe->padding_bytes,
+                          probe->padding_bytes * 1'000UL / probe_bytes_per_ms, false});
+        return true;
+    }
     injected.push_back(message);
     auto verified = verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));
     if (!verified) {

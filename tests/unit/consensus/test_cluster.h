@@ -85,6 +85,8 @@ class TestCluster {
     void transfer(std::size_t from, std::size_t to) {  // a part of a long message
         step(to, Transfer{ReplicaId(static_cast<std::uint16_t>(from))});
     }
+    void measure_rates();  // Delivers a padded probe on every connection.
+    void input(std::size_t replica, const Input& any) { step(replica, any); }
     void tick(std::size_t replica, std::size_t times = 1);
     void tick_all(std::size_t times = 1);
     void end_batch(std::size_t replica);
@@ -169,6 +171,7 @@ class TestCluster {
     std::vector<PeerMessage> injected;  // and what traitors gave to one, also what was refused
     std::uint64_t wall_ms = 1'700'000'000'000;
     std::uint64_t tick_ms = shape.tick_ms;
+    std::uint64_t probe_bytes_per_ms = 1'000'000;  // The rate that a padded probe shows to its receiver.
 
  private:
     void step(std::size_t replica, const Input& input);

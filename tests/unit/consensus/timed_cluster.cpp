@@ -4,6 +4,24 @@
 
 namespace loyal::consensus::test {
 
+void TimedCluster::place(const Geography& one_way_ms) {
+    one_way_ms_ = one_way_ms;
+    network = [one_way_ms](const Packet& packet) {
+        return std::optional(one_way_ms(packet.from.value, packet.to.value));
+    };
+    measure_round_trips();
+}
+
+void TimedCluster::measure_round_trips() {
+    for (std::size_t replica = 0; replica < cluster.shape.n; ++replica) {
+        for (ReplicaId peer; peer.value < cluster.shape.n; peer = peer.next()) {
+            if (!down.contains(replica) && !down.contains(peer.value)) {
+                cluster.input(replica, RoundTrip{peer, 2'000 * one_way_ms_(replica, peer.value)});
+            }
+        }
+    }
+}
+
 void TimedCluster::run(std::uint64_t ms) {
     (void)run_until([] { return false; }, ms);
 }
@@ -26,6 +44,9 @@ void TimedCluster::step() {
             cluster.set_clock(replica, cluster.wall_ms);
             cluster.tick(replica);
         }
+    }
+    if (one_way_ms_ && now_ms_ % 1'000 == 0) {
+        measure_round_trips();
     }
     send_load();
     settle();

@@ -30,6 +30,10 @@ class TimedCluster {
     std::function<std::optional<std::uint64_t>(const Packet&)> network;
     Members down;  // these neither tick nor hear
 
+    // Gives the one-way delay between two replicas. Sets `network` to it, and lets the cores measure the round trips.
+    using Geography = std::function<std::uint64_t(std::size_t, std::size_t)>;
+    void place(const Geography& one_way_ms);
+
     void run(std::uint64_t ms);
     // True as soon as `done`, at most after `ms`.
     bool run_until(const std::function<bool()>& done, std::uint64_t ms);
@@ -42,10 +46,12 @@ class TimedCluster {
 
  private:
     void step();
+    void measure_round_trips();
     void send_load();
     void settle();
     void observe(std::size_t replica);
 
+    Geography one_way_ms_;
     std::uint64_t now_ms_ = 0;
     std::uint64_t sent_ = 0;
     std::multimap<std::uint64_t, Packet> under_way_;                   // by time of arrival

@@ -243,6 +243,7 @@ TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
                 cluster.inject(0, i, report);
                 cluster.submit(i, "next", 1, 2);
             }
+            cluster.tick(2, 60);  // R2 times out first, so that its report is in the quorum.
             cluster.run(200, correct);
             const bool is_raised =
                 std::any_of(cluster.history.begin(), cluster.history.end(), [&](const Packet& packet) {

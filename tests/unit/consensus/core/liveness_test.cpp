@@ -464,6 +464,7 @@ TEST(Transfer, who_orders_megabytes_is_not_late) {
             Shape shape = shape_of(off, {});
             shape.tune = [](Options& options) { options.tenure_ms = 0; };
             TimedCluster timed(shape);
+            timed.cluster.measure_rates();
             timed.load = {0, 4, {0, 1, 2, 3}, 1, 1'000'000};
             timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {
                 return is<Propose>(packet) || is<Blocks>(packet) ? 240 : 1;
@@ -479,6 +480,7 @@ TEST(Transfer, bytes_are_no_excuse_for_a_leader_that_waits) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
             Shape shape = shape_of(off, {});
+            shape.rules_off.emplace_back("T7");  // which would replace R0 anyway
             shape.tune = [](Options& options) { options.tenure_ms = 0; };
             TimedCluster timed(shape);
             timed.load = {0, 20, {0, 1, 2, 3}, 1, 100'000};

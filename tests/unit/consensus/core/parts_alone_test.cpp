@@ -36,6 +36,7 @@ class PartAlone : public ::testing::Test {
 
     TestCluster keys{shape()};
     consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
+    Distances distances{setup};
     Effects effects;
     Outbox out;
 };
@@ -81,7 +82,7 @@ TEST_F(PartAlone, genesis_has_the_time_of_the_state_that_the_cluster_began_with)
 
 // H3 heals a setting that is too small, but leases count with no more than this.
 TEST_F(PartAlone, the_message_delay_never_outgrows_the_margin_of_leases) {
-    Pacemaker pacemaker(setup);
+    Pacemaker pacemaker(setup, distances);
     pacemaker.start(View(0), 0);
     for (std::uint64_t view = 0; view < 40; ++view) {
         pacemaker.left_view(ViewChangeReason::no_new_view, View(0), View(view), false);
@@ -199,7 +200,7 @@ class PacemakerAlone : public PartAlone {
         facts.view = View(view);
         return facts;
     }
-    Pacemaker pacemaker{setup};
+    Pacemaker pacemaker{setup, distances};
 };
 
 TEST_F(PacemakerAlone, a_silent_leader_goes_but_never_the_own_lead) {
@@ -241,7 +242,7 @@ TEST_F(PacemakerAlone, work_starts_the_progress_timer_and_a_commit_stops_it) {
 // large ones only a bounded one.
 TEST_F(PacemakerAlone, execution_of_large_relayed_envelopes_is_excused) {
     const auto blocks_until_unfair = [&](std::uint32_t body_bytes) {
-        Pacemaker alone(setup);
+        Pacemaker alone(setup, distances);
         alone.start(View(1), 0);
         Pacemaker::ViewFacts facts = in_view(1);
         facts.has_work = facts.executing = true;
@@ -270,7 +271,7 @@ TEST_F(PacemakerAlone, a_suspect_gains_little_by_sending_for_ever) {
         Options options;
         options.rules_off = std::move(rules_off);
         const consensus::Setup other{options, *keys.verifier, *keys.signers[0]};
-        Pacemaker alone(other);
+        Pacemaker alone(other, distances);
         alone.start(View(1), 0);
         alone.persisting(PersistId(1), 1);  // disks and links are quick
         alone.persisted(PersistId(1), 1);

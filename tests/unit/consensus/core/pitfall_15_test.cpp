@@ -16,6 +16,7 @@ const Members everybody{0, 1, 2, 3};
 
 Shape shape_with(const std::vector<std::string>& rules_off, std::function<void(Options&)> tune) {
     Shape shape = shape_of(rules_off, {});
+    shape.rules_off.emplace_back("T7");  // It would replace most of these primaries first; see ranking_test.cpp.
     shape.tune = std::move(tune);
     return shape;
 }

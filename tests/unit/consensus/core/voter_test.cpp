@@ -265,17 +265,17 @@ TEST_F(VoterWithADurableBlock, does_not_vote_in_the_old_view_while_the_new_one_i
 TEST_F(VoterWithADurableBlock, repeats_its_vote_at_intervals_until_it_leaves_the_view) {
     const std::uint64_t interval = setup.resend_ticks();
     ASSERT_TRUE(voter->next_vote(0));
-    EXPECT_EQ(voter->resend(interval - 1), nullptr);
-    EXPECT_NE(voter->resend(interval), nullptr);
+    EXPECT_EQ(voter->resend(interval - 1, interval), nullptr);
+    EXPECT_NE(voter->resend(interval, interval), nullptr);
     voter->promise(View(1));
-    EXPECT_EQ(voter->resend(2 * interval), nullptr);
+    EXPECT_EQ(voter->resend(2 * interval, interval), nullptr);
 }
 
 TEST_F(VoterWithADurableBlock, does_not_repeat_its_vote_for_a_certified_block) {
     ASSERT_TRUE(voter->next_vote(0));
     commit(voter->head());
     chain.certify(voter->head());
-    EXPECT_EQ(voter->resend(setup.resend_ticks()), nullptr);
+    EXPECT_EQ(voter->resend(setup.resend_ticks(), setup.resend_ticks()), nullptr);
 }
 
 }  // namespace

@@ -1,0 +1,71 @@
+#include "consensus/core/ranking.h"
+
+#include <algorithm>
+
+namespace loyal::consensus {
+namespace {
+
+// A replica that keeps failing gets a trial in one of at most 2^4 turns.
+constexpr std::uint64_t trial_doublings_max = 4;
+// A peer is distant if its round trip exceeds this multiple of the nearest quorum's, plus the margin.
+constexpr std::uint64_t distant_factor = 3, distant_margin_us = 20'000;
+
+}  // namespace
+
+bool Ranking::is_enabled() const {
+    return setup_.options.adaptive && !setup_.crash_mode && setup_.rules.has("L3");
+}
+
+// After the first failure the next turn is a trial. After further ones, 1, 3, 7 and then 15 turns are skipped first.
+void Ranking::failed(ReplicaId primary, View view) {
+    Record& record = records_.at(primary.value);
+    const std::uint64_t skipped = (std::uint64_t{1} << std::min(record.failures, trial_doublings_max)) - 1;
+    record.barred_below = std::max(record.barred_below, view.plus(skipped * setup_.quorum.n));
+    record.failures = std::min(record.failures + 1, trial_doublings_max + 1);
+}
+
+// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. It therefore forfeits
+// its next turn. In case it has accomplices, all other turns of the following round are as short.
+void Ranking::cut_short(View view, ReplicaId peer) {
+    if (!is_enabled() || !setup_.rules.has("L4") || peer == setup_.leader_of(view)) {
+        return;
+    }
+    short_below_ = view.plus(setup_.quorum.n);
+    Record& record = records_.at(peer.value);
+    record.barred_below = std::max(record.barred_below, short_below_);
+}
+
+bool Ranking::is_distant(ReplicaId peer) const {
+    return distances_.responds(peer) && distances_.quorum_least_us() > 0 &&
+           distances_.of(peer).least_us() > distant_factor * distances_.quorum_least_us() + distant_margin_us;
+}
+
+// Returns 0 for a peer that may lead in `view`, and otherwise a higher value the worse the peer is.
+std::uint64_t Ranking::demerit(ReplicaId peer, View view) const {
+    const Record& record = records_.at(peer.value);
+    if (view < record.barred_below) {
+        return 2 + record.failures;
+    }
+    return is_distant(peer) ? 1 : 0;
+}
+
+bool Ranking::passes_over(View view) const {
+    const ReplicaId primary = setup_.leader_of(view);
+    const std::uint64_t own = is_enabled() ? demerit(primary, view) : 0;
+    std::size_t worse = 0;
+    for (ReplicaId peer; own > 0 && peer.value < setup_.quorum.n; peer = peer.next()) {
+        worse += std::pair(demerit(peer, view), peer) > std::pair(own, primary) ? 1 : 0;
+    }
+    return own > 0 && worse < setup_.quorum.f;
+}
+
+// After f skips without a commit, every primary gets its turn again. Liveness therefore does not depend on the ranking.
+void Ranking::promised(View view, std::uint64_t until_tick) {
+    if (skips_ < setup_.quorum.f && passes_over(view)) {
+        ++skips_;
+        skipping_ = view;
+        skip_until_tick_ = until_tick;
+    }
+}
+
+}  // namespace loyal::consensus

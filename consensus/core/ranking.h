@@ -1,0 +1,63 @@
+// Ranking decides which primaries get a full turn, which get a trial, and which are skipped (protocol rules L3, L4).
+// Each replica keeps its own ranking from its own observations, as in AWARE and Carousel. The primary of a view is
+// fixed by the view number, so safety never depends on the ranking, and replicas need not agree on it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "consensus/core/distances.h"
+
+namespace loyal::consensus {
+
+class Ranking {
+ public:
+    Ranking(const Setup& setup, const Distances& distances)
+        : setup_(setup), distances_(distances), records_(setup.quorum.n) {}
+
+    // ---- The results of turns
+    // Records that `primary` was replaced after a timeout, and that the cluster has since entered `view`.
+    void failed(ReplicaId primary, View view);
+    // Records that `primary` completed its turn, or has worked for long enough to pass its trial.
+    void proved(ReplicaId primary) { records_.at(primary.value) = {}; }
+    // Records that `view` ends early because `peer` reported that it has lost its votes (protocol rule A4).
+    void cut_short(View view, ReplicaId peer);
+
+    // ---- Skipping a view (protocol rule L3)
+    // Called when this replica sends VIEW-CHANGE for `view`. Decides whether it asks to skip that view, which it then
+    // does until `until_tick`.
+    void promised(View view, std::uint64_t until_tick);
+    void committed() { skips_ = 0; }
+    [[nodiscard]] bool wants_to_skip(View view, std::uint64_t tick) const {
+        return skipping_ == view && tick < skip_until_tick_;
+    }
+
+    // ---- Queries
+    [[nodiscard]] bool on_trial(ReplicaId primary) const {
+        return is_enabled() && records_.at(primary.value).failures > 0;
+    }
+    // Returns true if the primary of `view` is among the f worst replicas, and bad enough to be skipped.
+    [[nodiscard]] bool passes_over(View view) const;
+    // Returns true if `view` follows within one round of a view that a recovery cut short (protocol rule L4).
+    [[nodiscard]] bool is_short(View view) const { return view < short_below_; }
+
+ private:
+    struct Record {
+        std::uint64_t failures = 0;  // Number of consecutive turns that ended in a timeout.
+        View barred_below;           // The replica's turns before this view are skipped.
+    };
+    [[nodiscard]] bool is_enabled() const;
+    [[nodiscard]] bool is_distant(ReplicaId peer) const;
+    [[nodiscard]] std::uint64_t demerit(ReplicaId peer, View view) const;
+
+    const Setup& setup_;
+    const Distances& distances_;
+    std::vector<Record> records_;
+    std::optional<View> skipping_;
+    std::uint64_t skip_until_tick_ = 0;
+    std::size_t skips_ = 0;  // Number of views that this replica has asked to skip since the last commit.
+    View short_below_;
+};
+
+}  // namespace loyal::consensus

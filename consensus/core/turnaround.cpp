@@ -1,0 +1,135 @@
+#include "consensus/core/turnaround.h"
+
+#include <algorithm>
+
+#include "base/limits.h"
+
+namespace loyal::consensus {
+namespace {
+
+constexpr std::size_t open_samples_max = 16;
+constexpr std::size_t turn_samples_min = 8;
+// A correct primary may wait for its previous block, and voting times vary from block to block.
+constexpr std::uint64_t voting_rounds_allowed = 3;
+// Generous costs of verifying an envelope and of handling an operation, which delay a block before it is accepted.
+constexpr std::uint64_t envelope_cost_us = 250, operation_cost_us = 20;
+// A sample that exceeds its limit by less than the first margin is noise. One that exceeds it by less than the second
+// counts only partly, so that a busy host needs far longer to look slow than a primary that stalls on purpose.
+constexpr std::uint64_t noise_ms = 5, clearly_slow_ms = 20;
+constexpr std::uint64_t slightly_slow_percent = 40;
+// The bucket leaks this share of the elapsed time, which is how often a primary may be slow without consequence.
+constexpr std::uint64_t leak_percent = 20;
+constexpr std::uint64_t slow_ms_max = 800, slow_ms_max_on_trial = 300;
+// A verdict lasts long enough for the other backup replicas to reach theirs.
+constexpr std::uint64_t verdict_lasts_ms = 2'000;
+
+}  // namespace
+
+void Turnaround::begin_turn(ReplicaId primary) {
+    if (latencies_ms_.size() >= turn_samples_min) {
+        usual_ms_.at(primary_.value) = latencies_ms_.percentile(50);
+    }
+    primary_ = primary;
+    open_.clear();
+    voting_.reset();
+    latencies_ms_.clear();
+    slow_ms_ = slow_until_tick_ = 0;
+}
+
+// An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
+void Turnaround::relayed(const Envelope& envelope, Instant now) {
+    const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
+    if (std::any_of(open_.begin(), open_.end(), is_same)) {
+        return;
+    }
+    if (open_.size() == open_samples_max) {
+        if (setup_.ms_of(now.tick - open_.front().relayed.tick) < verdict_lasts_ms) {
+            return;
+        }
+        open_.pop_front();
+    }
+    open_.push_back({envelope.digest, now, excused_us_, bytes_});
+}
+
+void Turnaround::accepted(const Block& block, Reputation reputation, Instant now) {
+    if (!voting_) {
+        voting_ = {block.header.height, now};
+    }
+    std::size_t operations = 0;
+    for (const Envelope& envelope : block.envelopes) {
+        operations += envelope.count;
+    }
+    bytes_ += block.header.body_bytes;
+    excused_us_ += block.envelopes.size() * envelope_cost_us + operations * operation_cost_us;
+    // A full block also makes the requests behind it wait for another round of votes.
+    if (operations >= limits::block_ops_target || 2 * block.header.body_bytes >= limits::body_bytes_target) {
+        excused_us_ += static_cast<std::uint64_t>(voting_ms_.mean() * 1'000);
+    }
+    std::erase_if(open_, [&](const Sample& sample) {
+        const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
+                                          [&](const Envelope& each) { return each.digest == sample.envelope; });
+        if (proposed && voting_ms_.size() > 0) {
+            judge(sample, reputation, now);
+        }
+        return proposed;
+    });
+}
+
+void Turnaround::committed(Height height, Instant now) {
+    if (voting_ && voting_->first <= height) {
+        voting_ms_.add(std::min(setup_.elapsed_ms(voting_->second, now), setup_.options.progress_max_ms));
+        voting_.reset();
+    }
+}
+
+// Returns the (f+1)-th best result of the other primaries, which f Byzantine replicas cannot push below that of a
+// correct one. Returns nullopt until that many have been measured.
+std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
+    std::vector<std::uint64_t> values;
+    for (std::size_t i = 0; i < usual_ms_.size(); ++i) {
+        if (usual_ms_[i] && i != primary_.value) {
+            values.push_back(*usual_ms_[i]);
+        }
+    }
+    return values.size() >= setup_.quorum.w ? std::optional(nth_smallest(values, setup_.quorum.w)) : std::nullopt;
+}
+
+void Turnaround::judge(const Sample& sample, Reputation reputation, Instant now) {
+    const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };
+    const std::uint64_t waited_ms = setup_.elapsed_ms(sample.relayed, now);
+    const std::uint64_t with_transfer_ms = less(waited_ms, (excused_us_ - sample.excused_us) / 1'000);
+    const std::uint64_t transfer_ms = (bytes_ - sample.bytes) / distances_.shared_bytes_per_ms(primary_);
+    const std::uint64_t turnaround_ms = less(with_transfer_ms, transfer_ms);
+    const auto voting_ms = static_cast<std::uint64_t>(voting_ms_.mean());
+    latencies_ms_.add(std::min(turnaround_ms + voting_ms, setup_.options.progress_max_ms));
+
+    const auto limit_ms =
+        static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean()) + 2 * distances_.quorum_ms();
+    needs_rates_ = needs_rates_ || (with_transfer_ms > limit_ms + noise_ms && bytes_ - sample.bytes >= 1'024);
+    // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
+    // with other primaries. More load raises the latency too, but then the throughput is not low.
+    const auto usual_ms = usual_of_others_ms();
+    const bool is_worse = usual_ms && turnaround_ms + voting_ms > 2 * *usual_ms + noise_ms &&
+                          (reputation.on_trial || reputation.low_throughput);
+    if (turnaround_ms > limit_ms + clearly_slow_ms) {
+        charge(waited_ms, 100, reputation.on_trial, now.tick);
+    } else if (turnaround_ms > limit_ms + noise_ms || is_worse) {
+        charge(waited_ms + voting_ms, reputation.on_trial ? 100 : slightly_slow_percent, reputation.on_trial, now.tick);
+    }
+}
+
+// A sample stands for its own wait and for the interval since the previous sample. Overlapping samples count once, and
+// one sample never fills more than half of the bucket, so that a single pause does not replace a primary.
+void Turnaround::charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick) {
+    const std::uint64_t most_ms = on_trial ? slow_ms_max_on_trial : slow_ms_max;
+    const std::uint64_t since_ms = setup_.ms_of(tick - std::exchange(charged_tick_, tick));
+    const std::uint64_t covered_ms = std::min(since_ms, waited_ms + 2 * setup_.options.heartbeat_ms);
+    const std::uint64_t added_ms = std::min(covered_ms * (percent - leak_percent) / 100, most_ms / 2);
+    slow_ms_ -= std::min(slow_ms_, (since_ms - covered_ms) * leak_percent / 100);
+    slow_ms_ = std::min(slow_ms_ + added_ms, most_ms + 1);
+    if (slow_ms_ > most_ms) {
+        slow_until_tick_ = tick + setup_.ticks_of(verdict_lasts_ms);
+    }
+}
+
+}  // namespace loyal::consensus

@@ -1,0 +1,77 @@
+// Turnaround detects a primary that delays requests, within about a second (protocol rule T7).
+//
+// A backup replica relays a sample of the client requests to the primary, and measures the time until it accepts a
+// proposal that contains them. That time is the primary's turnaround (Prime, DSN'08). A correct primary needs one
+// round trip, and may first have to wait for a round of votes on its earlier blocks. The limit is therefore derived
+// from the current round trips and voting times, which grow with the distance and the load, and not from a setting.
+//
+// Clients cannot inflate the measurement, because it starts at the relay, and because the time to transfer, verify and
+// execute the blocks ahead of the request is deducted.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "consensus/core/distances.h"
+#include "consensus/core/suspicion.h"
+
+namespace loyal::consensus {
+
+class Turnaround {
+ public:
+    Turnaround(const Setup& setup, const Distances& distances)
+        : setup_(setup), distances_(distances), usual_ms_(setup.quorum.n) {}
+
+    // Records the previous primary's result, and starts measuring `primary`.
+    void begin_turn(ReplicaId primary);
+    // Starts timing an envelope that this replica has relayed to the primary.
+    void relayed(const Envelope& envelope, Instant now);
+    // Records a tick during which this replica's own executor or checkpoint would have held up any primary.
+    void busy() { excused_us_ += setup_.options.tick_ms * 1'000; }
+
+    // What is known about the primary from other sources.
+    struct Reputation {
+        bool on_trial = false;        // Its last turn ended in a timeout (protocol rule L3).
+        bool low_throughput = false;  // It orders less than half of what other primaries did.
+    };
+    // Judges the samples that a newly accepted proposal contains.
+    void accepted(const Block& block, Reputation reputation, Instant now);
+    void committed(Height height, Instant now);
+
+    // Returns true if the primary has recently been found too slow.
+    [[nodiscard]] bool is_slow(std::uint64_t tick) const { return tick < slow_until_tick_; }
+    // Returns true, once, after a sample whose verdict depended on the transfer rate of the network.
+    [[nodiscard]] bool take_needs_rates() { return std::exchange(needs_rates_, false); }
+
+ private:
+    struct Sample {
+        crypto::Digest envelope;
+        Instant relayed;
+        // The values of the running totals of the same names when the envelope was relayed.
+        std::uint64_t excused_us = 0, bytes = 0;
+    };
+    [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
+    void judge(const Sample& sample, Reputation reputation, Instant now);
+    void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
+
+    const Setup& setup_;
+    const Distances& distances_;
+    ReplicaId primary_;
+    std::deque<Sample> open_;  // The relayed envelopes that are not proposed yet, oldest first.
+    // Running totals: the time that no primary could have saved, and the size of the accepted blocks.
+    std::uint64_t excused_us_ = 0, bytes_ = 0;
+    // The block whose voting time is being measured, with the time at which it was accepted.
+    std::optional<std::pair<Height, Instant>> voting_;
+    Samples voting_ms_{8};      // Recent times from accepting a block to committing it.
+    Samples latencies_ms_{64};  // Recent turnaround plus voting times in this turn, after deductions.
+    std::vector<std::optional<std::uint64_t>> usual_ms_;  // The median of those in each replica's last turn.
+    // A leaky bucket of the time during which the primary was seen to be slow, and the tick of its last update.
+    std::uint64_t slow_ms_ = 0, charged_tick_ = 0;
+    std::uint64_t slow_until_tick_ = 0;
+    bool needs_rates_ = false;
+};
+
+}  // namespace loyal::consensus

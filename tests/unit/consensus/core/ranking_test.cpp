@@ -1,0 +1,229 @@
+// Primaries earn their turns (T7, L3, L4): a slow, distant or failing primary is replaced quickly and then rarely
+// leads, and neither clients nor Byzantine replicas can turn that against correct primaries.
+#include "consensus/core/ranking.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+
+#include "tests/unit/consensus/timed_cluster.h"
+
+namespace loyal::consensus::test::ranking {
+namespace {
+
+const Members everybody{0, 1, 2, 3};
+
+Shape with_turns_of(std::uint64_t tenure_ms, const std::vector<std::string>& off = {}) {
+    Shape shape = shape_of(off, {});
+    shape.tune = [tenure_ms](Options& options) { options.tenure_ms = tenure_ms; };
+    return shape;
+}
+
+// Replica `slow` delays its proposals, and hides them from peers that would fetch them.
+void delay_proposals(TimedCluster& timed, std::size_t slow, std::uint64_t delay_ms) {
+    timed.network = [=](const Packet& packet) {
+        const bool carries_blocks = is<Propose>(packet) || is<Blocks>(packet);
+        return std::optional<std::uint64_t>(carries_blocks && packet.from.value == slow ? delay_ms : 0);
+    };
+}
+
+// Runs the cluster, and returns how long each replica was the primary as replica 1 sees it.
+std::array<std::uint64_t, 4> time_led_ms(TimedCluster& timed, std::uint64_t ms,
+                                         const std::function<void()>& each_tick = {}) {
+    std::array<std::uint64_t, 4> led{};
+    timed.run_until(
+        [&] {
+            led.at(timed.cluster.replicas[1].core->stance().leader.value) += timed.cluster.tick_ms;
+            if (each_tick) {
+                each_tick();
+            }
+            timed.cluster.injected.clear();
+            return false;
+        },
+        ms);
+    return led;
+}
+
+TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_requests) {
+    for (const std::uint64_t delay_ms : {50UL, 150UL, 360UL}) {
+        expect_rule_matters(
+            [&](const std::vector<std::string>& off) {
+                TimedCluster timed(shape_of(off, {}));
+                timed.load = {0, 1, everybody};
+                delay_proposals(timed, 0, delay_ms);
+                const bool replaced = timed.run_until([&] { return timed.highest_view() > View(0); }, 2'000);
+                EXPECT_TRUE(!replaced || timed.cluster.status(1).last_time_out == "the primary delays requests");
+                return !replaced;
+            },
+            {"T7"});
+    }
+}
+
+TEST(Turnaround, a_small_delay_takes_longer_to_count) {
+    TimedCluster timed(shape_of({}, {}));
+    timed.load = {0, 1, everybody};
+    delay_proposals(timed, 0, 20);
+    EXPECT_FALSE(timed.run_until([&] { return timed.highest_view() > View(0); }, 3'000));
+    EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > View(0); }, 3'000));
+}
+
+TEST(Turnaround, occasional_pauses_do_not_replace_a_primary) {
+    TimedCluster timed(shape_of({}, {}));
+    timed.load = {0, 1, everybody};
+    for (int pause = 0; pause < 8; ++pause) {
+        delay_proposals(timed, 0, 300);
+        timed.run(20);
+        delay_proposals(timed, 0, 0);
+        timed.run(2'500);
+    }
+    EXPECT_EQ(timed.highest_view(), View(0));
+}
+
+// No round trip has been measured here, so only the voting time shows that the whole network is slow.
+TEST(Turnaround, a_slow_network_is_not_blamed_on_the_primary) {
+    TimedCluster timed(shape_of({}, {}));
+    timed.load = {0, 4, everybody};
+    timed.network = [](const Packet&) { return std::optional<std::uint64_t>(30); };
+    timed.run(20'000);
+    EXPECT_EQ(timed.highest_view(), View(0));
+}
+
+// Replica 3 sends its proposals late to one replica and withholds its own votes. The other two see a quick turnaround
+// and a long voting time, as on a slow network. Only the comparison with the other primaries exposes it.
+TEST(Turnaround, a_primary_that_delays_the_votes_is_compared_with_the_others) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TimedCluster timed(with_turns_of(10'000, off));
+            timed.load = {20, 0, everybody};
+            EXPECT_TRUE(timed.run_until([&] { return timed.all_in(View(3)); }, 31'000));
+            timed.load = {0, 1, everybody};
+            timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {
+                if (packet.from.value == 3 && is<Vote>(packet)) {
+                    return std::nullopt;
+                }
+                return packet.to.value == 0 && (is<Propose>(packet) || is<Blocks>(packet)) ? 40 : 0;
+            };
+            return !timed.run_until([&] { return timed.highest_view() > View(3); }, 9'000);
+        },
+        {"T7"});
+}
+
+TEST(Ranking, a_slow_primary_gets_ever_rarer_trials_and_leads_again_once_it_is_fast) {
+    TimedCluster timed(with_turns_of(2'000));
+    timed.load = {50, 0, everybody};
+    delay_proposals(timed, 0, 100);
+    std::set<std::uint64_t> its_views;
+    const auto led = time_led_ms(timed, 52'000, [&] {
+        const CoreState state = timed.cluster.replicas[1].core->stance();
+        if (state.leader.value == 0 && timed.cluster.replicas[1].executed.size() > 0 &&
+            timed.cluster.replicas[1].executed.back()->header.view == state.entered) {
+            its_views.insert(state.entered.value);
+        }
+    });
+    EXPECT_EQ(its_views, (std::set<std::uint64_t>{0, 4, 12, 28}));
+    EXPECT_LT(led[0], 3'500U);
+    EXPECT_TRUE(timed.cluster.status(1).suspicion[0].on_trial);
+    EXPECT_TRUE(timed.cluster.status(1).suspicion[0].passed_over);
+    EXPECT_EQ(timed.cluster.status(1).suspicion[2].deposed, 0U);
+    EXPECT_EQ(timed.cluster.status(1).progress_timeout_ms, 400U) << "a skipped view must not lengthen the timeouts";
+
+    delay_proposals(timed, 0, 0);
+    ASSERT_TRUE(timed.run_until([&] { return timed.all_in(View(60)); }, 60'000));
+    EXPECT_GE(time_led_ms(timed, 9'000)[0], 2'500U);
+    EXPECT_FALSE(timed.cluster.status(1).suspicion[0].on_trial);
+}
+
+TEST(Ranking, a_distant_replica_does_not_lead_until_it_is_near) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TimedCluster timed(with_turns_of(1'000, off));
+            timed.load = {50, 0, everybody};
+            timed.place([](std::size_t a, std::size_t b) { return a == 3 || b == 3 ? 120 : 10; });
+            const bool led = time_led_ms(timed, 10'000)[3] > 0;
+            timed.place([](std::size_t, std::size_t) { return 10; });
+            EXPECT_GT(time_led_ms(timed, 6'000)[3], 0U);
+            return led;
+        },
+        {"L3"});
+}
+
+// Replica 0 takes part normally, and sends RECOVER to `told` shortly before each other turn may be cut short.
+std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, const Members& told) {
+    Shape shape = shape_of(off, {});
+    shape.tune = [](Options& options) {
+        options.tenure_ms = 6'000;
+        options.recovery_rotation_ms = 2'000;
+    };
+    TimedCluster timed(shape);
+    timed.load = {250, 0, everybody};
+    timed.run(6'500);
+    std::map<View, std::uint64_t> entered_ms;
+    const auto led = time_led_ms(timed, 24'000, [&] {
+        const View view = timed.cluster.replicas[1].core->stance().entered;
+        if (view.value % 4 == 0 ||
+            timed.now_ms() - entered_ms.try_emplace(view, timed.now_ms()).first->second != 1'500) {
+            return;
+        }
+        for (const std::size_t replica : told) {
+            timed.cluster.inject(0, replica, Recover{1});
+            timed.cluster.inject(0, replica, PreVote{view.next()});
+        }
+    });
+    return led[0] * 100 / 24'000;
+}
+
+TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
+    EXPECT_GE(percent_led_with_recover({"L4"}, {1, 2, 3}), 45U);
+    EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
+    EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
+    EXPECT_LE(percent_led_with_recover({}, {2}), 30U);
+}
+
+TEST(Ranking, complaints_of_one_replica_skip_no_view) {
+    TimedCluster timed(with_turns_of(1'000));
+    timed.load = {100, 0, everybody};
+    const auto led = time_led_ms(timed, 9'000, [&] {
+        for (const std::size_t replica : {1UL, 2UL, 3UL}) {
+            timed.cluster.inject(0, replica, PreVote{View(1'000)});
+        }
+    });
+    for (const std::uint64_t ms : led) {
+        EXPECT_GE(ms, 2'000U);
+    }
+}
+
+class RankingAlone : public ::testing::Test {
+ protected:
+    static Shape seven() {
+        Shape shape;
+        shape.n = 7;
+        return shape;
+    }
+    TestCluster keys{seven()};
+    consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
+    Distances distances{setup};
+    Ranking ranking{setup, distances};
+};
+
+TEST_F(RankingAlone, at_most_f_replicas_are_passed_over_and_only_f_views_in_a_row) {
+    for (ReplicaId peer(1); peer.value < 7; peer = peer.next()) {
+        for (int failures = 0; failures < (peer.value < 3 ? 5 : 3); ++failures) {
+            ranking.failed(peer, View(0));
+        }
+    }
+    std::vector<std::uint64_t> passed_over, skipped;
+    for (View view; view.value < 14; view = view.next()) {
+        ranking.promised(view, 100);
+        if (ranking.passes_over(view)) {
+            passed_over.push_back(view.value);
+        }
+        if (ranking.wants_to_skip(view, 0)) {
+            skipped.push_back(view.value);
+        }
+    }
+    EXPECT_EQ(passed_over, (std::vector<std::uint64_t>{1, 2, 8, 9}));
+    EXPECT_EQ(skipped, (std::vector<std::uint64_t>{1, 2})) << "nothing was committed in between";
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test::ranking
