@@ -17,6 +17,7 @@
  *          -DGENESIS_ANY_BASE (a NEWVIEW on the genesis lock may name any base)
  * Safe variant: -DLOCK_REPLACED (a NEWVIEW with a lower base replaces the lock)
  * -DONLY_AGREEMENT and -DONLY_VALIDITY check no other invariant, so that a mutant must break that very property.
+ * -DREACH_PIPELINE and -DREACH_SKIP report a legal state as an error, to show that the search covers it (see is_sought()).
  * Fast commits (N6, V4): -DFAST; with it also
  *          -DLATE_BASE         a view may be entered without the base's body: the last vote is then an older view's
  *          -DAFTER_FAST        the search begins behind a fast commit (for larger bounds)
@@ -423,9 +424,27 @@ c_code {
 
   #undef commit_of
 
+  static int is_sought(void) {
+    int r, left = 0, begun = 0, done = 0;
+  #ifdef REACH_PIPELINE                          /* a replica has voted for PERVIEW blocks, and none is prepared */
+    for (r = 0; r < HONEST; r++) done += height(now.prep[AT(r, 0)]) == PERVIEW;
+    return done && !cert(0, 1);
+  #elif defined(REACH_SKIP)          /* a quorum has moved through view 1 without its NEWVIEW, and commits in view 2 */
+    for (r = 0; r < HONEST; r++) {
+      left += now.vc[AT(r, 1)] != NOTHING && now.promised[r] == 2;
+      begun += now.prep[AT(r, 1)] != NOTHING;
+      done += commit_of(r, 2) > 0;
+    }
+    return left >= 2 && !begun && done;
+  #else
+    return 0;
+  #endif
+  }
+
   /* ---- invariants; returns the number of the first that fails */
   static int check(void) {
     int r, s, u, v, b, c, x;
+    if (is_sought()) return 7;
   #ifndef ONLY_AGREEMENT
     if (now.unchecked != NOTHING) {
       /* 5 Validity */

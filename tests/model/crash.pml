@@ -8,6 +8,7 @@
  *           -DLEAD_AFTER_RESTART -DSELECT_BY_HEIGHT -DVOTE_BELOW_PROMISE -DPROMISE_VOLATILE -DLOCK_VOLATILE
  *           -DCOMMIT_ACROSS_VIEWS -DLOCK_DROPPED -DTRUST_HEIGHT_OF_ANY_VIEW
  * -DONLY_AGREEMENT checks no other invariant.
+ * -DREACH_PIPELINE and -DREACH_SKIP report a legal state as an error, to show that the search covers it (see is_sought()).
  *
  * Nobody lies. The leader matters: safety rests on its never sending two blocks for one (view, height) or two NEWVIEWs
  * for one view, also across a restart. So PROPOSE and NEWVIEW have two slots a view: the second is for a leader that
@@ -188,8 +189,25 @@ c_code {
     }
   }
 
+  static int is_sought(void) {
+    int r, proposed = height(now.proposed[LIFE(0, 0)] == NOTHING ? 0 : now.proposed[LIFE(0, 0)]), left = 0, done = 0;
+  #ifdef REACH_PIPELINE                                      /* PERVIEW blocks are in flight, and none has a vote */
+    for (r = 0; r < REPLICAS; r++) done += now.vote[AT(r, 0)] != 0;
+    return proposed == PERVIEW && !done;
+  #elif defined(REACH_SKIP)          /* a quorum has moved through view 1 without its NEWVIEW, and commits in view 2 */
+    for (r = 0; r < REPLICAS; r++) {
+      left += now.vc[AT(r, 1)] != NOTHING && now.promised[r] == 2;
+      done += commit_of(r, 2) > 0;
+    }
+    return left >= QUORUM && done && now.newview[LIFE(1, 0)] == NOTHING;
+  #else
+    return 0;
+  #endif
+  }
+
   static int check(void) {
     int r, s, u, v, b, c, x;
+    if (is_sought()) return 7;
     for (v = 0; v < VIEWS; v++) for (r = 0; r < REPLICAS; r++) {
       if ((b = commit_of(r, v)) == NOTHING) continue;
       for (u = 0; u < VIEWS; u++) for (s = 0; s < REPLICAS; s++)
