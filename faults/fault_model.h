@@ -45,6 +45,8 @@ struct FaultContext {
     // Input bytes from a fuzzer. If set, the message-fuzzing behaviour (`mutate`) takes its decisions from these bytes
     // instead of the random seed.
     std::optional<ByteView> script = {};
+    // The time after which the cluster ends a view for a recovering replica (protocol rule A4).
+    std::uint64_t recovery_rotation_ms = 10'000;
 };
 
 struct PeerSend {

@@ -166,7 +166,8 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
                                  context_.scenario.core.heartbeat_ms,
                                  context_.client_names,
                                  &context_.verifier,
-                                 context_.scenario.mutation_script};
+                                 context_.scenario.mutation_script,
+                                 context_.scenario.core.recovery_rotation_ms};
     context.accomplices.erase(id_);
     auto made = faults::make_fault(told_.value_or(faults::Mend{}), context);
     LOYAL_ASSERT(made.has_value(), "the scenario's Byzantine behavior must be valid");

@@ -2,10 +2,16 @@
 // timestamps in the past or future, and it considers the timestamps of other primaries out of bounds (H2). It reports
 // the same wrong time to clients and in clock probes. Its readings are consistent with each other, so peers must
 // exclude them with Marzullo's algorithm.
+//
+// The behaviour `train-estimates` lies with the timing of the clock probes instead of their content, in order to
+// distort its peers' estimates of the round trip and the rate (W1).
 #include <limits>
+#include <map>
 
+#include "base/connection_estimate.h"
 #include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
+#include "faults/traitors/tools.h"
 
 namespace loyal::faults {
 namespace {
@@ -43,6 +49,74 @@ Result<std::unique_ptr<FaultModel>> make_clock_lie(const FaultContext&, const st
     return std::make_unique<ClockLie>(offset_ms);
 }
 
+// Towards a peer to which it poses as distant, the replica delays its responses to clock probes, to inflate timeouts.
+// Towards a peer to which it poses as near, it responds immediately and sends padded probes at full speed, but delays
+// its votes, so that the timeouts are too short for a quorum that needs them.
+class TrainEstimates final : public FaultModel {
+ public:
+    TrainEstimates(const FaultContext& context, std::string pose)
+        : others_(others_of(context)),
+          seed_(context.seed),
+          vote_ms_(2 * context.heartbeat_ms),
+          pose_(std::move(pose)) {}
+
+    [[nodiscard]] std::vector<PeerSend> to_peer(PeerSend send) override {
+        const bool is_distant = poses_as_distant(send.to);
+        std::uint64_t delay_ms = 0;
+        if (is_distant && std::holds_alternative<consensus::ClockAnswer>(send.message)) {
+            delay_ms = 1 + mix(seed_ ^ now_ms_) % (ConnectionEstimate::round_trip_us_max / 1'000);
+        } else if (!is_distant && std::holds_alternative<consensus::Vote>(send.message)) {
+            delay_ms = vote_ms_;
+        }
+        if (delay_ms == 0 || held_.size() >= held_max) {
+            return one(std::move(send));
+        }
+        held_.emplace(now_ms_ + delay_ms, std::move(send));
+        return {};
+    }
+    [[nodiscard]] TraitorActions tick(std::uint64_t now_ms) override {
+        now_ms_ = now_ms;
+        TraitorActions actions;
+        while (!held_.empty() && held_.begin()->first <= now_ms) {
+            actions.sends.push_back(std::move(held_.extract(held_.begin()).mapped()));
+        }
+        if (padding_.due(now_ms)) {  // One peer at a time gets the whole uplink.
+            if (const consensus::ReplicaId to = others_[padded_++ % others_.size()]; !poses_as_distant(to)) {
+                actions.sends.push_back({to, consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max}});
+            }
+        }
+        return actions;
+    }
+
+ private:
+    static constexpr std::size_t held_max = 4096;  // Beyond this, messages are sent without delay.
+    // Without an argument, the poses differ between peers, and swap after the estimates have had time to settle.
+    static constexpr std::uint64_t pose_ms = 10'000;
+
+    [[nodiscard]] bool poses_as_distant(consensus::ReplicaId peer) const {
+        return pose_.empty() ? (peer.value + now_ms_ / pose_ms) % 2 == 0 : pose_ == "distant";
+    }
+
+    std::vector<consensus::ReplicaId> others_;
+    std::uint64_t seed_, vote_ms_;
+    std::string pose_;
+    std::uint64_t now_ms_ = 0, padded_ = 0;
+    Interval padding_{250};
+    std::multimap<std::uint64_t, PeerSend> held_;
+};
+
+Result<void> check_pose(const std::string& argument) {
+    if (argument.empty() || argument == "distant" || argument == "near") {
+        return {};
+    }
+    return fail(Errc::invalid_argument, "unknown mode " + faults::quoted(argument) + "; use distant or near");
+}
+
+Result<std::unique_ptr<FaultModel>> make_train_estimates(const FaultContext& context, const std::string& argument) {
+    TRY(check_pose(argument));
+    return std::make_unique<TrainEstimates>(context, argument);
+}
+
 }  // namespace
 
 const BehaviourKind traitors::clock_lie{
@@ -50,5 +124,11 @@ const BehaviourKind traitors::clock_lie{
      "lies about the time", "+10s"},
     make_clock_lie,
     check_offset};
+
+const BehaviourKind traitors::train_estimates{
+    {"train-estimates", "[distant|near]", "times its probes and votes so that peers misjudge its distance and its rate",
+     "lies about its distance"},
+    make_train_estimates,
+    check_pose};
 
 }  // namespace loyal::faults

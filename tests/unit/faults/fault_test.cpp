@@ -23,6 +23,8 @@ const std::map<std::string, std::vector<std::string>>& arguments() {
         {"collude", {"1", "1,3"}},
         {"slow-primary", {"", "0.8"}},
         {"last-minute", {"", "0.5"}},
+        {"train-estimates", {"", "distant", "near"}},
+        {"announce-blocks", {"", "late", "never"}},
     };
     return all;
 }

@@ -250,5 +250,30 @@ TEST_F(MutateTest, a_seed_repeats_its_run_and_a_script_replaces_the_seed) {
     }
 }
 
+// These fields are absent from the wire unless they are set.
+TEST_F(MutateTest, mutants_of_the_optional_fields_reach_the_receiver) {
+    std::set<std::string> seen;
+    const auto note = [&seen](const char* field, bool is_set) { seen.insert(is_set ? field : ""); };
+    for (std::uint64_t seed = 1; seed <= 200 && seen.size() < 6; ++seed) {
+        const auto fault = mutator(seed);
+        for (const auto& [to, frame] : frames_sent(*fault, consensus::Heartbeat{}, 20)) {
+            const auto message = wire::decode_peer(membership_.context, frame).value_or(consensus::Echo{});
+            if (const auto* beat = std::get_if<consensus::Heartbeat>(&message)) {
+                note("proposed", !beat->proposed.is_zero());
+            } else if (const auto* probe = std::get_if<consensus::ClockProbe>(&message)) {
+                note("padding_bytes", probe->padding_bytes > 0);
+            } else if (const auto* fetch = std::get_if<consensus::Fetch>(&message)) {
+                note("blocks_max", fetch->blocks_max > 0);
+                note("bytes_max", fetch->bytes_max > 0);
+            }
+        }
+        for (const wire::ReplicaMessage& message : fault->to_client(client_, wire::Reply{})) {
+            const auto* reply = std::get_if<wire::Reply>(&message);
+            note("wants_copy", reply != nullptr && reply->wants_copy);
+        }
+    }
+    EXPECT_EQ(seen, (std::set<std::string>{"", "blocks_max", "bytes_max", "padding_bytes", "proposed", "wants_copy"}));
+}
+
 }  // namespace
 }  // namespace loyal::replica

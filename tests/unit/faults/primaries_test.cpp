@@ -200,5 +200,52 @@ TEST_F(PrimariesTest, in_the_crash_fault_model_two_stories_need_no_signature) {
     EXPECT_EQ(ids.size(), 2U);
 }
 
+template <class Message>
+std::vector<Message> messages_among(const std::vector<faults::PeerSend>& sends) {
+    std::vector<Message> found;
+    for (const faults::PeerSend& send : sends) {
+        if (const auto* message = std::get_if<Message>(&send.message)) {
+            found.push_back(*message);
+        }
+    }
+    return found;
+}
+
+TEST_F(FaultTest, an_announced_block_follows_late_or_never) {
+    const consensus::BlockPtr first = block(1, genesis().id, {"a"});
+    for (const std::string mode : {"late", "never"}) {
+        const auto fault = make("announce-blocks=" + mode);
+        const auto sent = fault->to_peer({replica(1), consensus::Propose{first, {}}});
+        ASSERT_EQ(sent.size(), 1U);
+        EXPECT_EQ(messages_among<consensus::Heartbeat>(sent).at(0).proposed, first->id);
+        const auto later = fault->to_peer({replica(1), consensus::Heartbeat{}});
+        EXPECT_EQ(messages_among<consensus::Heartbeat>(later).at(0).proposed, first->id);
+        EXPECT_TRUE(actions(*fault, 10).empty());
+        EXPECT_EQ(messages_among<consensus::Propose>(actions(*fault, 500)).size(), mode == "late" ? 1U : 0U);
+    }
+    EXPECT_FALSE(try_make("announce-blocks=soon").has_value());
+}
+
+TEST_F(FaultTest, a_replica_that_trains_estimates_delays_either_its_clock_answers_or_its_votes) {
+    const auto distant = make("train-estimates=distant"), near = make("train-estimates=near");
+    EXPECT_TRUE(distant->to_peer({replica(1), consensus::ClockAnswer{}}).empty());
+    EXPECT_EQ(distant->to_peer({replica(1), consensus::Vote{}}).size(), 1U);
+    EXPECT_EQ(messages_among<consensus::ClockAnswer>(actions(*distant, 200)).size(), 1U);
+    EXPECT_EQ(near->to_peer({replica(1), consensus::ClockAnswer{}}).size(), 1U);
+    EXPECT_TRUE(near->to_peer({replica(1), consensus::Vote{}}).empty());
+    const auto later = actions(*near, 20);
+    EXPECT_EQ(messages_among<consensus::Vote>(later).size(), 1U);
+    EXPECT_GT(messages_among<consensus::ClockProbe>(later).at(0).padding_bytes, 0U);
+}
+
+TEST_F(FaultTest, a_usurper_complains_and_sends_one_recover_late_in_the_turn_of_another_primary) {
+    EXPECT_TRUE(actions(*make("usurp"), 1'000).empty());
+    self_ = replica(2);
+    const auto early = actions(*make("usurp"), 900);
+    EXPECT_EQ(messages_among<consensus::PreVote>(early).front().new_view, consensus::View(1));
+    EXPECT_TRUE(messages_among<consensus::Recover>(early).empty());
+    EXPECT_EQ(messages_among<consensus::Recover>(actions(*make("usurp"), 1'000)).size(), n - 1);
+}
+
 }  // namespace
 }  // namespace loyal::replica

@@ -43,7 +43,8 @@ INSTANTIATE_TEST_SUITE_P(
                       "bad-state-transfer=endless", "clock-lie=+10s", "clock-lie=-1h", "clock-lie=+200ms", "flood",
                       "corrupt-bits=0.0001", "corrupt-bits=0.01", "amnesia", "wrong-execution", "feed-slowly",
                       "plant-blocks", "hoard-lock", "last-minute", "fair-weather", "play-dead",
-                      "equivocate double-vote lie-to-clients", "forge flood replay", "mutate"),
+                      "equivocate double-vote lie-to-clients", "forge flood replay", "mutate", "train-estimates",
+                      "announce-blocks", "announce-blocks=never", "usurp"),
     [](const auto& given) {
         std::string name = given.param;
         for (char& c : name) {
