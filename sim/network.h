@@ -66,6 +66,10 @@ class Network {
     // The caller may treat these cases as a broken connection. If an injected link fault drops the message, the loss is
     // silent and the function returns true.
     bool send(ProcessIndex from, ProcessIndex to, Deliver deliver, Payload payload = {});
+    // Returns the round trip between two processes that is due to the geography.
+    [[nodiscard]] TimeUs round_trip_us(ProcessIndex a, ProcessIndex b) const {
+        return 2 * links_[a * processes_ + b].distance_us;
+    }
     // Returns the number of bytes that wait for bandwidth on the link.
     [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to) const {
         return bandwidth_.queued_bytes({from, to});

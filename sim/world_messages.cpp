@@ -299,7 +299,12 @@ void World::connect(std::size_t client, std::size_t index) {
     link_ends_[link.id] = {client, index};
     trace_.event("link", client, index, link.id);
     link.server->process.link_up(link.id, client_ids_[client]);
-    clients_[client]->connected(ReplicaId(static_cast<std::uint16_t>(index)));
+    const ReplicaId replica(static_cast<std::uint16_t>(index));
+    if (scenario_.geography) {  // A real client times the connection's handshake.
+        const TimeUs distance_us = network_.round_trip_us(client_address(client), link.server->address);
+        clients_[client]->measured(replica, distance_us + 2 * network_.quality().delay_min_us);
+    }
+    clients_[client]->connected(replica);
 }
 
 void World::close(ClientLink& link) {

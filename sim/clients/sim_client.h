@@ -65,6 +65,7 @@ class SimClient {
               Random random);
 
     void enter_epoch() { session_->enter_epoch(context_.scheduler.now_ms()); }
+    void measured(consensus::ReplicaId replica, TimeUs round_trip_us) { session_->measured(replica, round_trip_us); }
     void connected(consensus::ReplicaId replica);
     void disconnected(consensus::ReplicaId replica);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message);

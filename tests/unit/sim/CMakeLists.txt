@@ -1,6 +1,6 @@
 loyal_test(sim_test
     SOURCES chain_checker_test.cpp endurance_test.cpp linearizability_test.cpp network_test.cpp random_test.cpp reference_model_test.cpp
-            fault_mix_test.cpp hostile_client_test.cpp scenario_test.cpp signing_ledger_test.cpp sim_store_test.cpp swarm_test.cpp timing_test.cpp validity_checker_test.cpp
+            fault_mix_test.cpp geography_test.cpp hostile_client_test.cpp scenario_test.cpp signing_ledger_test.cpp sim_store_test.cpp swarm_test.cpp timing_test.cpp validity_checker_test.cpp
             view_change_checker_test.cpp world_test.cpp
     LINK loyal_sim rapidcheck rapidcheck_gtest
     LABELS unit

@@ -1,0 +1,203 @@
+// Distance and bandwidth in the simulated network, and the checks that apply to runs with a geography.
+#include <gmock/gmock.h>
+
+#include <map>
+#include <set>
+
+#include "crypto/identity.h"
+#include "sim/shrink.h"
+
+namespace loyal::sim {
+namespace {
+
+using testing::HasSubstr;
+
+// Three sites, 100 ms apart, with 8 Mbit/s each. Process 3 shares site 0.
+class GeographyNetworkTest : public ::testing::Test {
+ protected:
+    static constexpr std::size_t megabyte = 1'000'000;
+    static constexpr double megabyte_ms = 1'053;  // At the full rate, including packet headers.
+
+    GeographyNetworkTest() {
+        faults::Geography geography = faults::make_geography("100ms", 3).value();
+        geography.mbits.assign(3, 8);
+        network_.set_quality({.delay_min_us = 0, .delay_spread_us = 0});
+        network_.set_geography(geography, {0, 1, 2, 0});
+    }
+    void send(const std::string& name, ProcessIndex from, ProcessIndex to, Payload payload) {
+        const auto deliver = [this, name](const Arrival&) {
+            arrival_ms_[name] = static_cast<double>(scheduler_.now()) / 1'000;
+        };
+        network_.send(from, to, deliver, std::move(payload));
+    }
+    void run() {
+        while (scheduler_.step()) {
+        }
+    }
+
+    Scheduler scheduler_;
+    Network network_{scheduler_, Random(1), 4};
+    std::map<std::string, double> arrival_ms_;
+};
+
+TEST_F(GeographyNetworkTest, a_site_shares_its_uplink_but_does_not_use_it_locally) {
+    send("replica", 0, 1, {megabyte});
+    send("client", 3, 2, {megabyte});
+    send("local", 3, 0, {megabyte});
+    send("inbound", 1, 0, {megabyte});
+    run();
+    EXPECT_NEAR(arrival_ms_.at("replica"), 50 + 2 * megabyte_ms, 5);
+    EXPECT_NEAR(arrival_ms_.at("client"), 50 + 2 * megabyte_ms, 5);
+    EXPECT_NEAR(arrival_ms_.at("inbound"), 50 + megabyte_ms, 5);
+    EXPECT_EQ(arrival_ms_.at("local"), 0);
+}
+
+TEST_F(GeographyNetworkTest, a_connection_gets_the_share_of_the_downlink_that_another_cannot_use) {
+    network_.set_fault(1, 0, {.rate_bytes_s = 200'000});
+    send("limited", 1, 0, {megabyte});
+    send("free", 2, 0, {megabyte});
+    run();
+    EXPECT_NEAR(arrival_ms_.at("free"), 50 + megabyte_ms / 0.8, 5);
+}
+
+TEST_F(GeographyNetworkTest, control_waits_for_one_fragment_and_bulk_gets_a_share) {
+    send("first", 0, 1, {megabyte, SendClass::proposal});
+    send("second", 0, 1, {100, SendClass::proposal});
+    send("blocks", 0, 1, {megabyte / 10, SendClass::bulk});
+    send("vote", 0, 1, {100, SendClass::control});
+    run();
+    EXPECT_NEAR(arrival_ms_.at("vote"), 50 + 17, 1);
+    EXPECT_LT(arrival_ms_.at("blocks"), 50 + megabyte_ms / 2);
+    EXPECT_GT(arrival_ms_.at("second"), arrival_ms_.at("first"));
+}
+
+TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_message) {
+    std::size_t bytes = 0;
+    TimeUs elapsed = 0;
+    network_.set_fault(3, 0, {.rate_bytes_s = 100'000});
+    send("large", 3, 0, {megabyte, SendClass::proposal, [&](std::size_t more, TimeUs time) {
+                             EXPECT_TRUE(arrival_ms_.empty());
+                             bytes += more;
+                             elapsed += time;
+                         }});
+    run();
+    EXPECT_EQ(bytes, megabyte - Bandwidth::fragment_bytes);
+    EXPECT_EQ(bytes * second / elapsed, 100'000U);
+}
+
+TEST_F(GeographyNetworkTest, a_closed_connection_frees_its_share) {
+    send("lost", 0, 1, {megabyte});
+    send("other", 0, 2, {megabyte});
+    network_.reset(1, 0);
+    run();
+    EXPECT_FALSE(arrival_ms_.contains("lost"));
+    EXPECT_NEAR(arrival_ms_.at("other"), 50 + megabyte_ms, 5);
+}
+
+TEST(PerformanceTest, finds_the_worst_window_wherever_it_begins) {
+    std::vector<Completion> completions;
+    for (TimeUs at = 100 * ms; at <= 20 * second; at += 100 * ms) {
+        if (at <= 8 * second || at > 12 * second) {
+            completions.push_back({at, 7 * ms});
+        }
+    }
+    const Performance performance = performance_of(completions, 0, 20 * second);
+    EXPECT_DOUBLE_EQ(performance.per_second, 8);
+    EXPECT_DOUBLE_EQ(performance.worst_per_second, 2);
+    EXPECT_EQ(performance.gap_us, 4'100 * ms);
+    EXPECT_EQ(performance.median_us, 7 * ms);
+}
+
+TEST(TrafficCheckerTest, allows_one_copy_per_replica_but_not_a_retry_to_all) {
+    const Bytes content(1'000'000);
+    wire::Submit submit;
+    submit.envelope.count = 1;
+    submit.envelope.bytes = content;
+    TrafficChecker checker(4, true);
+    checker.sent(submit, content.size());
+    for (int backup = 0; backup < 3; ++backup) {
+        checker.sent(consensus::Propose{}, content.size());
+    }
+    EXPECT_EQ(checker.check(1'000), std::nullopt);
+    for (int backup = 0; backup < 3; ++backup) {
+        checker.sent(submit, content.size());
+    }
+    EXPECT_THAT(checker.check(1'000).value_or(""), HasSubstr("TRAFFIC: 7000000 bytes were sent for 1000000"));
+}
+
+class GeographyTest : public ::testing::Test {
+ protected:
+    GeographyTest() { crypto::initialize(); }
+    [[nodiscard]] static Reduction measurement(const std::string& geography, std::uint64_t seconds) {
+        Reduction run;
+        run.mix.kind = MixKind::load;
+        run.mix.geography = geography;
+        run.mix.load.seconds = seconds;
+        run.mix.load.callers = 1;
+        return run;
+    }
+};
+
+TEST_F(GeographyTest, only_a_clearly_more_distant_primary_may_be_replaced) {
+    const auto replaced = [](const std::string& geography) {
+        std::set<std::uint64_t> excused;
+        for (std::uint64_t view = 0; view < 4; ++view) {
+            ViewChangeChecker checker(measurement(geography, 2).apply(1));
+            for (std::uint64_t earlier = 0; earlier < view; ++earlier) {
+                auto last = std::make_shared<consensus::Block>();
+                last->header.view = consensus::View(earlier);
+                last->header.flags = consensus::flag_end;
+                checker.sent(consensus::Propose{last, {}});
+            }
+            if (!checker.entered(consensus::View(view + 1))) {
+                excused.insert(view);
+            }
+        }
+        return excused;
+    };
+    EXPECT_THAT(replaced("world"), testing::IsEmpty());
+    EXPECT_THAT(replaced("far"), testing::ElementsAre(3));
+}
+
+TEST_F(GeographyTest, some_seeds_draw_a_supported_geography_and_the_others_keep_their_scenario) {
+    Mix some;
+    some.geography = Mix::geography_some;
+    std::size_t drawn = 0, large = 0;
+    for (std::uint64_t seed = 1; seed <= 600; ++seed) {
+        const Scenario scenario = make_scenario(seed, some);
+        if (!scenario.geography) {
+            EXPECT_EQ(describe(scenario), describe(make_scenario(seed)));
+            continue;
+        }
+        ++drawn;
+        large += scenario.workload.large_writes.empty() ? 0U : 1U;
+        EXPECT_LE(scenario.geography->longest_round_trip_ms(), 300U);
+        EXPECT_THAT(scenario.geography->mbits, testing::Each(testing::Ge(10U)));
+        EXPECT_THAT(describe(scenario), HasSubstr("round trips in ms"));
+    }
+    EXPECT_THAT(drawn, testing::AllOf(testing::Gt(25U), testing::Lt(75U)));
+    EXPECT_GT(large, drawn / 2);
+}
+
+TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_options) {
+    Reduction run = measurement("world", 120);
+    run.mix.load.fault = "censor=client:c0 reorder";
+    EXPECT_TRUE(check_mix(run.mix).has_value());
+    EXPECT_EQ(run.command(7),
+              "loyal-sim run --seed 7 --mix load --geography world --seconds 120 --callers 1 "
+              "--fault 'censor=client:c0 reorder'");
+    for (const char* fault : {"lazy", "crash-stop", "mute-to=9", "collude=1"}) {
+        run.mix.load.fault = fault;
+        EXPECT_FALSE(check_mix(run.mix).has_value()) << fault;
+    }
+    EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
+}
+
+TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
+    const RunResult result = run_scenario(measurement("80ms", 2).apply(1));
+    EXPECT_TRUE(result.passed) << result.failure;
+    EXPECT_NEAR(static_cast<double>(result.numbers.performance.median_us), 160'000, 5'000);
+}
+
+}  // namespace
+}  // namespace loyal::sim
