@@ -191,6 +191,7 @@ struct WorkloadShape {
     std::vector<LargeWrite> large_writes;  // Sorted by time. The last client that has permissions issues them.
     // With a geography, the first client is at this site, and each further client at the next one.
     std::size_t first_site = 0;
+    bool share_site = false;  // If true, all clients are at the first site instead.
     // If true, clients use the default options of a session, instead of options that exercise rare paths.
     bool default_sessions = false;
     TimeUs think_us = 20'000;  // Mean pause between the starts of two operations.
@@ -284,6 +285,9 @@ struct Scenario {
     // If true, the run fails if a view change occurs that no fault justifies (see view_change_checker.h). Set it only
     // if the scenario's timeouts are too long to expire on a healthy network.
     bool judges_view_changes = false;
+    // If true, the run fails if too many bytes are sent before the first fault (see checkers/traffic_checker.h). It
+    // requires a geography.
+    bool judges_traffic = false;
     // If true, one initial member is Byzantine, and its only misbehavior is to send randomly altered messages. This
     // applies only to runs with membership changes.
     bool only_mutates = false;

@@ -155,6 +155,7 @@ void add_geography(Scenario& s, const Mix& mix) {
     }
     const Geography& geography = s.geography.emplace(choose_geography(random, name, s.n, mix));
     s.workload.first_site = random.below(s.n);
+    s.judges_traffic = true;
     // A third of these runs have a working network and no faults except Byzantine replicas, because the checks of the
     // traffic and of the view changes apply only then.
     if (random.one_in(3) && s.timing != Timing::asynchronous && !mix.disk_faults && s.wall_off_ms == 0) {
@@ -210,7 +211,7 @@ Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
     s.checkpoint_interval = limits::checkpoint_interval_default;
     s.clocks.resize(s.n);
     s.codec_ppm = 10'000;
-    s.judges_view_changes = true;
+    s.judges_view_changes = s.judges_traffic = true;
     s.faults_end_us = load.seconds * second;
     Random random(seed, geography_stream);
     const std::string name = mix.geography.value_or(Mix::geography_some);

@@ -99,6 +99,8 @@ World::World(Scenario scenario, const RunOptions& options)
       wall_off_ms_(scenario_.wall_off_ms),
       tree_(membership_.first_block()),
       chain_(membership_.first_block(), is_off(scenario_.state_rules_off, "H5-margin") ? 0 : limits::lease_margin_ms),
+      traffic_(scenario_.n,
+               scenario_.judges_traffic && ViewChangeChecker::is_healthy(scenario_) && !scenario_.is_reconfigurable()),
       endurance_(scenario_),
       greedy_key_(greedy_key_seed) {
     state_options_.rules_off = scenario_.state_rules_off;
@@ -135,7 +137,8 @@ void World::place_processes() {
     std::vector<std::size_t> sites(addresses_);
     std::iota(sites.begin(), sites.end(), std::size_t{0});
     for (std::size_t client = 0; client < clients_.size(); ++client) {
-        sites.push_back((scenario_.workload.first_site + client) % scenario_.n);
+        const WorkloadShape& workload = scenario_.workload;
+        sites.push_back((workload.first_site + (workload.share_site ? 0 : client)) % scenario_.n);
     }
     network_.set_geography(*scenario_.geography, std::move(sites));
 }

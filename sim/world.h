@@ -336,8 +336,7 @@ class World final : private ClientWorld {
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
     ViewChangeChecker view_changes_{scenario_};
-    TrafficChecker traffic_{scenario_.n, scenario_.geography&& ViewChangeChecker::is_healthy(scenario_) &&
-                                             !scenario_.is_reconfigurable() && scenario_.twins.empty()};
+    TrafficChecker traffic_;
     Endurance endurance_;
     struct LoneClock {
         const Host* host = nullptr;

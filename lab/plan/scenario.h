@@ -16,6 +16,7 @@
 #include "base/result.h"
 #include "config/cluster.h"
 #include "consensus/quorum.h"
+#include "faults/geography.h"
 #include "faults/order.h"
 #include "lab/plan/lesson.h"
 #include "sim/cue.h"
@@ -39,6 +40,9 @@ struct ClusterShape {
     Timing timing = Timing::partial;
     // Simulator only: the network delay of every message, in ms. If 0, delays are typical of machines in one rack.
     std::uint64_t delay_ms = 0;
+    // The distances and the bandwidth between the replicas. They last for the whole run, and faults come on top.
+    std::optional<faults::Geography> geography;
+    std::uint16_t client_site = 0;          // With a geography: the replica at whose site all clients run.
     std::vector<std::uint16_t> twins;       // Simulator only: replicas that run as two processes with the same key.
     std::uint64_t checkpoint_interval = 0;  // Blocks between two checkpoints. 0 selects the default of a new cluster.
     // The timeout settings of the replicas. Unlike a production cluster, a lab cluster rotates its primary periodically

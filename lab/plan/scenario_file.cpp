@@ -125,9 +125,9 @@ class ScenarioParser {
     }
 
     void read_cluster(const toml::table& table, ClusterShape& cluster) {
-        TomlFields fields(
-            table, "[cluster]", error_,
-            {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay", "twins"});
+        TomlFields fields(table, "[cluster]", error_,
+                          {"replicas", "fault_model", "crash_mode", "store", "timing", "checkpoint_interval", "delay",
+                           "twins", "geography", "mbit", "client_site"});
         cluster.replicas = static_cast<std::uint16_t>(fields.number("replicas", 1, replicas_max, cluster.replicas));
         cluster.fault_model = fields.choice("fault_model", {"byzantine", "crash"}, 0) == 0
                                   ? consensus::FaultModel::byzantine
@@ -143,6 +143,7 @@ class ScenarioParser {
                                                     limits::checkpoint_interval_max, cluster.checkpoint_interval);
         cluster.timing = static_cast<Timing>(fields.choice("timing", {"synchronous", "partial", "asynchronous"}, 1));
         cluster.delay_ms = fields.duration_ms("delay", 0, 10'000, 0);
+        read_geography(fields, cluster);
         if (fields.has("twins")) {
             const auto twins = faults::parse_who(fields.ids("twins"), cluster.replicas);
             if (!twins || twins->role != faults::Who::Role::ids) {
@@ -155,6 +156,31 @@ class ScenarioParser {
             fields.refuse("replicas", fmt::format("{} is out of range; use {} to {}", cluster.replicas,
                                                   limits::replicas_min, replicas_max));
         }
+    }
+
+    static void read_geography(TomlFields& fields, ClusterShape& cluster) {
+        if (!fields.has("geography")) {
+            for (const char* key : {"mbit", "client_site"}) {
+                if (fields.has(key)) {
+                    fields.refuse(key, fmt::format("requires a geography; use {}", faults::geography_names));
+                }
+            }
+            return;
+        }
+        auto geography = faults::make_geography(fields.ids("geography"), cluster.replicas);
+        if (!geography) {
+            fields.refuse("geography", geography.error().message);
+            return;
+        }
+        if (fields.has("delay")) {
+            fields.refuse("delay", "cannot be combined with geography; remove one of the two");
+        } else if (cluster.store != Store::loyal) {
+            fields.refuse("geography", "the last-write-wins store does not support it; use delay instead");
+        }
+        const std::uint64_t mbit = fields.number("mbit", 0, faults::Geography::mbit_max, geography->mbits.front());
+        geography->mbits.assign(cluster.replicas, mbit);
+        cluster.geography = std::move(*geography);
+        cluster.client_site = static_cast<std::uint16_t>(fields.number("client_site", 0, cluster.replicas - 1U, 0));
     }
 
     void read_timers(const toml::table& table, config::Timers& timers) {

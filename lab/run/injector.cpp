@@ -25,6 +25,7 @@ struct Injector::Shared {
     std::mutex mutex;
     std::vector<std::string> failures;
     std::size_t awaited = 0;
+    std::set<std::uint16_t> unplaced;  // Replicas that did not confirm the commands of the geography.
 };
 
 Injector::Injector(LabCluster& cluster, client::Client& admin, Observer& observer, RunClock clock)
@@ -61,6 +62,10 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
     if (dead_.contains(id)) {
         return;  // nothing of it survives a restart, either
     }
+    if (geography_ && fault == faults::Fault(faults::Mend{faults::Mend::Part::links})) {
+        geography_->heal(id);
+        return restore_geography(id);
+    }
     {
         const std::lock_guard lock(shared_->mutex);
         ++shared_->awaited;
@@ -76,6 +81,48 @@ void Injector::tell(std::uint16_t id, const faults::Fault& fault) {
                 fmt::format("replica {} did not accept the command \"{}\": {}", id, line, answer.error().message));
         }
     });
+}
+
+void Injector::set_geography(const ClusterShape& shape) {
+    if (shape.geography) {
+        geography_.emplace(*shape.geography, shape.client_site);
+        for (std::uint16_t id = 0; id < replicas_; ++id) {
+            restore_geography(id);
+        }
+    }
+}
+
+void Injector::restore_geography(std::uint16_t id) {
+    for (const faults::Links& links : geography_->all_of(id)) {
+        admin_.control(consensus::ReplicaId(id), line_of(links), [shared = shared_, id](const auto& answer) {
+            const std::lock_guard lock(shared->mutex);
+            if (!answer && answer.error().code == Errc::invalid_argument) {
+                shared->failures.push_back(
+                    fmt::format("replica {} did not accept the geography: {}", id, answer.error().message));
+            } else if (!answer) {
+                shared->unplaced.insert(id);
+            }
+        });
+    }
+}
+
+// A replica loses its network faults when it restarts, which it does unnoticed under the fault `crash-recovery`.
+void Injector::keep_geography() {
+    constexpr double interval_s = 0.25;
+    if (!geography_ || clock_.now_s() < geography_kept_s_ + interval_s) {
+        return;
+    }
+    geography_kept_s_ = clock_.now_s();
+    std::set<std::uint16_t> ids = restarting_;
+    {
+        const std::lock_guard lock(shared_->mutex);
+        ids.merge(std::exchange(shared_->unplaced, {}));
+    }
+    for (const std::uint16_t id : ids) {
+        if (!dead_.contains(id)) {
+            restore_geography(id);
+        }
+    }
 }
 
 void Injector::perform(const Step& step) {
@@ -118,6 +165,10 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
         } else if (!mends) {
             set_broken(what, fmt::format("replica {}: {}", id, in_words(fault)));
         }
+        if (const auto* crash = std::get_if<faults::Crash>(&fault);
+            crash != nullptr && crash->kind == faults::Crash::Kind::recovery) {
+            restarting_.insert(id);
+        }
         // Without its disk it must not go on.
         if (std::holds_alternative<faults::Crash>(fault) || std::holds_alternative<faults::Disk>(fault)) {
             told_to_crash_.insert(id);
@@ -129,6 +180,12 @@ void Injector::apply(const std::vector<std::uint16_t>& ids, const faults::Fault&
 }
 
 void Injector::tell_links(std::uint16_t from, faults::Links links) {
+    if (geography_) {
+        for (const faults::Links& command : geography_->inject(from, links)) {
+            tell(from, command);
+        }
+        return;
+    }
     const bool has_ids = !links.to.empty();
     std::erase(links.to, from);
     if (!has_ids || !links.to.empty()) {
@@ -191,6 +248,10 @@ void Injector::start(std::uint16_t id) {
         return;
     }
     dead_.erase(id);
+    if (geography_) {
+        geography_->heal(id);
+        restore_geography(id);
+    }
     clear_broken(fmt::format("dead {}", id));
     // What was injected into the process ended with it.
     for (const char* what : {"fault", "clock", "disk"}) {
@@ -220,6 +281,7 @@ void Injector::expect_refusal(std::uint16_t id) {
 }
 
 void Injector::look_for_deaths() {
+    keep_geography();
     const double now = clock_.now_s();
     for (auto entry = paused_until_s_.begin(); entry != paused_until_s_.end();) {
         if (entry->second <= now) {

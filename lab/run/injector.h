@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "client/client.h"
 #include "lab/judge/record.h"
 #include "lab/plan/scenario.h"
+#include "lab/run/geography_links.h"
 #include "lab/run/lab_cluster.h"
 #include "lab/run/observer.h"
 
@@ -26,6 +28,8 @@ class Injector {
     // injector.
     Injector(LabCluster& cluster, client::Client& admin, Observer& observer, RunClock clock);
 
+    // Applies the cluster's geography, if it has one, and keeps it in effect across restarts and healing.
+    void set_geography(const ClusterShape& shape);
     void perform(const Step& step);
     // Checks for replica processes that have exited without being killed, and records them. It also removes injected
     // pauses that have expired from the list of active faults.
@@ -51,6 +55,8 @@ class Injector {
     void apply(const std::vector<std::uint16_t>& ids, const faults::Machine& machine, const std::string& text);
     void tell(std::uint16_t id, const faults::Fault& fault);
     void tell_links(std::uint16_t from, faults::Links links);
+    void restore_geography(std::uint16_t id);
+    void keep_geography();
     void kill(const std::vector<std::uint16_t>& ids);
     void change_disk(faults::Machine::Kind kind, std::uint16_t id);
     void start(std::uint16_t id);
@@ -70,6 +76,9 @@ class Injector {
     std::set<std::uint16_t> told_to_crash_;
     std::map<std::string, std::string> broken_;  // Maps each active fault to its description.
     std::map<std::string, double> paused_until_s_;
+    std::optional<GeographyLinks> geography_;
+    std::set<std::uint16_t> restarting_;  // Replicas that were given the fault `crash-recovery`.
+    double geography_kept_s_ = 0;         // The time of the last check for replicas that have lost their geography.
     std::string news_;
     std::shared_ptr<Shared> shared_;
 };

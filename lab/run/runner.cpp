@@ -169,6 +169,7 @@ void ProcessRun::go(const char* phase) {
     clock_.start_ns = RunClock::now_ns();
     observer_ = std::make_unique<Observer>(*admin_, cluster_->cluster().membership(), clock_);
     injector_ = std::make_unique<Injector>(*cluster_, *admin_, *observer_, clock_);
+    injector_->set_geography(scenario_.cluster);
     if (scenario_.workload.cas_by != CasBy::operation) {
         locks_ = std::make_unique<LockService>(*service_, scenario_.workload);
     }

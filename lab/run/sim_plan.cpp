@@ -77,6 +77,9 @@ class Translation {
         s.core.tenure_blocks = timers.tenure_blocks;
         s.traitors = from_.traitors();
         s.twins = cluster.twins;
+        s.geography = cluster.geography;
+        s.workload.first_site = cluster.client_site;
+        s.workload.share_site = true;
         if (cluster.delay_ms != 0) {
             s.quality.delay_min_us = cluster.delay_ms * sim::ms;
             s.quality.delay_spread_us = 0;

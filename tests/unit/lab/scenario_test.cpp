@@ -7,6 +7,7 @@
 #include <set>
 
 #include "lab/plan/edit.h"
+#include "lab/run/geography_links.h"
 
 namespace loyal::lab {
 namespace {
@@ -352,6 +353,40 @@ TEST(Axis, is_a_range_or_a_list) {
     for (const char* bad : {"delay", "=1", "a=", "a=1..2", "a=2..1/1", "a=0..1/0", "a=0..1e9/1", "a=0..nan/1"}) {
         EXPECT_FALSE(parse_axis(bad)) << bad;
     }
+}
+
+TEST(Scenario, names_a_geography) {
+    const ClusterShape cluster =
+        read("cluster = {replicas = 7, geography = 'world', mbit = 10, client_site = 6}\n").cluster;
+    ASSERT_TRUE(cluster.geography);
+    EXPECT_EQ(cluster.geography->round_trip_ms(0, 3), 220U);
+    EXPECT_EQ(cluster.geography->bytes_per_s(6), 1'250'000U);
+    EXPECT_EQ(cluster.client_site, 6);
+    EXPECT_THAT(refusal("cluster.geography = 'mars'\n"), AllOf(HasSubstr("line 3"), HasSubstr("world, far, lan")));
+    EXPECT_THAT(refusal("cluster.geography = 80\n"), HasSubstr("such as 80ms"));
+    EXPECT_THAT(refusal("cluster.geography = '1h'\n"), HasSubstr("the maximum is 2000ms"));
+    EXPECT_THAT(refusal("cluster.mbit = 10\n"), HasSubstr("requires a geography"));
+    EXPECT_THAT(refusal("cluster = {geography = 'far', client_site = 4}\n"), HasSubstr("client_site"));
+    EXPECT_THAT(refusal("cluster = {geography = 'far', delay = '5ms'}\n"), HasSubstr("cannot be combined"));
+}
+
+TEST(GeographyLinks, add_the_faults_of_the_steps_to_the_geography) {
+    GeographyLinks links(faults::make_geography("world", 4).value(), 1);
+    const auto lines = [](const std::vector<faults::Links>& commands) {
+        std::vector<std::string> all;
+        for (const faults::Links& command : commands) {
+            all.push_back(to_string(faults::Fault(command)));
+        }
+        return all;
+    };
+    const std::vector<std::string> healthy = lines(links.all_of(0));
+    EXPECT_THAT(healthy, testing::ElementsAre("to=1 delay=33ms rate=2083333", "to=2 delay=45ms rate=2083333",
+                                              "to=3 delay=110ms rate=2083333", "to=clients delay=32ms rate=6250000",
+                                              "to=requests delay=33ms rate=6250000"));
+    EXPECT_THAT(lines(links.inject(0, {{2}, false, {.delay_ms = 5, .rate_bytes_s = 1'000}})),
+                testing::ElementsAre("to=2 delay=50ms rate=1000"));
+    links.heal(0);
+    EXPECT_EQ(lines(links.all_of(0)), healthy);
 }
 
 }  // namespace

@@ -257,6 +257,11 @@ TEST(SimRunnerTest, requests_can_be_lost) {
     }
 }
 
+TEST(SimRunnerTest, a_geography_outlasts_healing) {
+    const Scenario scenario = scenario_of("[[step]]\nat = 1\nheal = true\n", "[cluster]\ngeography = '80ms'\n");
+    EXPECT_GE(judge(scenario, run(scenario)).during.p50_ms, 80);
+}
+
 TEST(SimRunnerTest, a_slow_primary_is_as_slow_as_its_share_says) {
     const auto slowest_ms = [](const std::string& share) {
         const Scenario scenario = scenario_of("[[step]]\nat = 1\nfault = '0 byzantine slow-primary=" + share + "'\n");
