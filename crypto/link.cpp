@@ -18,6 +18,7 @@
 
 #include <array>
 #include <string>
+#include <utility>
 
 #include "base/assert.h"
 #include "crypto/canonical.h"
@@ -119,7 +120,7 @@ struct LinkHandshake::State {
     std::array<std::uint8_t, crypto_kx_SECRETKEYBYTES> ephemeral_secret{};
     Bytes initiator_hello;
     Digest transcript;
-    std::unique_ptr<LinkCipher::Keys> keys;
+    std::unique_ptr<LinkCipher> cipher;
     HandshakeRefusal refusal;
 
     ~State() { sodium_memzero(ephemeral_secret.data(), ephemeral_secret.size()); }
@@ -184,7 +185,7 @@ struct LinkHandshake::State {
             derived->use_aes();
         }
         derived->limit = options.key_limit;
-        keys = std::move(derived);
+        cipher = std::make_unique<LinkCipher>(std::move(derived));
         return {};
     }
 
@@ -302,7 +303,7 @@ Result<std::optional<Bytes>> LinkHandshake::receive(ByteView frame) {
     auto answer = state_->receive(frame);
     if (!answer) {
         state_->phase = State::Phase::failed;
-        state_->keys.reset();
+        state_->cipher.reset();
     }
     return answer;
 }
@@ -320,9 +321,14 @@ const LinkPeer& LinkHandshake::peer() const {
     return state_->peer;
 }
 
+Bytes LinkHandshake::seal_before_proof(ByteView plain) {
+    LOYAL_ASSERT(state_->phase == State::Phase::wait_proof, "only a responder that awaits the PROOF sends early");
+    return state_->cipher->seal(plain);
+}
+
 LinkCipher LinkHandshake::take_cipher() {
-    LOYAL_ASSERT(done() && state_->keys != nullptr, "take_cipher() may be called once, after the handshake");
-    return LinkCipher(std::move(state_->keys));
+    LOYAL_ASSERT(done() && state_->cipher != nullptr, "take_cipher() may be called once, after the handshake");
+    return std::move(*std::exchange(state_->cipher, nullptr));
 }
 
 }  // namespace loyal::crypto

@@ -162,6 +162,7 @@ class Replica final : private NodePort {
     void begin_input();
     void run_loop();
     void end_batch();
+    [[nodiscard]] std::vector<Bytes> early_greeting() const;
     [[nodiscard]] bool may_write_here(const consensus::Persist& persist) const;
     void write_here();
     void hand_over_writes();

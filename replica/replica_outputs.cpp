@@ -7,6 +7,7 @@
 #include "base/fast_paths.h"
 #include "base/limits.h"
 #include "replica/replica.h"
+#include "wire/codec.h"
 
 namespace loyal::replica {
 namespace {
@@ -35,6 +36,18 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
 
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
     transport_.send(link, message);
+}
+
+// These frames bypass the transport, so they are omitted while an injected fault may have to change or delay them. The
+// node repeats them once the client is authenticated.
+std::vector<Bytes> Replica::early_greeting() const {
+    std::vector<Bytes> frames;
+    if (!experiments_ || experiments_->in_force() == "none") {
+        for (const wire::ReplicaMessage& message : node_.client_greeting()) {
+            frames.push_back(wire::encode(message));
+        }
+    }
+    return frames;
 }
 
 // A backup replica's event loop can afford an occasional slow sync, because the others still form a quorum. A blocked

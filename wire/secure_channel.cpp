@@ -54,6 +54,7 @@ struct SecureChannel::State {
     Bytes refusal;
     std::uint8_t refusal_kind = kind_refusal;
     std::function<Bytes(ByteView)> tell;
+    std::function<std::vector<Bytes>()> greeting;
 
     [[nodiscard]] Result<Received> take(ByteView bytes);
     [[nodiscard]] Result<void> on_opening_frame(ByteView frame, Received& got);
@@ -75,6 +76,10 @@ SecureChannel SecureChannel::responder(const crypto::LinkOptions& options,
 
 void SecureChannel::answer_strangers(std::function<Bytes(ByteView)> tell) {
     state_->tell = std::move(tell);
+}
+
+void SecureChannel::greet_early(std::function<std::vector<Bytes>()> greeting) {
+    state_->greeting = std::move(greeting);
 }
 
 Bytes SecureChannel::refusal_frame(const std::string& why) {
@@ -122,6 +127,11 @@ Result<void> SecureChannel::State::on_opening_frame(ByteView frame, Received& go
         cipher.emplace(handshake.take_cipher());
         reader.set_frame_bytes_max(sealed_frame_bytes_max);
         got.established = true;
+    } else if (greeting) {
+        for (const Bytes& plain : greeting()) {
+            const Bytes out = with_prefix(handshake.seal_before_proof(plain));
+            got.to_send.insert(got.to_send.end(), out.begin(), out.end());
+        }
     }
     return {};
 }

@@ -51,6 +51,10 @@ bool ClientLinks::admits(const crypto::LinkPeer& caller) const {
     return caller.role == crypto::LinkRole::client && clients_->find(config::client_id_of(caller.key)) != nullptr;
 }
 
+std::vector<Bytes> ClientLinks::greeting() const {
+    return events_.greeting ? events_.greeting() : std::vector<Bytes>();
+}
+
 void ClientLinks::link_up(Link& link) {
     const consensus::ClientId client = config::client_id_of(link.peer_key());
     client_of_[link.id()] = client;

@@ -25,6 +25,8 @@ struct ClientEvents {
     std::function<void(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames)> frames;
     std::function<void(std::uint64_t link)> down;
     std::function<void(const FailedHandshake&)> refused = {};
+    // Returns the frames that accompany this side's handshake frame. The client is not authenticated yet.
+    std::function<std::vector<Bytes>()> greeting = {};
 };
 
 struct ClientLinksOptions {
@@ -60,6 +62,7 @@ class ClientLinks final : public LinkSet {
 
  private:
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
+    [[nodiscard]] std::vector<Bytes> greeting() const override;
     void link_up(Link& link) override;
     void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
     void link_down(Link& link, const std::string& why) override;

@@ -69,6 +69,7 @@ void LinkSet::accepted(Link::Socket socket) {
         return may;
     };
     auto channel = wire::SecureChannel::responder(options_.identity, may_connect);
+    channel.greet_early([this] { return greeting(); });
     if (tell_) {
         channel.answer_strangers([this, id = next_id_, from](ByteView asked) {
             slot_of_.at(id)->progressed();

@@ -74,6 +74,8 @@ class LinkSet {
     // Returns true if the key that an incoming connection presents is allowed to connect. It is called before any
     // signature is verified, so the key is not authenticated yet.
     [[nodiscard]] virtual bool admits(const crypto::LinkPeer& caller) const = 0;
+    // Returns the frames to send to an admitted caller before it is authenticated (SecureChannel::greet_early).
+    [[nodiscard]] virtual std::vector<Bytes> greeting() const { return {}; }
     virtual void link_up(Link& link) = 0;
     virtual void frames_arrived(Link& link, std::vector<Bytes>&& frames) = 0;
     virtual void frame_grows(Link& /*link*/) {}

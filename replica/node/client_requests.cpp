@@ -105,17 +105,19 @@ consensus::Hlc ClientRequests::current_hlc() const {
     return executed.wall_ms() + stale_hlc_ms >= standing_.wall_ms ? executed : consensus::Hlc(standing_.wall_ms, 0);
 }
 
-void ClientRequests::welcome(LinkId link, const consensus::ClientId& client) {
-    send(link, client, wire::Welcome{standing_.self, standing_.view, standing_.primary, current_hlc()});
+std::vector<wire::ReplicaMessage> ClientRequests::greeting() const {
+    std::vector<wire::ReplicaMessage> messages;
+    messages.emplace_back(wire::Welcome{standing_.self, standing_.view, standing_.primary, current_hlc()});
     if (writes_refused_) {
-        send(link, client,
-             wire::Refusal{standing_.self,
-                           *writes_refused_,
-                           false,
-                           {},
-                           0,
-                           takes_deletes_ ? only_deletes_now : no_writes_now,
-                           takes_deletes_});
+        const char* why = takes_deletes_ ? only_deletes_now : no_writes_now;
+        messages.emplace_back(wire::Refusal{standing_.self, *writes_refused_, false, {}, 0, why, takes_deletes_});
+    }
+    return messages;
+}
+
+void ClientRequests::welcome(LinkId link, const consensus::ClientId& client) {
+    for (const wire::ReplicaMessage& message : greeting()) {
+        send(link, client, message);
     }
 }
 

@@ -70,6 +70,42 @@ TEST_F(SecureChannelTest, both_ends_know_each_other_and_talk) {
     EXPECT_EQ(text_of(back->frames.at(0)), "welcome");
 }
 
+TEST_F(SecureChannelTest, a_greeting_arrives_with_the_second_handshake_frame_and_later_frames_follow_it) {
+    SecureChannel client = caller();
+    SecureChannel replica = answerer();
+    replica.greet_early([] { return std::vector<Bytes>{bytes_of("welcome"), bytes_of("full")}; });
+    const auto hello = replica.receive(client.start());
+    ASSERT_TRUE(hello);
+    const auto proof = client.receive(hello->to_send);
+    ASSERT_TRUE(proof);
+    EXPECT_EQ(proof->frames, (std::vector<Bytes>{bytes_of("welcome"), bytes_of("full")}));
+    const auto done = replica.receive(proof->to_send);
+    ASSERT_TRUE(done && done->established);
+    EXPECT_TRUE(done->to_send.empty());
+    const auto later = client.receive(replica.seal_frame(view_of("reply")));
+    ASSERT_TRUE(later) << later.error().message;
+    EXPECT_EQ(text_of(later->frames.at(0)), "reply");
+}
+
+TEST_F(SecureChannelTest, a_greeting_does_not_authenticate_the_caller) {
+    for (const bool is_known : {true, false}) {
+        SecureChannel client = caller();
+        SecureChannel replica = answerer(is_known);
+        bool greeted = false;
+        replica.greet_early([&greeted] {
+            greeted = true;
+            return std::vector<Bytes>{bytes_of("welcome")};
+        });
+        const auto hello = replica.receive(client.start());
+        EXPECT_EQ(greeted, is_known);
+        if (hello) {
+            ASSERT_TRUE(client.receive(hello->to_send));
+            EXPECT_FALSE(replica.receive(client.seal_frame(view_of("a request without the proof"))));
+        }
+        EXPECT_FALSE(replica.established());
+    }
+}
+
 TEST_F(SecureChannelTest, keys_are_replaced_without_a_gap_unless_the_other_side_keeps_its_own) {
     for (const bool both : {true, false}) {
         crypto::LinkOptions of_client = options(client_, crypto::LinkRole::client);
