@@ -147,24 +147,34 @@ void Client::read_stale(kvstore::Query query, OnRead done, std::optional<Replica
     }
 }
 
-void Client::status(OnStatus done, std::uint64_t timeout_ms) {
+void Client::State::submit_status(OnStatus done, Timeout timeout) {
     auto shared = std::make_shared<OnStatus>(std::move(done));
-    if (!state_->submit(
-            [state = state_.get(), shared, timeout_ms] { state->status(std::move(*shared), timeout_ms); })) {
-        std::vector<ReplicaStatus> unreachable;
-        const config::Cluster now = cluster();
-        for (const config::ReplicaEntry& replica : now.replicas) {
+    if (submit([this, shared, timeout] { status(std::move(*shared), timeout); })) {
+        return;
+    }
+    std::vector<ReplicaStatus> unreachable;
+    {
+        const std::lock_guard lock(mutex);
+        for (const config::ReplicaEntry& replica : cluster.replicas) {
             unreachable.push_back({ReplicaId(replica.id), false, "", closed_text});
         }
-        (*shared)(unreachable);
     }
+    (*shared)(unreachable);
+}
+
+void Client::status(OnStatus done, std::uint64_t timeout_ms) {
+    state_->submit_status(std::move(done), {timeout_ms});
+}
+
+void Client::poll_status(OnStatus done, std::uint64_t wait_ms) {
+    state_->submit_status(std::move(done), {.ms = wait_ms, .excludes_network = true});
 }
 
 void Client::control(ReplicaId replica, std::string command, OnControl done) {
     auto shared = std::make_shared<OnControl>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, command = std::move(command)]() mutable {
             state->ask_for<wire::ControlReply>(
-                from_public_id(replica), wire::Control{0, std::move(command)}, state->options.timeout_ms,
+                from_public_id(replica), wire::Control{0, std::move(command)}, {state->options.timeout_ms},
                 [shared](const Result<wire::ControlReply>& answered) {
                     (*shared)(answered.map([](const wire::ControlReply& reply) { return reply.text; }));
                 });
@@ -177,7 +187,7 @@ void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height 
     auto shared = std::make_shared<OnCheckpoint>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
             state->ask_for<wire::CheckpointAnswer>(from_public_id(replica), wire::CheckpointAsk{0, snapshot},
-                                                   state->options.timeout_ms, *shared);
+                                                   {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -187,7 +197,8 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
     auto shared = std::make_shared<OnStatePart>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
             state->ask_for<wire::StateAnswer>(
-                from_public_id(replica), wire::StateAsk{0, std::move(request)}, state->options.timeout_ms,
+                from_public_id(replica), wire::StateAsk{0, std::move(request)},
+                {.ms = state->options.timeout_ms, .excludes_network = true},
                 [shared](const Result<wire::StateAnswer>& answered) {
                     (*shared)(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
                 });
@@ -199,7 +210,7 @@ void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnSt
 void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
     auto shared = std::make_shared<OnReceipt>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, ask] {
-            state->ask_for<wire::ReceiptAnswer>(from_public_id(replica), ask, state->options.timeout_ms, *shared);
+            state->ask_for<wire::ReceiptAnswer>(from_public_id(replica), ask, {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -209,7 +220,7 @@ void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
     auto shared = std::make_shared<OnStateProof>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, key = std::move(key)]() mutable {
             state->ask_for<wire::StateProofAnswer>(from_public_id(replica), wire::StateProofAsk{0, std::move(key)},
-                                                   state->options.timeout_ms, *shared);
+                                                   {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }
@@ -288,6 +299,12 @@ std::vector<ReplicaStatus> Client::status_sync(std::uint64_t timeout_ms) {
     return wait_for(promise->get_future(), state_->thread);
 }
 
+std::vector<ReplicaStatus> Client::poll_status_sync(std::uint64_t wait_ms) {
+    auto promise = std::make_shared<std::promise<std::vector<ReplicaStatus>>>();
+    poll_status([promise](const std::vector<ReplicaStatus>& replicas) { promise->set_value(replicas); }, wait_ms);
+    return wait_for(promise->get_future(), state_->thread);
+}
+
 Result<std::string> Client::control_sync(ReplicaId replica, std::string command) {
     auto promise = std::make_shared<std::promise<Result<std::string>>>();
     control(replica, std::move(command), [promise](const Result<std::string>& result) { promise->set_value(result); });
@@ -297,6 +314,11 @@ Result<std::string> Client::control_sync(ReplicaId replica, std::string command)
 config::Cluster Client::cluster() const {
     const std::lock_guard lock(state_->mutex);
     return state_->cluster;
+}
+
+Connections Client::connections() const {
+    const std::lock_guard lock(state_->mutex);
+    return state_->connections;
 }
 
 SessionStatus Client::session_status() {

@@ -30,6 +30,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "client/connections.h"
 #include "client/session.h"
 #include "config/cluster.h"
 #include "crypto/signature.h"
@@ -46,6 +47,7 @@ struct ClientOptions {
     // Time in ms to wait for a response before resending a request to all replicas. 0 means twice the cluster's
     // timers.order_latency_ms setting.
     std::uint64_t retry_ms = 0;
+    // Timeout of one attempt to connect to a replica. Two round trips are added once TCP has measured one.
     std::uint64_t connect_timeout_ms = 2'000;
     std::uint64_t backoff_max_ms = 1'000;  // Upper limit on the delay between two attempts to connect to a replica.
     std::size_t operations_max = 100'000;  // Maximum number of reads and writes pending at the same time.
@@ -116,6 +118,9 @@ class Client {
     // Requests the status of every replica, and waits at most `timeout_ms` for the slowest. `done` receives one element
     // per replica, ordered by replica ID.
     void status(OnStatus done, std::uint64_t timeout_ms = 2'000);
+    // Like status(), but `wait_ms` does not include the time on the network, so one value suits any distance. The call
+    // takes up to 3 s longer than `wait_ms`.
+    void poll_status(OnStatus done, std::uint64_t wait_ms = 2'000);
     // Sends an admin command (a text line, see faults/control.h) to one replica and passes its response to `done`.
     // Requires the admin permission; fault injection also requires a cluster with experiments = true. Errors:
     // Errc::permission, Errc::invalid_argument (malformed command), Errc::unavailable, Errc::timed_out.
@@ -160,11 +165,14 @@ class Client {
     [[nodiscard]] ReadResult read_stale_sync(kvstore::Query query, std::optional<consensus::ReplicaId> from = {},
                                              const CallOptions& call = {});
     [[nodiscard]] std::vector<ReplicaStatus> status_sync(std::uint64_t timeout_ms = 2'000);
+    [[nodiscard]] std::vector<ReplicaStatus> poll_status_sync(std::uint64_t wait_ms = 2'000);
     [[nodiscard]] Result<std::string> control_sync(consensus::ReplicaId replica, std::string command);
 
     // Returns the newest cluster configuration that the client knows. It may miss recent membership changes until an
     // operation or status() has received a response.
     [[nodiscard]] config::Cluster cluster() const;
+    // Returns how many replicas are connected and how distant they are. Does not block.
+    [[nodiscard]] Connections connections() const;
     // Returns a snapshot of the session's state: the presumed primary, pending writes and connected replicas. Blocks.
     [[nodiscard]] SessionStatus session_status();
     // Fails all pending operations and stops the client's thread. The result of each pending write states whether it

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/connection_estimate.h"
 #include "client/client_loop.h"
 #include "config/epochs.h"
 #include "crypto/random.h"
@@ -23,6 +24,29 @@ void Client::State::make_links() {
         link.jitter_seed = crypto::random_u64();
         links.push_back(std::make_unique<ReplicaLink>(io, std::move(link), *this));
     }
+    publish_connections();
+}
+
+void Client::State::publish_connections() {
+    const consensus::Quorum quorum = membership.quorum();
+    Connections now{membership.epoch().value, quorum.n, quorum.q};
+    std::vector<std::uint64_t> round_trips_us;
+    for (const auto& link : links) {
+        now.open += link->is_up() ? 1U : 0U;
+        now.unreachable += link->is_unreachable() ? 1U : 0U;
+        if (link->round_trip().count() > 0) {
+            round_trips_us.push_back(static_cast<std::uint64_t>(link->round_trip().count()));
+        }
+    }
+    const std::size_t rank = std::max<std::size_t>(round_trips_us.size(), quorum.f + 1) - quorum.f;
+    now.round_trip_ms = nth_smallest(std::move(round_trips_us), rank) / 1'000;
+    const std::lock_guard lock(mutex);
+    connections = now;
+}
+
+void Client::State::admit_to_session(std::uint16_t replica) {
+    session.measured(ReplicaId(replica), static_cast<std::uint64_t>(links[replica]->round_trip().count()));
+    session.connected(ReplicaId(replica), now_ms());
 }
 
 // Responses from different epochs must never be counted together (G12).
@@ -60,7 +84,7 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
     for (std::uint16_t place = 0; in_doubt && place < links.size(); ++place) {
         const auto& said = far_ends[place].welcome;
         if (links[place]->is_up() && (!said || consensus::epoch_of(said->view) <= membership.epoch())) {
-            session.connected(ReplicaId(place), now_ms());
+            admit_to_session(place);
             if (said) {
                 session.receive(ReplicaId(place), *said, now_ms());
             }
@@ -128,8 +152,8 @@ void Client::State::enter(config::Cluster later) {
         if (each.sent && std::holds_alternative<wire::Control>(each.message)) {
             each.done(fail(Errc::unavailable, "the membership changed before the replica responded"));
         } else {
-            ask(each.number, std::move(each.message), each.deadline_ms - std::min(each.deadline_ms, now_ms()),
-                std::move(each.done));
+            ask(each.number, std::move(each.message),
+                {each.deadline_ms - std::min(each.deadline_ms, now_ms()), each.excludes_network}, std::move(each.done));
         }
     }
 }

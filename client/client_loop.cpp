@@ -18,46 +18,6 @@ namespace {
 
 constexpr std::uint64_t tick_ms = 10;
 
-Errc code_of(wire::RefusalCode code) {
-    switch (code) {
-        case wire::RefusalCode::denied:
-        case wire::RefusalCode::not_allowed: return Errc::permission;
-        case wire::RefusalCode::invalid: return Errc::invalid_argument;
-        default: return Errc::unavailable;
-    }
-}
-
-template <class Message>
-void set_nonce(Message& message, std::uint64_t nonce) {
-    message.nonce = nonce;
-}
-void set_nonce(wire::Submit& /*message*/, std::uint64_t /*nonce*/) {}
-
-// Returns the nonce of a response that bypasses the session, and nullopt for every other message.
-template <class Message>
-std::optional<std::uint64_t> control_nonce(const Message& /*message*/) {
-    return std::nullopt;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StatusReply& reply) {
-    return reply.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::ControlReply& reply) {
-    return reply.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::CheckpointAnswer& answer) {
-    return answer.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StateAnswer& answer) {
-    return answer.nonce;
-}
-
-std::optional<std::uint64_t> control_nonce(const wire::ReceiptAnswer& answer) {
-    return answer.nonce;
-}
-std::optional<std::uint64_t> control_nonce(const wire::StateProofAnswer& answer) {
-    return answer.nonce;
-}
-
 SessionOptions session_options(const ClientOptions& options) {
     SessionOptions session;
     session.key = options.identity->public_key();
@@ -156,8 +116,9 @@ void Client::State::shut_down() {
 // ---- Connections
 
 void Client::State::link_up(std::uint16_t replica) {
+    publish_connections();
     if (counts(replica)) {
-        session.connected(ReplicaId(replica), now_ms());
+        admit_to_session(replica);
     }
     for (auto& [nonce, each] : asks) {
         if (each.replica.value == replica && !each.sent) {
@@ -167,6 +128,7 @@ void Client::State::link_up(std::uint16_t replica) {
 }
 
 void Client::State::link_down(std::uint16_t replica, const std::string& why) {
+    publish_connections();
     far_ends[replica].welcome.reset();
     fail_asks(ReplicaId(replica), true, Errc::unavailable, why);
     session.disconnected(ReplicaId(replica), now_ms());
@@ -174,6 +136,7 @@ void Client::State::link_down(std::uint16_t replica, const std::string& why) {
 
 // A rejected handshake may mean that the membership has changed, so fetch the epoch before reporting it.
 void Client::State::link_failed(std::uint16_t replica, const std::string& why, bool denied) {
+    publish_connections();
     if (!denied) {
         not_reached(replica, why, false);
     } else if (!far_ends[replica].scout.is_out()) {
@@ -283,15 +246,34 @@ void Client::State::release_writes() {
     if (std::exchange(holding, false)) {
         group_timer.cancel();
     }
+    if (first_write == FirstWrite::none && !held.empty()) {
+        first_write = FirstWrite::waits;
+    }
     for (HeldWrite& each : held) {
         session.write(std::move(each.operation), now_ms(), std::move(each.done), each.call);
     }
     held.clear();
 }
 
+// The handshakes with equally distant replicas complete in any order. A write that left before the primary's had
+// completed would go to all replicas, which multiplies its bytes.
+bool Client::State::awaits_primary() {
+    if (first_write != FirstWrite::waits) {
+        return false;
+    }
+    const SessionStatus status = session.status();
+    if (status.waiting == 0 || status.in_flight > 0) {
+        first_write = FirstWrite::left;
+        return false;
+    }
+    return status.primary && links[status.primary->value]->is_about_to_open();
+}
+
 // An envelope that goes to all replicas is encoded only once.
 void Client::State::send_outgoing() {
-    session.launch();
+    if (!awaits_primary()) {
+        session.launch();
+    }
     const std::uint8_t* encoded_of = nullptr;
     Bytes encoded;
     for (const Outgoing& out : session.take_outgoing()) {
@@ -328,7 +310,7 @@ void Client::State::on_tick() {
     session.tick(now);
     std::vector<std::uint64_t> late;
     for (const auto& [nonce, each] : asks) {
-        if (each.deadline_ms <= now) {
+        if (is_late(each, now)) {
             late.push_back(nonce);
         }
     }
@@ -427,111 +409,6 @@ ReplicaId Client::State::some_replica() {
         }
     }
     return ReplicaId(static_cast<std::uint16_t>(first % links.size()));
-}
-
-// ---- Requests to a single replica
-
-void Client::State::ask(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
-                        std::function<void(Result<wire::ReplicaMessage>)> done) {
-    const auto place = place_of(number);
-    if (!place) {
-        return done(tl::unexpected(place.error()));
-    }
-    const ReplicaId replica = *place;
-    const std::uint64_t nonce = next_nonce++;
-    std::visit([nonce](auto& each) { set_nonce(each, nonce); }, message);
-    Ask& each = asks[nonce];
-    each = Ask{number, replica, std::move(message), now_ms() + timeout_ms, false, std::move(done)};
-    if (links[replica.value]->is_up()) {
-        send_ask(each);
-    } else {
-        links[replica.value]->hurry();
-    }
-}
-
-void Client::State::send_ask(Ask& each) {
-    each.sent = true;
-    links[each.replica.value]->send(wire::encode(each.message));
-}
-
-void Client::State::answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
-    auto node = asks.extract(nonce);
-    if (!node.empty()) {
-        node.mapped().done(std::move(result));
-    }
-}
-
-void Client::State::answered_by(ReplicaId from, std::uint64_t nonce, Result<wire::ReplicaMessage> result) {
-    const auto asked = asks.find(nonce);
-    if (asked != asks.end() && asked->second.replica == from) {
-        answer(nonce, std::move(result));
-    }
-}
-
-void Client::State::fail_asks(ReplicaId replica, bool sent_only, Errc code, const std::string& why) {
-    std::vector<std::uint64_t> failed;
-    for (const auto& [nonce, each] : asks) {
-        if (each.replica == replica && (each.sent || !sent_only)) {
-            failed.push_back(nonce);
-        }
-    }
-    for (const std::uint64_t nonce : failed) {
-        answer(nonce, fail(code, why));
-    }
-}
-
-bool Client::State::take_control_message(ReplicaId from, const wire::ReplicaMessage& message) {
-    const auto nonce = std::visit([](const auto& each) { return control_nonce(each); }, message);
-    if (nonce) {
-        answered_by(from, *nonce, message);
-        return true;
-    }
-    const auto* refusal = std::get_if<wire::Refusal>(&message);
-    if (refusal != nullptr && refusal->nonce >= first_control_nonce) {
-        const std::string why = refusal->why.empty() ? wire::name_of(refusal->code) : refusal->why;
-        answered_by(from, refusal->nonce, fail(code_of(refusal->code), why));
-        return true;
-    }
-    return false;
-}
-
-void Client::State::status(OnStatus done, std::uint64_t timeout_ms) {
-    struct Gathering {
-        std::vector<ReplicaStatus> replicas;
-        std::size_t missing = 0;
-        std::function<void()> done;
-    };
-    auto gathering = std::make_shared<Gathering>();
-    gathering->replicas.resize(links.size());
-    gathering->missing = links.size();
-    // If the membership changed meanwhile, query the new members instead of reporting the outdated ones.
-    gathering->done = [this, &all = gathering->replicas, epoch = membership.epoch(), timeout_ms,
-                       done = std::move(done)] {
-        membership.epoch() == epoch || closing ? done(all) : status(done, timeout_ms);
-    };
-    for (std::size_t place = 0; place < links.size(); ++place) {
-        gathering->replicas[place].replica = ReplicaId(cluster.replicas[place].id);
-        const auto take = [this, gathering, place](Result<wire::StatusReply> answered) {
-            ReplicaStatus& status = gathering->replicas[place];
-            status.reachable = answered.has_value();
-            if (answered) {
-                status.json = std::move(answered->json);
-            } else {
-                status.why = answered.error().message;
-                status.denied = answered.error().code == Errc::permission;
-            }
-            if (--gathering->missing > 0) {
-                return;
-            }
-            if (!closing && hears_of_later_epoch()) {
-                after_next_scout.emplace_back([gathering] { gathering->done(); });
-            } else {
-                gathering->done();
-            }
-        };
-        ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{},
-                                   timeout_ms, take);
-    }
 }
 
 }  // namespace loyal::client

@@ -1,5 +1,5 @@
 // Client::State implements Client: it holds the event loop and everything that runs on the client's thread. This header
-// uses Boost.Asio, so only client.cpp, client_loop.cpp and client_epochs.cpp include it. Connections and the session
+// uses Boost.Asio, so only client.cpp and client_*.cpp include it. Connections and the session
 // identify replicas by index; callers identify them by permanent ID.
 #pragma once
 
@@ -36,6 +36,12 @@ inline constexpr std::uint64_t first_control_nonce = std::uint64_t{1} << 63U;
     return consensus::ReplicaId(number);
 }
 
+// The timeout of a request to a single replica.
+struct Timeout {
+    std::uint64_t ms = 0;
+    bool excludes_network = false;  // If true, the time that the request and its response travel is added.
+};
+
 // A pending request that goes to a single replica, such as a status request, an admin command or a checkpoint request.
 // Key-value operations do not use this type.
 struct Ask {
@@ -46,6 +52,8 @@ struct Ask {
     std::uint64_t deadline_ms = 0;
     bool sent = false;
     std::function<void(Result<wire::ReplicaMessage>)> done;
+    bool excludes_network = false;
+    std::uint64_t bytes_before = 0;  // The bytes that the client had received from the replica before this request.
 };
 
 // What the client knows about the replica at the other end of one connection.
@@ -62,6 +70,7 @@ struct Client::State final : LinkObserver {
     // ---- The methods in this section may be called from any thread.
     // Queues `task` to run on the client's thread. Returns false if the client is closed.
     [[nodiscard]] bool submit(std::function<void()> task);
+    void submit_status(OnStatus done, Timeout timeout);
     void stop();
 
     // ---- Everything below runs only on the client's thread
@@ -77,6 +86,7 @@ struct Client::State final : LinkObserver {
     void release_writes_when_due();
     void release_writes();
     void send_outgoing();
+    [[nodiscard]] bool awaits_primary();
     void arm_tick();
     void on_tick();
     void fail_what_nobody_took();
@@ -84,6 +94,8 @@ struct Client::State final : LinkObserver {
 
     // ---- Methods that follow membership changes, defined in client_epochs.cpp (protocol rules G11 to G13)
     void make_links();
+    void publish_connections();
+    void admit_to_session(std::uint16_t replica);
     void welcomed(std::uint16_t replica, const wire::Welcome& welcome);
     // Returns true if the client may count this replica's responses toward a result. Returns false in either of two
     // cases: the client is unsure whether its cached membership is current, or the replica has announced a newer
@@ -117,14 +129,14 @@ struct Client::State final : LinkObserver {
     [[nodiscard]] consensus::ReplicaId some_replica();
     [[nodiscard]] bool take_place(const char*& why);
 
-    void ask(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
              std::function<void(Result<wire::ReplicaMessage>)> done);
     // Sends a request to one replica and passes the response, which must be of type `Reply`, to `done`. Any other
     // response type fails with Errc::unavailable.
     template <class Reply>
-    void ask_for(consensus::MemberNumber number, wire::ClientMessage message, std::uint64_t timeout_ms,
+    void ask_for(consensus::MemberNumber number, wire::ClientMessage message, Timeout timeout,
                  std::function<void(Result<Reply>)> done) {
-        ask(number, std::move(message), timeout_ms,
+        ask(number, std::move(message), timeout,
             [done = std::move(done)](const Result<wire::ReplicaMessage>& answered) {
                 if (!answered) {
                     done(tl::unexpected(answered.error()));
@@ -136,13 +148,14 @@ struct Client::State final : LinkObserver {
             });
     }
     void send_ask(Ask& ask);
+    [[nodiscard]] bool is_late(const Ask& ask, std::uint64_t now) const;
     void answer(std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     // Completes the request with this nonce, but only if it was sent to `from`, so that one replica cannot respond in
     // another's name.
     void answered_by(consensus::ReplicaId from, std::uint64_t nonce, Result<wire::ReplicaMessage> result);
     void fail_asks(consensus::ReplicaId replica, bool sent_only, Errc code, const std::string& why);
     [[nodiscard]] bool take_control_message(consensus::ReplicaId from, const wire::ReplicaMessage& message);
-    void status(OnStatus done, std::uint64_t timeout_ms);
+    void status(OnStatus done, Timeout timeout);
     void shut_down();
 
     [[nodiscard]] std::uint64_t now_ms() const {
@@ -158,8 +171,9 @@ struct Client::State final : LinkObserver {
     const crypto::Ed25519Verifier verifier;
     const std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
 
-    std::mutex mutex;         // Guards `cluster`, `inbox` and `open`.
+    std::mutex mutex;         // Guards `cluster`, `connections`, `inbox` and `open`.
     config::Cluster cluster;  // Only the client's thread modifies it, so that thread may read it without the mutex.
+    Connections connections;
     std::vector<std::function<void()>> inbox;
     bool open = true;
 
@@ -177,6 +191,8 @@ struct Client::State final : LinkObserver {
     WriteGroup group;
     boost::asio::steady_timer group_timer{io};
     bool holding = false;  // True while new writes are being held back briefly so that they can be sent in one batch.
+    enum class FirstWrite : std::uint8_t { none, waits, left };
+    FirstWrite first_write = FirstWrite::none;
     Session session;
     std::vector<std::unique_ptr<ReplicaLink>> links, stopped_links;
     std::vector<FarEnd> far_ends;

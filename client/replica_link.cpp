@@ -7,6 +7,7 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/write.hpp>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/limits.h"
@@ -23,7 +24,8 @@ namespace {
 
 constexpr std::size_t read_bytes = 64U << 10U;
 constexpr std::uint64_t backoff_first_ms = 20;
-// A connection that breaks sooner than this after it was established counts as another consecutive failure.
+// A connection that breaks within this time plus two round trips after it was established counts as another consecutive
+// failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
 // A host that vanishes or changes its address is detected after about 20 s: by TCP keepalive if the connection is idle,
@@ -31,6 +33,11 @@ constexpr auto stable_after = std::chrono::milliseconds(100);
 // connection for a quarter of an hour, or forever while it only watches.
 constexpr auto host_silence_max = std::chrono::seconds(20);
 constexpr auto host_check_interval = std::chrono::seconds(2);
+
+// Returns the time after which the response to a handshake frame is overdue.
+std::chrono::microseconds overdue_after(std::chrono::microseconds round_trip) {
+    return round_trip * 5 / 4 + std::chrono::milliseconds(5);
+}
 
 void enable_keepalive(tcp::socket& socket) {
     constexpr int idle_s = 10, interval_s = 2, probes = 5;
@@ -53,6 +60,8 @@ struct ReplicaLink::Attempt {
     std::unique_ptr<std::uint8_t[]> buffer;  // Has read_bytes. Not zeroed, so most of its pages stay untouched.
     Bytes queued;                            // Bytes to write next.
     Bytes writing;                           // Bytes being written; empty if no write is in progress.
+    std::chrono::steady_clock::time_point begun = std::chrono::steady_clock::now();
+    std::optional<std::chrono::steady_clock::time_point> hello_sent;
 };
 
 ReplicaLink::ReplicaLink(asio::io_context& io, ReplicaLinkOptions options, LinkObserver& observer)
@@ -97,7 +106,14 @@ void ReplicaLink::begin_attempt() {
     pausing_ = false;
     attempt_ = std::make_shared<Attempt>(
         io_, wire::SecureChannel::initiator(options_.link, {crypto::LinkRole::replica, options_.key}));
-    timer_.expires_after(std::chrono::milliseconds(options_.connect_timeout_ms));
+    give_up_after(std::chrono::milliseconds(options_.connect_timeout_ms));
+    dialer_.dial(options_.address, failed_attempts_,
+                 [this, attempt = attempt_](Result<tcp::socket> socket) { dialed(attempt, std::move(socket)); });
+}
+
+// `time` counts from the start of the current attempt.
+void ReplicaLink::give_up_after(std::chrono::microseconds time) {
+    timer_.expires_at(attempt_->begun + time);
     timer_.async_wait([this, attempt = attempt_](const error_code& error) {
         if (!error && is_current(attempt) && !up_) {
             lose(attempt,
@@ -108,8 +124,16 @@ void ReplicaLink::begin_attempt() {
             observer_.link_idle();
         }
     });
-    dialer_.dial(options_.address, failed_attempts_,
-                 [this, attempt = attempt_](Result<tcp::socket> socket) { dialed(attempt, std::move(socket)); });
+}
+
+bool ReplicaLink::awaits_first_contact() const {
+    return !has_lost_ && attempt_ && !attempt_->hello_sent &&
+           std::chrono::steady_clock::now() < attempt_->begun + overdue_after(config::round_trip_allowed_max);
+}
+
+bool ReplicaLink::is_about_to_open() const {
+    return !has_lost_ && !up_ && attempt_ && attempt_->hello_sent &&
+           std::chrono::steady_clock::now() < *attempt_->hello_sent + overdue_after(round_trip_);
 }
 
 void ReplicaLink::dialed(const AttemptPtr& attempt, Result<tcp::socket> socket) {
@@ -128,6 +152,9 @@ void ReplicaLink::connected(const AttemptPtr& attempt) {
     attempt->socket.set_option(tcp::no_delay(true), ignored);
     attempt->socket.non_blocking(true, ignored);
     enable_keepalive(attempt->socket);
+    round_trip_ = config::tcp_round_trip(attempt->socket);
+    give_up_after(std::chrono::milliseconds(options_.connect_timeout_ms) + 2 * round_trip_);
+    attempt->hello_sent = std::chrono::steady_clock::now();
     attempt->queued = attempt->channel.start();
     write(attempt);
     read(attempt);
@@ -167,6 +194,7 @@ void ReplicaLink::read(const AttemptPtr& attempt) {
 }
 
 void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
+    bytes_received_ += size;
     auto got = attempt->channel.receive(ByteView(attempt->buffer.get(), size));
     if (!got) {
         lose(attempt, address() + ": " + got.error().message, got.error().code == Errc::permission);
@@ -177,7 +205,11 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
     if (got->established) {
         watch_host(attempt);
         up_ = true;
+        unreachable_ = false;
         up_since_ = std::chrono::steady_clock::now();
+        // Unlike TCP's measurement, this one includes the distance behind a proxy.
+        const auto handshake = up_since_ - attempt->hello_sent.value_or(up_since_);
+        round_trip_ = std::min(std::chrono::ceil<std::chrono::microseconds>(handshake), config::round_trip_allowed_max);
         last_error_.clear();
         observer_.link_up(options_.place);
     }
@@ -241,9 +273,11 @@ void ReplicaLink::lose(const AttemptPtr& attempt, const std::string& why, bool d
     attempt_.reset();
     last_error_ = why;
     const bool was_up = std::exchange(up_, false);
-    if (was_up && std::chrono::steady_clock::now() - up_since_ >= stable_after) {
+    if (was_up && std::chrono::steady_clock::now() - up_since_ >= stable_after + 2 * round_trip_) {
         failures_ = 0;
     }
+    has_lost_ = true;
+    unreachable_ = !was_up;
     failed_attempts_ += was_up ? 0U : 1U;
     pause();
     if (was_up) {

@@ -37,7 +37,7 @@ struct ReplicaLinkOptions {
     config::HostPort address;
     std::uint16_t place = 0;  // The replica's index, which is passed to the observer's callbacks.
     crypto::LinkOptions link;
-    std::uint64_t connect_timeout_ms = 2'000;
+    std::uint64_t connect_timeout_ms = 2'000;  // Extended by two round trips once TCP has measured one.
     std::uint64_t backoff_max_ms = 1'000;
     std::uint64_t jitter_seed = 0;
 };
@@ -58,6 +58,15 @@ class ReplicaLink {
     // Skips the rest of the backoff delay and starts the next connection attempt now.
     void hurry();
     [[nodiscard]] bool is_up() const { return up_; }
+    // Returns the round-trip time that the latest TCP or encrypted handshake measured, or 0 if there has been none.
+    [[nodiscard]] std::chrono::microseconds round_trip() const { return round_trip_; }
+    // Returns true while the first TCP handshake is unanswered, and a distant replica could not have responded yet.
+    [[nodiscard]] bool awaits_first_contact() const;
+    // Returns true while the first encrypted handshake is unanswered, and its response is not overdue yet.
+    [[nodiscard]] bool is_about_to_open() const;
+    // Returns true if the connection is down and an attempt to open it has failed since.
+    [[nodiscard]] bool is_unreachable() const { return unreachable_; }
+    [[nodiscard]] std::uint64_t bytes_received() const { return bytes_received_; }  // Over all connections.
     // Returns the error of the last failed attempt or lost connection.
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
     // Queues a message, or discards it if the connection is down. flush() writes the queued messages.
@@ -69,6 +78,7 @@ class ReplicaLink {
     using AttemptPtr = std::shared_ptr<Attempt>;
 
     void begin_attempt();
+    void give_up_after(std::chrono::microseconds time);
     void dialed(const AttemptPtr& attempt, Result<config::Dialer::Socket> socket);
     void connected(const AttemptPtr& attempt);
     void watch_host(const AttemptPtr& attempt);
@@ -90,6 +100,10 @@ class ReplicaLink {
     AttemptPtr attempt_;
     bool up_ = false;
     bool pausing_ = false;
+    bool unreachable_ = false;
+    bool has_lost_ = false;  // True once any attempt or connection has ended.
+    std::chrono::microseconds round_trip_{0};
+    std::uint64_t bytes_received_ = 0;
     unsigned failures_ = 0;  // Number of consecutive connection failures, which determines the reconnect delay.
     std::chrono::steady_clock::time_point up_since_;
     std::string last_error_ = "not tried yet";

@@ -1,5 +1,8 @@
 #include "config/dialer.h"
 
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -148,6 +151,13 @@ void Dialer::cancel() {
 
 bool Dialer::awaits_lookup() const {
     return race_ && race_->done && race_->addresses.empty();
+}
+
+std::chrono::microseconds tcp_round_trip(Dialer::Socket& socket) {
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    (void)::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size);
+    return std::min(std::chrono::microseconds(info.tcpi_rtt), round_trip_allowed_max);
 }
 
 }  // namespace loyal::config

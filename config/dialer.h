@@ -11,6 +11,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <chrono>
 #include <functional>
 #include <memory>
 
@@ -47,5 +48,12 @@ class Dialer {
     Resolver& resolver_;
     std::shared_ptr<Race> race_;
 };
+
+// The longest round trip for which connection timeouts are extended. A slower host gains nothing more by its delay.
+inline constexpr std::chrono::microseconds round_trip_allowed_max = std::chrono::seconds(1);
+
+// Returns the kernel's round-trip time for a connected socket, at most round_trip_allowed_max. Directly after
+// connecting, that is the duration of the TCP handshake.
+[[nodiscard]] std::chrono::microseconds tcp_round_trip(Dialer::Socket& socket);
 
 }  // namespace loyal::config

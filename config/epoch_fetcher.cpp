@@ -20,6 +20,8 @@ using boost::system::error_code;
 
 constexpr std::uint8_t epochs_frame_kind = 3;
 constexpr std::size_t epoch_answer_bytes_max = 64 + limits::handovers_page_max * (4 + limits::handover_bytes_max);
+// One round trip to connect, and enough for TCP's slow start to deliver the largest response.
+constexpr int fetch_round_trips = 8;
 
 Bytes question_frame(const EpochQuestion& question) {
     crypto::CanonicalWriter frame;
@@ -75,11 +77,21 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
             }
         };
     }
+    void give_up_at(asio::steady_timer::time_point deadline) {
+        timer.expires_at(deadline);
+        timer.async_wait([self = shared_from_this()](const error_code& cancelled) {
+            if (!cancelled) {
+                self->finish(fail(Errc::unavailable, self->dialer.awaits_lookup() ? silent_lookup_text(self->host)
+                                                                                  : "the request timed out"));
+            }
+        });
+    }
     void write(Result<tcp::socket> connected) {
         if (!connected) {
             return finish(fail(Errc::unavailable, connected.error().message));
         }
         socket = std::move(*connected);
+        give_up_at(timer.expiry() + fetch_round_trips * tcp_round_trip(socket));
         asio::async_write(socket, asio::buffer(question), then(&Request::read));
     }
     // The other side closes the connection after its response.
@@ -101,6 +113,7 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
     Dialer dialer;
     tcp::socket socket;
     asio::steady_timer timer;
+    std::string host;
     Bytes question, answer;
     Done done;  // Null once the request has finished.
 };
@@ -115,13 +128,8 @@ void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uin
         failures_ += answer ? 0U : 1U;
         done(answer);
     };
-    request->timer.expires_after(std::chrono::milliseconds(timeout_ms));
-    request->timer.async_wait([request, host](const error_code& cancelled) {
-        if (!cancelled) {
-            request->finish(fail(Errc::unavailable,
-                                 request->dialer.awaits_lookup() ? silent_lookup_text(host) : "the request timed out"));
-        }
-    });
+    request->host = host;
+    request->give_up_at(std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms));
     // The timer's handler keeps the request alive, and the request owns the dialer.
     request->dialer.dial({host, port}, failures_,
                          [self = request.get()](Result<tcp::socket> connected) { self->write(std::move(connected)); });

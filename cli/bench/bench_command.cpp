@@ -119,7 +119,7 @@ Answer<Outcome> run_plan(const BenchPlan& plan, const BenchArguments& arguments,
         TRY(engine.load(interrupted));
     }
     const auto ask = [&] {
-        return arguments.stages ? clients.front()->status_sync() : std::vector<client::ReplicaStatus>();
+        return arguments.stages ? clients.front()->poll_status_sync() : std::vector<client::ReplicaStatus>();
     };
     const std::vector<client::ReplicaStatus> begin = ask();
     BenchProgress before;

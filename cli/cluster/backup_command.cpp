@@ -120,7 +120,7 @@ Answer<Exit> take_into_file(const Globals& globals, const BackupArguments& argum
     Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = backup_timeout_ms, .fail_fast = true}));
     if (arguments.checkpoint) {
-        (void)connection.client->status_sync(1'000);  // learn the current membership; no write will reveal it
+        (void)connection.client->poll_status_sync(1'000);  // learn the current membership; no write will reveal it
     }
     ProgressLine progress;
     ClientSource source(*connection.client);

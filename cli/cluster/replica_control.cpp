@@ -27,7 +27,7 @@ namespace {
 using config::ProcessHandle;
 using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t up_timeout_ms = 30'000;
-constexpr std::uint64_t look_ms = 200;  // Timeout of one round of status requests.
+constexpr std::uint64_t look_ms = 200;  // How long a replica may take to respond to a status request.
 constexpr std::size_t last_words = 8;   // Number of log lines shown for a replica that exited.
 
 using FolderReplicas = std::vector<config::FolderReplica>;
@@ -155,7 +155,7 @@ void Starting::pause() const {
 }
 
 void Starting::ask_status(client::Client& client) {
-    const std::vector<client::ReplicaStatus> answers = client.status_sync(look_ms);
+    const std::vector<client::ReplicaStatus> answers = client.poll_status_sync(look_ms);
     const config::Cluster now = client.cluster();
     for (Replica& replica : replicas_) {
         const config::ReplicaEntry& entry = replica.files.entry;

@@ -16,7 +16,8 @@ constexpr std::uint64_t status_timeout_ms = 2'000;
 Answer<Exit> show_status(const Globals& globals) {
     Connection connection = TRY(connect(globals, {.shared = true}));
     const std::vector<client::ReplicaStatus> answers =
-        connection.client->status_sync(globals.timeout_or(status_timeout_ms));
+        globals.timeout.empty() ? connection.client->poll_status_sync(status_timeout_ms)
+                                : connection.client->status_sync(globals.timeout_or(status_timeout_ms));
     const bool any = std::any_of(answers.begin(), answers.end(), [](const auto& answer) { return answer.reachable; });
     const bool denied = std::any_of(answers.begin(), answers.end(), [](const auto& answer) { return answer.denied; });
     if (!any && denied) {
@@ -37,10 +38,11 @@ Answer<Exit> show_status(const Globals& globals) {
 }  // namespace
 
 void add_status_command(CLI::App& app, CommandContext& context) {
-    CLI::App* command = add_command(app, "status",
-                                    "Show the status of each replica and whether the cluster can commit writes; exits "
-                                    "with 1 if it cannot. Waits up to --timeout (default 2s) for responses",
-                                    "loyal status\n  loyal status -w json");
+    CLI::App* command =
+        add_command(app, "status",
+                    "Show the status of each replica and whether the cluster can commit writes; exits "
+                    "with 1 if it cannot. Waits up to --timeout (default: 2s plus the round trips) for responses",
+                    "loyal status\n  loyal status -w json");
     when_chosen(command, context, [&context] { return show_status(context.globals); });
 }
 

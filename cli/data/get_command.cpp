@@ -186,7 +186,7 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
     Connection connection = TRY(connect(globals, {.shared = true}));
     const auto is_unknown = [&] { return options.replica && !connection.client->cluster().replica(*options.replica); };
     if (is_unknown()) {
-        (void)connection.client->status_sync();  // refresh the membership: the replica may have joined recently
+        (void)connection.client->poll_status_sync();  // refresh the membership: the replica may have joined recently
     }
     if (is_unknown()) {
         return refuse_input(

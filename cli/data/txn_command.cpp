@@ -164,7 +164,8 @@ Answer<kvstore::TxnResult> complete_reads(client::Client& client, const kvstore:
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     const kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    const client::WriteResult written = connection.client->write_sync(txn);
+    const client::WriteResult written =
+        connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
     const bool refused_there = written.certainty == client::Certainty::not_applied && !written.replicas.empty() &&
                                written.outcome.status == kvstore::Status::invalid;
     if (refused_there) {

@@ -24,7 +24,8 @@ Answer<Exit> write_one(const Globals& globals, const kvstore::Operation& operati
                        const std::string& proof_file) {
     TRY(check_proof_file(proof_file));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    const client::WriteResult result = connection.client->write_sync(operation);
+    const client::WriteResult result =
+        connection.client->write_sync(operation, write_options(globals, connection.cluster, operation));
     if (!proof_file.empty() && result.certainty == client::Certainty::done) {
         TRY(save_receipt(globals, connection, operation, result, proof_file));
     }

@@ -144,7 +144,7 @@ Answer<Collected> inquire(const Globals& globals) {
     const Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true}));
     client::Client& client = *connection.client;
-    (void)client.status_sync(epoch_wait_ms);
+    (void)client.poll_status_sync(epoch_wait_ms);
     while (true) {
         const config::Cluster cluster = client.cluster();
         Answer<Collected> found = collect(client, cluster);

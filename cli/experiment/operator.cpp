@@ -103,7 +103,7 @@ Answer<Operator> Operator::open(const Globals& globals) {
                       "--experiments`");
     }
     // refresh the membership, so that "all" means the current members
-    (void)connection.client->status_sync(epoch_look_ms);
+    (void)connection.client->poll_status_sync(epoch_look_ms);
     connection.cluster = connection.client->cluster();
     return Operator(std::move(connection), globals.timeout_or(default_timeout_ms));
 }
@@ -129,7 +129,7 @@ void Operator::look_who_answers(const std::vector<Order>& orders, Reach reach) {
     for (;;) {
         unreachable_.clear();
         for (const client::ReplicaStatus& status :
-             connection_.client->status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
+             connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
             const bool meant = std::find(targets.begin(), targets.end(), status.replica.value) != targets.end();
             if (meant && !status.reachable && !status.denied) {
                 unreachable_[status.replica.value] = status.why;
@@ -177,7 +177,7 @@ Answer<std::vector<Told>> Operator::give(const std::vector<Order>& orders, Reach
 std::map<std::uint16_t, std::string> Operator::faults_in_force() {
     std::map<std::uint16_t, std::string> faults;
     for (const client::ReplicaStatus& status :
-         connection_.client->status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
+         connection_.client->poll_status_sync(std::min<std::uint64_t>(status_look_ms, timeout_ms_))) {
         const nlohmann::json said = nlohmann::json::parse(bounded_json(status.json), nullptr, false);
         if (status.reachable && said.is_object() && said.contains("fault") && said["fault"].is_string()) {
             faults[status.replica.value] = said["fault"].get<std::string>();

@@ -58,7 +58,7 @@ Answer<ApproverClient> ApproverClient::open(const Globals& globals) {
 
 Outlook ApproverClient::ask_members() {
     Outlook outlook;
-    for (const client::ReplicaStatus& answer : client_->status_sync(member_look_ms)) {
+    for (const client::ReplicaStatus& answer : client_->poll_status_sync(member_look_ms)) {
         outlook.members.push_back(member_status_of(answer));
     }
     outlook.cluster = client_->cluster();
@@ -74,7 +74,8 @@ Answer<void> ApproverClient::ask_proposals(Outlook& outlook, Patience patience) 
         return refuse_older_releases(older);
     }
     consensus::Governance governance;
-    const client::CallOptions call{patience == Patience::brief ? members_glance_ms : 0};
+    const client::CallOptions call{
+        patience == Patience::brief ? members_glance_ms + 2 * client_->connections().round_trip_ms : 0};
     // Proposals expire, and a new epoch's approvers gain their permissions, only when a block executes. If the first
     // read looks stale, repeat it as an ordered read, which produces a block.
     for (const bool in_order : {false, true}) {
@@ -164,7 +165,7 @@ MemberStatus ApproverClient::ask_stranger(const config::ReplicaEntry& entry) con
     options.cluster.directory.clear();  // prevents caching of anything this replica sends
     options.cluster.replicas = {entry};
     const auto stranger = client::Client::open(std::move(options));
-    return stranger ? member_status_of((*stranger)->status_sync(member_look_ms).front()) : MemberStatus();
+    return stranger ? member_status_of((*stranger)->poll_status_sync(member_look_ms).front()) : MemberStatus();
 }
 
 std::optional<crypto::PublicKey> ApproverClient::key_at(const config::ReplicaEntry& entry) const {

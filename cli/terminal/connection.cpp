@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/connection_estimate.h"
 #include "base/duration.h"
 #include "base/limits.h"
 
@@ -111,6 +112,13 @@ Answer<Connection> connect(const Globals& globals, const ConnectOptions& options
         globals.session->watch(client);
     }
     return Connection{std::move(cluster), std::move(client)};
+}
+
+client::CallOptions write_options(const Globals& globals, const config::Cluster& cluster,
+                                  const kvstore::Operation& operation) {
+    const std::uint64_t bytes = kvstore::encode_operation(operation).size() * cluster.replicas.size();
+    const std::uint64_t transfer_s = bytes / ConnectionEstimate::uplink_bytes_per_ms_min / 1'000;
+    return {.timeout_ms = globals.timeout_or(default_timeout_ms + 2'000 * transfer_s)};
 }
 
 Answer<void> check_key(ByteView key) {

@@ -75,6 +75,11 @@ struct ConnectOptions {
                                                               const std::filesystem::path& key,
                                                               std::uint64_t timeout_ms, bool fail_fast);
 
+// Returns the options for one write. Without --timeout, the default timeout is extended by twice the time that a large
+// operation needs on the slowest supported uplinks: once to the primary, and from there to each backup replica.
+[[nodiscard]] client::CallOptions write_options(const Globals& globals, const config::Cluster& cluster,
+                                                const kvstore::Operation& operation);
+
 // These two functions check the size limits of a key and a value. The client library checks them too, but checking here
 // lets the error message refer to what the user typed.
 [[nodiscard]] Answer<void> check_key(ByteView key);

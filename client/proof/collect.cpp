@@ -20,7 +20,8 @@ using Clock = std::chrono::steady_clock;
 
 // Delay before retrying a replica that has not executed the block yet.
 constexpr auto ask_again = std::chrono::milliseconds(20);
-// How long to wait for other replicas after the first valid proof, in case they have a newer checkpoint.
+// How long to wait for other replicas after the first valid proof, in case they have a newer checkpoint. The round trip
+// to a quorum is added.
 constexpr auto newer_wait = std::chrono::milliseconds(50);
 
 // How long to wait for the replicas to report their epoch.
@@ -29,6 +30,10 @@ constexpr std::uint64_t certificate_wait_ms = 2'000;
 
 consensus::Epoch epoch_of(const client::Client& client) {
     return client.cluster().membership().epoch();
+}
+
+std::chrono::milliseconds round_trip_of(const client::Client& client) {
+    return std::chrono::milliseconds(client.connections().round_trip_ms);
 }
 
 // Runs `collect`, and runs it again if it failed and the membership has changed. Responses from different epochs cannot
@@ -44,14 +49,14 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
             return proof;
         }
         if (epoch_of(client) == epoch) {
-            (void)client.status_sync(epoch_wait_ms);
+            (void)client.poll_status_sync(epoch_wait_ms);
         }
         if (epoch_of(client) != epoch) {
             settled.reset();
             continue;
         }
         // Replicas that have just entered an epoch may briefly lack the last commits, and so cannot prove anything.
-        settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms));
+        settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms) + 2 * round_trip_of(client));
         if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
             return proof;
         }
@@ -223,7 +228,7 @@ Result<Proof> newest_state_proof(client::Client& client, const config::Cluster& 
         if (!newest || std::get<kvstore::StateProof>(newest->content).root().height < state.root().height) {
             newest = std::move(proof);
         }
-        deadline = std::min(deadline, Clock::now() + newer_wait);
+        deadline = std::min(deadline, Clock::now() + newer_wait + round_trip_of(client));
     }
     return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
 }
@@ -233,7 +238,8 @@ Result<Proof> newest_state_proof(client::Client& client, const config::Cluster& 
 bool is_checkpoint_due(client::Client& client, const config::Cluster& cluster, ByteView key) {
     kvstore::Range range{Bytes(key.begin(), key.end())};
     range.keys_only = true;
-    const client::ReadResult read = client.read_sync(range, {.timeout_ms = certificate_wait_ms});
+    const client::ReadResult read =
+        client.read_sync(range, {.timeout_ms = certificate_wait_ms + 2 * client.connections().round_trip_ms});
     return cluster.checkpoint_interval > 0 && read.executed.value >= 2 * cluster.checkpoint_interval;
 }
 
@@ -259,7 +265,8 @@ Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& v
         };
         auto proof = newest_state_proof(client, cluster, verifier, key, deadline);
         if (is_lacking(proof) && is_checkpoint_due(client, cluster, key)) {
-            const auto until = std::min(deadline, Clock::now() + std::chrono::milliseconds(certificate_wait_ms));
+            const auto until = std::min(
+                deadline, Clock::now() + std::chrono::milliseconds(certificate_wait_ms) + 2 * round_trip_of(client));
             while (is_lacking(proof) && Clock::now() + ask_again < until) {
                 std::this_thread::sleep_for(ask_again);
                 proof = newest_state_proof(client, cluster, verifier, key, deadline);

@@ -47,6 +47,28 @@ TEST(ClientLinks, writes_and_reads_back) {
     EXPECT_TRUE(client->read_sync(key_range("absent")).range.items.empty());
 }
 
+TEST(ClientLinks, the_welcome_that_accompanies_the_handshake_is_enough_to_write) {
+    LoopbackCluster cluster;
+    cluster.greet_early();
+    const WriteResult written = open(cluster.options())->write_sync(put("k"));
+    EXPECT_EQ(written.certainty, Certainty::done) << written.why;
+}
+
+TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
+    LoopbackCluster cluster;
+    cluster.stop(3);
+    cluster.set_delay(std::chrono::milliseconds(150));
+    const auto client = open(cluster.options());
+    ASSERT_TRUE(client->status_sync(hour_ms).at(0).reachable);
+    const Connections connections = client->connections();
+    EXPECT_EQ(connections.open, 3U);
+    EXPECT_EQ(connections.unreachable, 1U);
+    EXPECT_GE(connections.round_trip_ms, 150U);
+    EXPECT_TRUE(client->poll_status_sync(1).at(0).reachable);
+    cluster.set_delay(std::chrono::hours(1));
+    EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
+}
+
 TEST(ClientLinks, a_stale_read_comes_from_whoever_is_there_or_from_the_one_that_was_named) {
     LoopbackCluster cluster;
     cluster.stop(0);

@@ -4,6 +4,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/write.hpp>
 #include <future>
 #include <map>
@@ -60,6 +61,8 @@ struct LoopbackCluster::State {
     config::Cluster cluster;
     std::vector<Replica> replicas;
     bool silent = false;
+    bool greets_early = false;
+    std::chrono::milliseconds delay{0};
     RangeServer range_server;
     // The shared state of the replicas.
     std::map<Bytes, Bytes> data;
@@ -94,6 +97,9 @@ struct LoopbackCluster::State {
             auto channel = wire::SecureChannel::responder(link, [this](const crypto::LinkPeer& peer) {
                 return peer.role == crypto::LinkRole::client && peer.key == client->public_key();
             });
+            if (greets_early) {
+                channel.greet_early([index] { return std::vector<Bytes>{wire::encode(welcome(index))}; });
+            }
             auto accepted = std::make_shared<Link>(std::move(socket), std::move(channel));
             replicas[index].links.insert(accepted);
             read(index, accepted);
@@ -101,31 +107,31 @@ struct LoopbackCluster::State {
         });
     }
     void read(std::size_t index, const LinkPtr& link) {
-        link->socket.async_read_some(
-            asio::buffer(link->buffer), [this, index, link](const error_code& error, std::size_t size) {
-                if (error) {
-                    drop(index, link);
-                    return;
-                }
-                auto got = link->channel.receive(ByteView(link->buffer).first(size));
-                if (!got) {
-                    const Bytes refusal = link->channel.take_refusal();
-                    error_code ignored;
-                    asio::write(link->socket, asio::buffer(refusal), ignored);
-                    drop(index, link);
-                    return;
-                }
-                append(link, got->to_send);
-                if (got->established) {
-                    send(link, wire::Welcome{id(index), View(0), ReplicaId(0), Hlc(1'700'000'000'000, 0)});
-                }
-                for (const Bytes& frame : got->frames) {
-                    if (const auto message = wire::decode_client(frame)) {
-                        take(index, link, *message);
-                    }
-                }
-                read(index, link);
-            });
+        link->socket.async_read_some(asio::buffer(link->buffer),
+                                     [this, index, link](const error_code& error, std::size_t size) {
+                                         if (error) {
+                                             drop(index, link);
+                                             return;
+                                         }
+                                         auto got = link->channel.receive(ByteView(link->buffer).first(size));
+                                         if (!got) {
+                                             const Bytes refusal = link->channel.take_refusal();
+                                             error_code ignored;
+                                             asio::write(link->socket, asio::buffer(refusal), ignored);
+                                             drop(index, link);
+                                             return;
+                                         }
+                                         append(link, got->to_send);
+                                         if (got->established && !greets_early) {
+                                             send(link, welcome(index));
+                                         }
+                                         for (const Bytes& frame : got->frames) {
+                                             if (const auto message = wire::decode_client(frame)) {
+                                                 take(index, link, *message);
+                                             }
+                                         }
+                                         read(index, link);
+                                     });
     }
     void drop(std::size_t index, const LinkPtr& link) {
         error_code ignored;
@@ -133,6 +139,13 @@ struct LoopbackCluster::State {
         replicas[index].links.erase(link);
     }
     void append(const LinkPtr& link, const Bytes& bytes) {
+        if (delay.count() == 0) {
+            return append_now(link, bytes);
+        }
+        const auto timer = std::make_shared<asio::steady_timer>(io, delay);
+        timer->async_wait([this, timer, link, bytes](const error_code&) { append_now(link, bytes); });
+    }
+    void append_now(const LinkPtr& link, const Bytes& bytes) {
         link->queued.insert(link->queued.end(), bytes.begin(), bytes.end());
         write(link);
     }
@@ -151,6 +164,9 @@ struct LoopbackCluster::State {
     }
     void send(const LinkPtr& link, const wire::ReplicaMessage& message) {
         append(link, link->channel.seal_frame(wire::encode(message)));
+    }
+    static wire::ReplicaMessage welcome(std::size_t index) {
+        return wire::Welcome{id(index), View(0), ReplicaId(0), Hlc(1'700'000'000'000, 0)};
     }
     static ReplicaId id(std::size_t index) { return ReplicaId(static_cast<std::uint16_t>(index)); }
 
@@ -287,6 +303,12 @@ void LoopbackCluster::cut_links(std::size_t replica) {
 }
 void LoopbackCluster::set_silent(bool silent) {
     state_->run([&] { state_->silent = silent; });
+}
+void LoopbackCluster::set_delay(std::chrono::milliseconds delay) {
+    state_->run([&] { state_->delay = delay; });
+}
+void LoopbackCluster::greet_early() {
+    state_->run([&] { state_->greets_early = true; });
 }
 void LoopbackCluster::serve_ranges(RangeServer answer) {
     state_->run([&] { state_->range_server = std::move(answer); });

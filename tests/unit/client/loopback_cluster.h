@@ -2,6 +2,7 @@
 // sharing one variable. For tests of the client's transport; consensus is tested elsewhere.
 #pragma once
 
+#include <chrono>
 #include <memory>
 
 #include "client/client.h"
@@ -20,6 +21,10 @@ class LoopbackCluster {
     void start(std::size_t replica);  // on the same port
     void cut_links(std::size_t replica);
     void set_silent(bool silent);  // takes everything, answers no write or read
+    // Delays everything that the replicas send, except for TCP's own handshake.
+    void set_delay(std::chrono::milliseconds delay);
+    // Makes the replicas send their WELCOME with the second handshake frame, and not again.
+    void greet_early();
     // Makes `answer` serve all range reads, ordered or not. It runs on the cluster's thread, and returns the store's
     // revision with each answer.
     using RangeServer = std::function<std::pair<kvstore::QueryAnswer, kvstore::Revision>(const kvstore::Range&)>;
