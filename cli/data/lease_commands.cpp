@@ -91,7 +91,8 @@ Answer<Exit> keep_alive(const Globals& globals, const std::string& text, bool on
         if (answer) {
             const std::uint64_t left_ms = kvstore::decode_count(result.outcome.result).value_or(0);
             good_until = sent + std::chrono::milliseconds(left_ms);
-            wait = std::chrono::milliseconds(left_ms / 3);
+            wait = std::chrono::milliseconds(left_ms / 3) -
+                   std::chrono::floor<std::chrono::milliseconds>(SteadyClock::now() - sent);
             if (globals.format == OutputFormat::json) {
                 print_json(Json{{"lease", lease.value}, {"left_ms", left_ms}});
             } else {

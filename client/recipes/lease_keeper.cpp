@@ -72,9 +72,13 @@ bool LeaseKeeper::renew() {
 void LeaseKeeper::run() {
     const milliseconds often = ttl_ / 3;
     const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
-    milliseconds next = often;
+    // The TTL runs from when a renewal was sent, so the time that its response took must not delay the next one.
+    const auto until_due = [&] {
+        return Clock::time_point(Clock::duration(good_until_)) - ttl_ + often - Clock::now();
+    };
+    Clock::duration next = until_due();
     while (pause_for(next, stopping_.get_token()) && !ended_) {
-        next = renew() ? often : soon;
+        next = renew() ? until_due() : Clock::duration(soon);
     }
 }
 

@@ -1,6 +1,7 @@
 // Implements etcd's Lease service. As in etcd, a missing lease is not an error for LeaseKeepAlive (which returns TTL 0)
 // or LeaseTimeToLive (which returns TTL -1).
 #include <algorithm>
+#include <chrono>
 
 #include "gateway/etcd/services.h"
 
@@ -78,8 +79,10 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
             return without_lease(backend_, call_,
                                  [self = shared_from_this()](kvstore::Revision now) { self->respond(0, 0, now); });
         }
-        auto done = [self = shared_from_this(), id = request.id()](const client::WriteResult& written) {
-            self->answer(id, written);
+        auto done = [self = shared_from_this(), id = request.id(),
+                     sent = std::chrono::steady_clock::now()](const client::WriteResult& written) {
+            self->answer(id, written,
+                         std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - sent));
         };
         backend_.client().write(kvstore::LeaseKeepAlive{lease_of(request)}, backend_.back<client::WriteResult>(done),
                                 Backend::options_of(*call_));
@@ -87,8 +90,13 @@ class KeepAlives final : public Handler, public std::enable_shared_from_this<Kee
     void requests_ended() override { close_one(); }
 
  private:
-    void answer(std::int64_t id, const client::WriteResult& written) {
-        const auto left_ms = count_in(written);
+    // etcd's clients count the TTL from when the response arrives, but the lease runs from its block's timestamp. The
+    // whole seconds that the renewal `took` are therefore subtracted. A TTL of 0 would mean that the lease has expired.
+    void answer(std::int64_t id, const client::WriteResult& written, std::chrono::milliseconds took) {
+        const auto left_ms = count_in(written).map([took](std::uint64_t ms) {
+            const std::uint64_t least_ms = std::min<std::uint64_t>(ms, 1'000);
+            return ms - std::min(ms - least_ms, static_cast<std::uint64_t>(took.count()));
+        });
         if (written.outcome.status == kvstore::Status::no_lease || backend_.goes_on(*call_, left_ms)) {
             respond(id, left_ms.value_or(0), written.outcome.revision);
         }

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "client/recipes/lease_keeper.h"
 #include "tests/unit/client/loopback_cluster.h"
 #include "tests/unit/client/scripted_cluster.h"
 
@@ -67,6 +68,17 @@ TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
     EXPECT_TRUE(client->poll_status_sync(1).at(0).reachable);
     cluster.set_delay(std::chrono::hours(1));
     EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
+}
+
+TEST(ClientLinks, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent) {
+    LoopbackCluster cluster;
+    const auto client = open(cluster.options());
+    const LeaseKeeper keeper(*client, kvstore::LeaseId(1), hour_ms, Clock::now() - std::chrono::minutes(20));
+    const auto deadline = Clock::now() + std::chrono::seconds(30);
+    while (cluster.executed() == 0 && Clock::now() < deadline) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+    EXPECT_EQ(cluster.executed(), 1U);
 }
 
 TEST(ClientLinks, a_stale_read_comes_from_whoever_is_there_or_from_the_one_that_was_named) {
