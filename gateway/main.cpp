@@ -135,16 +135,6 @@ void write_url_in_background(const std::string& file, const std::string& url) {
     }).detach();
 }
 
-// Gives the writes that remove canceled waiters from their locks a moment to complete.
-void finish_writes(client::Client& client) {
-    for (int waits = 0; waits < 200; ++waits) {
-        if (const client::SessionStatus status = client.session_status(); status.in_flight + status.waiting == 0) {
-            return;
-        }
-        std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-}
-
 void serve(const Arguments& arguments) {
     const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
     const std::string key =
@@ -177,7 +167,7 @@ void serve(const Arguments& arguments) {
     }
     spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(), key);
     server.run([&backend] { backend.tick(); });
-    finish_writes(*client);
+    backend.cleanups.wait(std::chrono::milliseconds(backend.with_round_trips(2'000, 4)));
     client->close();  // Its callbacks post to the server, so close it while the server still exists.
     spdlog::info("event=stopped");
 }

@@ -107,7 +107,7 @@ Ending Backend::ending_of(const client::Failure& failure) {
 // Returns the error for a request that got no result and changed nothing. If the quorum is working, the request merely
 // waited too long behind others.
 Ending Backend::unavailable() {
-    constexpr std::uint64_t recent_ms = 1'500;  // Somewhat more than the interval between probes.
+    const std::uint64_t recent_ms = with_round_trips(1'500, 2);  // Somewhat more than the interval between probes.
     const client::SessionStatus status = client_.session_status();
     if (status.disks_full) {
         return errors::no_space.value();
@@ -120,6 +120,8 @@ void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take
     auto done = [this, take = std::move(take),
                  began = std::chrono::steady_clock::now()](const client::Answer<kvstore::Revision>& read) {
         const client::SessionStatus status = client_.session_status();
+        (void)loss_.observe(client_.connections());
+        const std::uint64_t stall_timeout_ms = with_round_trips(10'000, 10);  // Enough for several view changes.
         if (status.ordering_stalled_ms >= stall_timeout_ms && !status.disks_full) {
             return take(tl::unexpected(client::Failure{.why = "no write was ordered in the last " +
                                                               std::to_string(status.ordering_stalled_ms) + " ms"}));
@@ -131,27 +133,12 @@ void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take
         }
         take(tl::unexpected(read.error()));
     };
-    read_revision({probe_timeout_ms}, std::move(done));
-}
-
-// Asking the client library blocks, so its response is used until the next tick.
-Backend::Reach Backend::reach() {
-    if (!reach_) {
-        const consensus::Membership membership = client_.cluster().membership();
-        reach_ = {membership.epoch(), client_.session_status().connected >= membership.quorum().q};
-    }
-    return *reach_;
-}
-
-// Too few connections show an outage only if there were enough at the last probe, in the same epoch. A membership
-// change reopens all connections, and a gateway that reaches only f+1 replicas can still use a working cluster.
-bool Backend::has_lost_connections() {
-    return reach_at_probe_.is_quorum && !reach().is_quorum && reach().epoch == reach_at_probe_.epoch;
+    read_revision({probe_timeout_ms()}, std::move(done));
 }
 
 // A write that is refused before it is sent gets "no leader", which is safe to retry.
 void Backend::admit(const CallPtr& call, bool streams) {
-    if (call->needs_leader && (!has_quorum_ || (!streams && has_lost_connections()))) {
+    if (call->needs_leader && (!has_quorum_ || (!streams && loss_.observe(client_.connections())))) {
         fail(*call, errors::no_leader.value());
     } else if (call->needs_leader) {
         need_leader_[call.get()] = call;
@@ -174,7 +161,7 @@ void Backend::fail_calls_that_need_leader() {
 }
 
 void Backend::tick() {
-    reach_.reset();
+    const bool in_loss = loss_.observe(client_.connections());
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });
     const bool is_new_second = ticks_++ % (std::chrono::seconds(1) / tick_interval) == 0;
@@ -190,9 +177,12 @@ void Backend::tick() {
     if ((has_quorum_ && !is_new_second) || std::exchange(probes_, true)) {
         return;
     }
-    check_quorum([this](const client::Answer<void>& works) {
+    check_quorum([this, in_loss, timeout_ms = probe_timeout_ms()](const client::Answer<void>& works) {
         probes_ = false;
-        reach_at_probe_ = reach();
+        if (!works && probe_timeout_ms() > timeout_ms + timeout_ms / 2) {
+            return;  // The probe began before the handshakes had shown how distant the replicas are.
+        }
+        loss_.probed(in_loss);
         if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
             return;
         }

@@ -7,6 +7,8 @@
 #include <set>
 
 #include "client/recipes/answer.h"
+#include "gateway/etcd/cleanups.h"
+#include "gateway/etcd/connection_loss.h"
 #include "gateway/etcd/translation.h"
 
 namespace loyal::gateway {
@@ -70,6 +72,12 @@ class Backend {
         return answer.has_value();
     }
 
+    // Returns `ms` plus `count` round trips to a quorum of replicas.
+    [[nodiscard]] std::uint64_t with_round_trips(std::uint64_t ms, std::uint64_t count) const {
+        return ms + count * client_.connections().round_trip_ms;
+    }
+    // If neither a probe read nor any other request reaches a quorum within this time, the quorum counts as lost.
+    [[nodiscard]] std::uint64_t probe_timeout_ms() const { return with_round_trips(3'000, 3); }
     // Sends a probe read, and passes to `take` whether a quorum of replicas works. If the probe times out behind other
     // requests, the responses to those requests count instead.
     void check_quorum(std::function<void(const client::Answer<void>&)> take);
@@ -88,6 +96,7 @@ class Backend {
     [[nodiscard]] std::uint64_t member_id() const { return member_id_; }
     [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
 
+    Cleanups cleanups;         // The writes that remove canceled waiters from their queues.
     std::string etcd_version;  // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;
@@ -103,12 +112,6 @@ class Backend {
     [[nodiscard]] Ending ending_of(const client::Failure& failure);
     [[nodiscard]] Ending unavailable();
     void fail_calls_that_need_leader();
-    struct Reach {
-        consensus::Epoch epoch;
-        bool is_quorum = false;  // True if the gateway is connected to a quorum of that epoch's replicas.
-    };
-    [[nodiscard]] Reach reach();
-    [[nodiscard]] bool has_lost_connections();
 
     client::Client& client_;
     std::function<void(Task)> post_;
@@ -118,17 +121,10 @@ class Backend {
     kvstore::Revision newest_;
     std::uint64_t ticks_ = 0;
     bool has_quorum_ = true, probes_ = false;
-    std::optional<Reach> reach_;
-    Reach reach_at_probe_;
+    ConnectionLoss loss_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
     std::map<Code, std::uint64_t> failures_;
 };
-
-// If neither a probe read nor any other request reaches a quorum within this time, the gateway considers the quorum
-// lost.
-inline constexpr std::uint64_t probe_timeout_ms = 3'000;
-// It does so too if writes have waited this long and none was ordered, which leaves time for several view changes.
-inline constexpr std::uint64_t stall_timeout_ms = 10'000;
 
 }  // namespace loyal::gateway

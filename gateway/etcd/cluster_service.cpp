@@ -60,7 +60,7 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             backend.finish(*call, response);
         });
     };
-    backend.client().status(backend.back<Replicas>(done), status_timeout_ms);
+    backend.client().poll_status(backend.back<Replicas>(done), status_timeout_ms);
     return {};
 }
 

@@ -19,7 +19,7 @@ constexpr std::uint64_t queue_write_timeout_ms = 3'600'000;  // Long enough to o
 
 // Removes the key that a canceled call wrote at revision `joined`, unless another call has written it too. That call
 // has the same lease, and may have been told that it holds the lock.
-void leave_queue(client::Client& client, const Bytes& key, Revision joined, int attempts = 3) {
+void leave_queue(Backend& backend, const Bytes& key, Revision joined, int attempts = 3) {
     const auto equals_joined = [&](kvstore::CompareTarget target) {
         return kvstore::Compare{key, target, kvstore::Relation::equal, joined.value, {}};
     };
@@ -27,12 +27,15 @@ void leave_queue(client::Client& client, const Bytes& key, Revision joined, int 
         {equals_joined(kvstore::CompareTarget::created), equals_joined(kvstore::CompareTarget::modified)},
         {kvstore::Delete{key}},
         {}};
-    auto repeat_if_lost = [&client, key, joined, attempts](const client::WriteResult& written) {
-        if (written.certainty != client::Certainty::done && attempts > 1) {
-            leave_queue(client, key, joined, attempts - 1);
+    auto repeat_if_lost = [&backend, key, joined, attempts](const client::WriteResult& written) {
+        const client::Verdict verdict = written.verdict();
+        if (verdict != client::Verdict::success && verdict != client::Verdict::refused && attempts > 1) {
+            leave_queue(backend, key, joined, attempts - 1);
         }
+        backend.cleanups.end();
     };
-    client.write(erase, std::move(repeat_if_lost), {.timeout_ms = queue_write_timeout_ms});
+    backend.cleanups.begin();
+    backend.client().write(erase, std::move(repeat_if_lost), {.timeout_ms = queue_write_timeout_ms});
 }
 
 class Waiter final : public QueueFollower {
@@ -41,7 +44,7 @@ class Waiter final : public QueueFollower {
         : QueueFollower(backend, std::move(call)), campaigns_(campaigns) {}
     ~Waiter() override {
         if (waits_) {
-            leave_queue(backend().client(), key_, joined_);
+            leave_queue(backend(), key_, joined_);
         }
     }
 
@@ -89,11 +92,11 @@ class Waiter final : public QueueFollower {
         first.keys_only = true;
         const kvstore::Range own{.begin = key_, .keys_only = true};
         kvstore::Txn txn{{}, {*put, own, first}, {}};
-        auto done = [weak = weak_self(), &client = backend().client(), key = key_](const JoinAnswer& joined) {
+        auto done = [weak = weak_self(), &owner = backend(), key = key_](const JoinAnswer& joined) {
             if (const auto self = weak.lock()) {
                 self->on_joined(joined);
             } else if (joined) {
-                leave_queue(client, key, joined->revision);
+                leave_queue(owner, key, joined->revision);
             }
         };
         // The write outlives a canceled call, so that its key can be removed again.

@@ -159,7 +159,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             one.revision = watch.told;
         }
         client::CallOptions options = Backend::options_of(*call_);
-        options.timeout_ms = probe_timeout_ms;
+        options.timeout_ms = backend_.probe_timeout_ms();
         auto done = [weak = weak_from_this(), watch](const client::ReadResult& read) {
             if (const auto self = weak.lock()) {
                 self->on_first_read(watch, read);

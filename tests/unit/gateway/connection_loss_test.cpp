@@ -1,0 +1,45 @@
+// When the gateway refuses calls that require a leader, before a probe has timed out.
+#include "gateway/etcd/connection_loss.h"
+
+#include <gtest/gtest.h>
+
+namespace loyal::gateway {
+namespace {
+
+client::Connections of_four(std::size_t open, std::size_t unreachable, std::uint32_t epoch = 0) {
+    return {.epoch = epoch, .replicas = 4, .quorum = 3, .open = open, .unreachable = unreachable};
+}
+
+TEST(ConnectionLossTest, losing_a_quorum_refuses_calls_until_it_is_back) {
+    ConnectionLoss loss;
+    EXPECT_FALSE(loss.observe(of_four(4, 0)));
+    EXPECT_FALSE(loss.observe(of_four(3, 1)));
+    EXPECT_TRUE(loss.observe(of_four(2, 2)));
+    EXPECT_FALSE(loss.observe(of_four(3, 1)));
+}
+
+TEST(ConnectionLossTest, a_gateway_that_never_reached_a_quorum_waits_for_its_probe) {
+    ConnectionLoss loss;
+    EXPECT_FALSE(loss.observe(of_four(0, 0)));
+    EXPECT_FALSE(loss.observe(of_four(2, 2)));
+}
+
+TEST(ConnectionLossTest, a_membership_change_is_no_loss) {
+    ConnectionLoss loss;
+    EXPECT_FALSE(loss.observe(of_four(4, 0)));
+    EXPECT_FALSE(loss.observe(of_four(0, 0))) << "the connections close before the client learns of the new epoch";
+    EXPECT_FALSE(loss.observe(of_four(2, 2, 1)));
+}
+
+TEST(ConnectionLossTest, only_a_probe_that_began_after_the_loss_ends_the_refusal) {
+    ConnectionLoss loss;
+    const bool before = loss.observe(of_four(4, 0));
+    const bool after = loss.observe(of_four(2, 2));
+    loss.probed(before);
+    EXPECT_TRUE(loss.observe(of_four(2, 2)));
+    loss.probed(after);
+    EXPECT_FALSE(loss.observe(of_four(2, 2)));
+}
+
+}  // namespace
+}  // namespace loyal::gateway
