@@ -3,13 +3,31 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/connection_estimate.h"
+
 namespace loyal::replica {
 namespace {
 
 using Reasons = std::vector<Reason>;
 
-// A lack of progress is reported only after this long, which exceeds a normal view change on an ordinary network.
-constexpr std::uint64_t patience_ms = 5'000;
+// Returns how long a lack of progress may last before it is reported: 5 s, plus the round trips of a view change, plus
+// the time in which the largest request crosses a connection. Each is measured with the nearest or fastest peers that
+// complete a quorum, so f faulty peers cannot delay the report.
+std::uint64_t patience_ms(const Report& report) {
+    constexpr std::uint64_t base_ms = 5'000, round_trips = 4, transfer_ms_max = 20'000;
+    std::vector<std::uint64_t> round_trips_ms, transfers_ms;
+    for (std::size_t i = 0; i < report.core.suspicion.size(); ++i) {
+        const consensus::PeerSuspicion& peer = report.core.suspicion[i];
+        if (!report.is_self(i)) {
+            round_trips_ms.push_back(static_cast<std::uint64_t>(peer.round_trip_ms.value_or(0)));
+            const std::uint64_t bytes_per_ms = peer.bytes_per_s.value_or(0) / 1'000;
+            transfers_ms.push_back(bytes_per_ms == 0 ? 0 : limits::envelope_bytes_max / bytes_per_ms);
+        }
+    }
+    const std::size_t peers = std::max<std::size_t>(report.quorum, 1) - 1;
+    return base_ms + round_trips * nth_smallest(round_trips_ms, peers) +
+           std::min(nth_smallest(transfers_ms, peers), transfer_ms_max);
+}
 
 std::string seconds_text(std::uint64_t ms) {
     return std::to_string(ms / 1'000) + " s";
@@ -124,7 +142,7 @@ bool takes_part(const Reasons& reasons) {
 }
 
 bool is_apart(const Report& report) {
-    return report.peers.apart_ms.value_or(0) >= patience_ms;
+    return report.peers.apart_ms.value_or(0) >= patience_ms(report);
 }
 
 // Returns "; WHAT 1 3", listing the peers for which `is_true` holds, or an empty string if there are none.
@@ -165,7 +183,7 @@ void no_quorum(const Report& report, Reasons& reasons) {
 void stands_still(const Report& report, Reasons& reasons) {
     const std::uint64_t waits_ms = report.oldest_request_ms.value_or(0);
     const std::uint64_t still_ms = std::min(waits_ms, report.last_commit_ms.value_or(waits_ms));
-    if (still_ms >= patience_ms) {
+    if (still_ms >= patience_ms(report)) {
         reasons.push_back(
             {"stalled", Hinders::all,
              "no block has been committed for " + seconds_text(still_ms) + ", and a request has been waiting for " +

@@ -1,4 +1,5 @@
 // The monitoring side of Replica: tracks progress, collects the Report, and serves the HTTP endpoints.
+#include <algorithm>
 #include <utility>
 
 #include "kvstore/state/state_machine.h"
@@ -37,6 +38,12 @@ void Replica::watch_progress() {
     }
     if (now - progress_.pace_taken_at >= take_pace_every) {
         progress_.pace_taken_at = now;
+        const ClockView clocks = node_.clock_view();
+        for (std::size_t i = 0; i < clocks.peers.size(); ++i) {
+            if (const auto& peer = clocks.peers[i]) {
+                slowness_.set_round_trip(i, static_cast<std::uint64_t>(std::max<std::int64_t>(peer->round_trip_us, 0)));
+            }
+        }
         slowness_.look(workers_.log_writer.durations(), SlownessMonitor::this_thread(), now);
     }
 }

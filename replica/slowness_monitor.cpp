@@ -1,6 +1,9 @@
 #include "replica/slowness_monitor.h"
 
+#include <algorithm>
 #include <fstream>
+
+#include "base/connection_estimate.h"
 
 namespace loyal::replica {
 namespace {
@@ -14,7 +17,11 @@ std::uint64_t us_between(SlownessMonitor::Time begin, SlownessMonitor::Time end)
 }  // namespace
 
 SlownessMonitor::SlownessMonitor(std::size_t replicas, std::size_t liars)
-    : liars_(liars), votes_(replicas), voted_(replicas) {}
+    : liars_(liars), votes_(replicas), voted_(replicas), round_trips_us_(replicas) {}
+
+void SlownessMonitor::set_round_trip(std::size_t peer, std::uint64_t round_trip_us) {
+    round_trips_us_.at(peer) = std::min(round_trip_us, ConnectionEstimate::round_trip_us_max);
+}
 
 void SlownessMonitor::voted(const consensus::Vote& vote, consensus::Height highest, Time now) {
     const std::size_t peer = vote.voter.value;
@@ -37,7 +44,7 @@ void SlownessMonitor::voted(const consensus::Vote& vote, consensus::Height highe
     const std::uint64_t late_us = us_between(first.at, now);
     Votes& votes = votes_[peer];
     ++votes.count;
-    votes.late += late_us >= late_vote_ms * 1'000 ? 1 : 0;
+    votes.late += late_us >= late_vote_ms * 1'000 + round_trips_us_[peer] ? 1 : 0;
     votes.late_us += late_us;
 }
 

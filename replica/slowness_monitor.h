@@ -21,8 +21,8 @@ struct SlownessReport {
     // moment at which f+1 votes for the same block had arrived. Nullopt if there are too few votes to tell.
     std::vector<std::optional<std::uint64_t>> vote_late_ms;
     // For each replica index, true if that replica is slow. A replica is slow if more than half of its votes are late,
-    // that is, arrive at least 100 ms after the first f+1 votes for the same block. The mean delay is not used, because
-    // a single very late vote after a restart would distort it.
+    // that is, arrive at least 100 ms plus its round trip after the first f+1 votes for the same block. The mean delay
+    // is not used, because a single very late vote after a restart would distort it.
     std::vector<bool> slow_peers;
     // Percentages of the time that the event loop spent running, and waiting for a CPU core.
     unsigned loop_ran_percent = 0, loop_waited_percent = 0;
@@ -37,6 +37,9 @@ class SlownessMonitor {
     // `liars` is f, the number of Byzantine replicas tolerated.
     SlownessMonitor(std::size_t replicas, std::size_t liars);
 
+    // Sets the shortest recent round trip to a peer. A block reaches the peer at most half a round trip later than this
+    // replica, and the vote needs the other half, so distance alone explains that much lateness.
+    void set_round_trip(std::size_t peer, std::uint64_t round_trip_us);
     // Records the arrival of a vote. Votes above the height `highest` are ignored, because no correct replica can have
     // cast them.
     void voted(const consensus::Vote& vote, consensus::Height highest, Time now);
@@ -70,9 +73,10 @@ class SlownessMonitor {
     };
 
     std::size_t liars_;
-    std::vector<Votes> votes_;                // Cumulative vote statistics, by replica index.
-    std::vector<consensus::Height> voted_;    // The highest block that each replica has voted for, by replica index.
-    std::array<FirstVotes, 64> first_votes_;  // Ring buffer that records the earliest votes for each recent height.
+    std::vector<Votes> votes_;                   // Cumulative vote statistics, by replica index.
+    std::vector<consensus::Height> voted_;       // The highest block that each replica has voted for, by replica index.
+    std::vector<std::uint64_t> round_trips_us_;  // By replica index.
+    std::array<FirstVotes, 64> first_votes_;     // Ring buffer that records the earliest votes for each recent height.
     std::deque<Sample> samples_;
 };
 

@@ -32,6 +32,23 @@ Report well() {
     return report;
 }
 
+TEST(HealthOnSlowNetwork, a_quorum_of_distant_or_narrow_connections_delays_the_report_but_one_does_not) {
+    for (const bool is_narrow : {false, true}) {
+        consensus::PeerSuspicion slow;
+        slow.round_trip_ms = is_narrow ? 1.0 : 1'000.0;
+        slow.bytes_per_s = is_narrow ? 300'000U : 100'000'000U;
+        Report report = well();
+        report.oldest_request_ms = 7'000;
+        report.core.suspicion.resize(4);
+        report.core.suspicion[0] = slow;
+        EXPECT_FALSE(is_healthy(report));
+        report.core.suspicion[1] = slow;
+        EXPECT_TRUE(is_healthy(report));
+        report.oldest_request_ms = 30'000;
+        EXPECT_FALSE(is_healthy(report));
+    }
+}
+
 struct Case {
     const char* name;
     Hinders hinders;

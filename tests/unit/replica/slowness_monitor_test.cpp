@@ -74,6 +74,21 @@ TEST(SlownessMonitor, a_peer_is_late_by_what_its_votes_come_after_those_of_the_o
     EXPECT_EQ(view.slow_peers, (std::vector<bool>{false, false, true, false}));
 }
 
+TEST(SlownessMonitor, a_distant_peer_is_slow_only_if_its_round_trip_does_not_explain_the_delay) {
+    SlownessMonitor pace(5, 1);
+    pace.set_round_trip(2, 250'000);
+    pace.set_round_trip(3, 250'000);
+    Durations syncs;
+    const SlownessReport view = after(12, pace, syncs, [&](unsigned i, SlownessMonitor::ThreadTimes&) {
+        const SlownessMonitor::Time now = start + seconds(i);
+        pace.voted(vote_of(0, i + 1), highest, now);
+        pace.voted(vote_of(1, i + 1), highest, now);
+        pace.voted(vote_of(2, i + 1), highest, now + milliseconds(260));
+        pace.voted(vote_of(3, i + 1), highest, now + milliseconds(400));
+    });
+    EXPECT_EQ(view.slow_peers, (std::vector<bool>{false, false, false, true, false}));
+}
+
 TEST(SlownessMonitor, one_vote_that_came_very_late_makes_no_slow_peer) {
     SlownessMonitor pace(4, 1);
     Durations syncs;
