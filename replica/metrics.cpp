@@ -270,6 +270,20 @@ void add_detector(Page& page, const Report& report) {
     page.by_peer("loyal_deposed_total", "Times that each peer was replaced as primary after a timeout.",
                  MetricType::Counter, peers.size(),
                  of_peer([](const consensus::PeerSuspicion& peer) { return static_cast<double>(peer.deposed); }));
+    page.by_peer("loyal_peer_smoothed_round_trip_seconds", "Smoothed round-trip time of the connection to each peer.",
+                 MetricType::Gauge, peers.size(), of_peer([](const consensus::PeerSuspicion& peer) {
+                     return peer.round_trip_ms ? std::optional(*peer.round_trip_ms / 1'000) : std::nullopt;
+                 }));
+    page.by_peer("loyal_peer_bytes_per_second", "Rate at which large messages from each peer arrived.",
+                 MetricType::Gauge, peers.size(), of_peer([](const consensus::PeerSuspicion& peer) {
+                     return peer.bytes_per_s ? std::optional(static_cast<double>(*peer.bytes_per_s)) : std::nullopt;
+                 }));
+    page.by_peer("loyal_peer_on_trial", "1 if the peer's last turn as primary failed, so that its next is a trial.",
+                 MetricType::Gauge, peers.size(),
+                 of_peer([](const consensus::PeerSuspicion& peer) { return peer.on_trial ? 1.0 : 0.0; }));
+    page.by_peer("loyal_peer_passed_over", "1 if this replica will ask to skip the peer's next turn as primary.",
+                 MetricType::Gauge, peers.size(),
+                 of_peer([](const consensus::PeerSuspicion& peer) { return peer.passed_over ? 1.0 : 0.0; }));
     page.gauge("loyal_progress_timeout_seconds",
                "Current timeout after which a primary that makes no progress is replaced.",
                static_cast<double>(report.core.progress_timeout_ms) / 1'000);

@@ -73,7 +73,11 @@ Json detector_json(const Report& report) {
             json["peers"][report.label_of(i)] = {
                 {"heartbeat_interval_ms", rounded(peer.interval_ms)},
                 {"order_latency_ms", peer.order_latency_ms ? rounded(*peer.order_latency_ms) : Json()},
-                {"deposed", peer.deposed}};
+                {"deposed", peer.deposed},
+                {"round_trip_ms", peer.round_trip_ms ? rounded(*peer.round_trip_ms) : Json()},
+                {"bytes_per_s", peer.bytes_per_s ? Json(*peer.bytes_per_s) : Json()},
+                {"on_trial", peer.on_trial},
+                {"passed_over", peer.passed_over}};
         }
     }
     return json;

@@ -10,6 +10,7 @@
 #include "base/nesting.h"
 #include "cli/cluster/cluster_health.h"
 #include "cli/cluster/convictions.h"
+#include "cli/cluster/peer_status.h"
 #include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
 
@@ -220,6 +221,9 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
                 {"convicted", health.convicted},
                 {"verdict", verdict(health, quorum, cluster.fault_model)},
                 {"upgrade", upgrade_of(rows)},
+                {"round_trips_ms", round_trips_of(rows)},
+                {"on_trial", flagged_members(rows, "on_trial", quorum.w)},
+                {"passed_over", flagged_members(rows, "passed_over", quorum.w)},
                 {"replicas", rows}};
 }
 
@@ -256,7 +260,7 @@ std::string status_table(const Json& document) {
                         size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms),
                         shortened(cell(row["version"]), version_bytes_max)});
     }
-    return table(rows) + below + upgrade_lines(document) + conviction_lines(document);
+    return table(rows) + peer_lines(document) + below + upgrade_lines(document) + conviction_lines(document);
 }
 
 }  // namespace loyal::cli

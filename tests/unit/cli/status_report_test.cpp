@@ -60,6 +60,34 @@ client::ReplicaStatus answer_with(std::uint16_t id, const std::string& members) 
     return status;
 }
 
+client::ReplicaStatus with_peers(std::uint16_t id, const std::string& peers) {
+    return answer_with(id, R"("detector":{"peers":)" + peers + "}");
+}
+
+TEST(StatusReport, shows_the_plausible_round_trips_between_members) {
+    const auto document = status_document(
+        cluster_of(4),
+        {with_peers(0, R"({"1":{"round_trip_ms":65.2},"2":{"round_trip_ms":0.31},"3":{}})"),
+         with_peers(1, R"({"0":{"round_trip_ms":1e300},"1":{"round_trip_ms":1},"2":{"round_trip_ms":-1},)"
+                       R"("3":{"round_trip_ms":"x"},"9":{"round_trip_ms":1}})"),
+         with_peers(2, "[7]"), answer(3, "backup")});
+    EXPECT_EQ(document["round_trips_ms"].dump(), R"({"0":{"1":65.2,"2":0.31}})");
+    EXPECT_THAT(status_table(document), HasSubstr("\nROUND TRIP (ms)    to 0    to 1    to 2    to 3\n"
+                                                  "from 0                -      65     0.3       -\n"));
+}
+
+TEST(StatusReport, a_member_is_on_trial_or_passed_over_only_if_enough_replicas_report_it) {
+    const auto document = status_document(
+        cluster_of(4), {with_peers(0, R"({"2":{"on_trial":true},"3":{"on_trial":true,"passed_over":true}})"),
+                        with_peers(1, R"({"0":{"on_trial":true},"2":{"on_trial":true,"passed_over":true},)"
+                                      R"("3":{"on_trial":true,"passed_over":true}})"),
+                        with_peers(2, R"({"0":{"on_trial":1}})"), silence(3)});
+    EXPECT_EQ(document["on_trial"].dump(), "[2,3]");
+    EXPECT_EQ(document["passed_over"].dump(), "[3]");
+    EXPECT_THAT(status_table(document), HasSubstr("\nreplica 2 is on trial"));
+    EXPECT_THAT(status_table(document), HasSubstr("\nreplica 3 is passed over"));
+}
+
 TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     const std::string claim = R"("epoch":0,"convicted":[1,1],"reasons":[{"name":"convicted"}],)"
                               R"("alarms":["replica 1 is convicted"],"conviction_proofs":)";

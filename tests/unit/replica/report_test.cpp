@@ -47,7 +47,7 @@ TEST(ReportTest, status_has_every_field_of_the_contract) {
 Report with_numbers() {
     Report report = healthy();
     report.core.suspicion.resize(4);
-    report.core.suspicion[0] = {8.25, 51.5, 3.5, 2};
+    report.core.suspicion[0] = {8.25, 51.5, 3.5, 2, 62.5, 250'000, true, false};
     report.core.suspicion[1] = {std::numeric_limits<double>::infinity(), 0, std::nullopt, 0};
     report.core.suspicion[2] = {99, 99, 99.0, 99};  // its own entry
     report.core.progress_timeout_ms = 800;
@@ -100,6 +100,10 @@ TEST(ReportTest, status_tells_clocks_suspicion_and_costs) {
     EXPECT_EQ(json["detector"]["peers"]["0"]["heartbeat_interval_ms"], 51.5);
     EXPECT_EQ(json["detector"]["peers"]["0"]["order_latency_ms"], 3.5);
     EXPECT_EQ(json["detector"]["peers"]["0"]["deposed"], 2);
+    EXPECT_EQ(json["detector"]["peers"]["0"]["round_trip_ms"], 62.5);
+    EXPECT_EQ(json["detector"]["peers"]["0"]["bytes_per_s"], 250'000);
+    EXPECT_EQ(json["detector"]["peers"]["0"]["on_trial"], true);
+    EXPECT_EQ(json["detector"]["peers"]["0"]["passed_over"], false);
     EXPECT_TRUE(json["detector"]["peers"]["1"]["order_latency_ms"].is_null());
     EXPECT_EQ(json["costs"], nlohmann::json({{"messages", 11},
                                              {"bytes", 12},
@@ -128,6 +132,10 @@ TEST(ReportTest, metrics_tell_clocks_suspicion_and_costs) {
                              "loyal_heartbeat_interval_seconds{peer=\"0\"} 0.0515",
                              "loyal_order_latency_seconds{peer=\"0\"} 0.0035",
                              "loyal_deposed_total{peer=\"0\"} 2",
+                             "loyal_peer_smoothed_round_trip_seconds{peer=\"0\"} 0.0625",
+                             "loyal_peer_bytes_per_second{peer=\"0\"} 250000",
+                             "loyal_peer_on_trial{peer=\"0\"} 1",
+                             "loyal_peer_passed_over{peer=\"0\"} 0",
                              "loyal_progress_timeout_seconds 0.8",
                              "loyal_fault{fault=\"byzantine silent\"} 1",
                              "loyal_clock_state{state=\"outside\"} 1",
