@@ -133,7 +133,8 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
             if (outcome.hlc <= envelope.newest.not_after) {
                 return;
             }
-            operation.expired = true;
+            // Much later, the replicas may have evicted the session, and with it the record of an earlier execution.
+            operation.expired = cluster_.now_ms() - envelope.first_sent_ms < limits::session_horizon_ms * 9 / 10;
             envelope.next_resend_ms = cluster_.now_ms();
             break;
         case Status::beyond_horizon: {

@@ -357,6 +357,22 @@ TEST_F(SessionWrite, an_envelope_that_is_too_old_to_be_signed_again_fails_before
     EXPECT_FALSE(cluster.session.busy());
 }
 
+TEST_F(SessionWrite, expired_after_the_session_may_have_been_evicted_proves_nothing) {
+    cluster.connect_all();
+    std::optional<WriteResult> outcome;
+    cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& written) { outcome = written; },
+                          {.timeout_ms = 3'600'000});
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    cluster.advance(limits::session_horizon_ms + 1'000);
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.reply_all_operations(from, envelope, Status::expired, 50,
+                                     cluster_wall_ms + limits::session_horizon_ms + 1'000);
+    }
+    cluster.advance(10);
+    ASSERT_TRUE(outcome);
+    EXPECT_EQ(outcome->certainty, Certainty::maybe_applied);
+}
+
 TEST_F(SessionWrite, refused_as_expired_by_w_it_is_signed_again_with_a_later_end) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
