@@ -237,7 +237,7 @@ bool fits(const Reply& message, std::size_t bytes_max) {
 
 std::vector<Bytes> reply_frames(const Reply& message, std::size_t bytes_max) {
     std::vector<Bytes> frames;
-    Reply part{message.replica, message.session, message.view, message.hlc, {}};
+    Reply part{message.replica, message.session, message.view, message.hlc, {}, message.wants_copy};
     std::size_t bytes = reply_overhead_bytes;
     for (const OutcomeReply& each : message.outcomes) {
         const bool too_long = reply_overhead_bytes + frame_cost(each) > bytes_max;

@@ -187,15 +187,17 @@ PeerMessage any_peer_message() {
                              any_height(),
                              static_cast<std::uint32_t>(number()),
                              static_cast<std::uint32_t>(number()),
-                             static_cast<std::uint32_t>(number())};
+                             static_cast<std::uint32_t>(number()),
+                             coin() ? any_digest() : crypto::Digest()};
         case 6:
-            return Fetch{static_cast<Fetch::What>(pick<int>(1, 3)), any_height(), up_to<crypto::Digest>(8, any_digest)};
+            return Fetch{static_cast<Fetch::What>(pick<int>(1, 3)), any_height(), up_to<crypto::Digest>(8, any_digest),
+                         static_cast<std::uint32_t>(number()), static_cast<std::uint32_t>(number())};
         case 7:
             return Blocks{up_to<Header>(3, any_header), maybe_certificate(), up_to<BlockPtr>(3, any_block),
                           maybe_certificate(), maybe_checkpoint()};
         case 8: return PreVote{any_view()};
         case 9: return PreVoteGrant{any_view()};
-        case 10: return ClockProbe{number()};
+        case 10: return ClockProbe{number(), coin() ? pick<std::uint32_t>(1, 300) : 0};
         case 12:
             return Echo{coin() ? std::optional(any_vote()) : std::nullopt,
                         coin() ? std::optional(any_view_change(false)) : std::nullopt, up_to<Setting>(4, [] {
@@ -396,13 +398,20 @@ ReplicaMessage any_replica_message() {
                             kvstore::Revision(number())};
         case 0: return Welcome{any_replica(), any_view(), any_replica(), Hlc(number())};
         case 1:
-            return Reply{any_replica(), SessionId(number()), any_view(), Hlc(number()), up_to<OutcomeReply>(5, [] {
-                             if (coin()) {
-                                 return OutcomeReply{Seq(number()), {}, any_digest()};
-                             }
-                             const kvstore::Outcome outcome = any_outcome();
-                             return OutcomeReply{outcome.seq, outcome, kvstore::outcome_digest(outcome)};
-                         })};
+            return Reply{
+                any_replica(),
+                SessionId(number()),
+                any_view(),
+                Hlc(number()),
+                up_to<OutcomeReply>(5,
+                                    [] {
+                                        if (coin()) {
+                                            return OutcomeReply{Seq(number()), {}, any_digest()};
+                                        }
+                                        const kvstore::Outcome outcome = any_outcome();
+                                        return OutcomeReply{outcome.seq, outcome, kvstore::outcome_digest(outcome)};
+                                    }),
+                coin()};
         case 2:
             return Refusal{any_replica(), static_cast<RefusalCode>(pick<int>(1, 9)),
                            coin(),        SessionId(number()),
@@ -459,10 +468,12 @@ bool equal(const Relay& a, const Relay& b) {
 }
 bool equal(const Heartbeat& a, const Heartbeat& b) {
     return a.entered == b.entered && a.promised == b.promised && a.committed == b.committed &&
-           a.prepared == b.prepared && a.hears == b.hears && a.part == b.part && a.execution_rules == b.execution_rules;
+           a.prepared == b.prepared && a.hears == b.hears && a.part == b.part &&
+           a.execution_rules == b.execution_rules && a.proposed == b.proposed;
 }
 bool equal(const Fetch& a, const Fetch& b) {
-    return a.what == b.what && a.from == b.from && a.ids == b.ids;
+    return a.what == b.what && a.from == b.from && a.ids == b.ids && a.blocks_max == b.blocks_max &&
+           a.bytes_max == b.bytes_max;
 }
 bool equal(const Blocks& a, const Blocks& b) {
     return a.headers == b.headers && a.commit == b.commit && a.prepare == b.prepare && a.checkpoint == b.checkpoint &&
@@ -494,7 +505,7 @@ bool equal(const StateChunk& a, const StateChunk& b) {
            *a.content == *b.content;
 }
 bool equal(const ClockProbe& a, const ClockProbe& b) {
-    return a.sent_us == b.sent_us;
+    return a.sent_us == b.sent_us && a.padding_bytes == b.padding_bytes;
 }
 bool equal(const ClockAnswer& a, const ClockAnswer& b) {
     return a.probe_us == b.probe_us && a.received_us == b.received_us && a.sent_us == b.sent_us;
@@ -523,7 +534,7 @@ bool equal(const Welcome& a, const Welcome& b) {
 }
 bool equal(const Reply& a, const Reply& b) {
     return a.replica == b.replica && a.session == b.session && a.view == b.view && a.hlc == b.hlc &&
-           std::ranges::equal(a.outcomes, b.outcomes, [](const auto& x, const auto& y) {
+           a.wants_copy == b.wants_copy && std::ranges::equal(a.outcomes, b.outcomes, [](const auto& x, const auto& y) {
                return x.seq == y.seq && x.outcome == y.outcome && x.digest == y.digest;
            });
 }

@@ -18,6 +18,18 @@ Result<ReplicaMessage> decode(const v1::ReplicaFrame& frame) {
     return decode_replica(view_of(bytes));
 }
 
+TEST(CodecReplica, a_reply_encodes_wants_copy_only_if_it_is_set) {
+    Reply reply;
+    reply.view = consensus::View(3);
+    EXPECT_EQ(to_hex(encode(ReplicaMessage(reply))), "32021803");
+    reply.wants_copy = true;
+    EXPECT_EQ(to_hex(encode(ReplicaMessage(reply))), "320418033001");
+    reply.outcomes.resize(limits::envelope_ops_max + 1);
+    const std::vector<Bytes> frames = encode_frames(reply);
+    ASSERT_EQ(frames.size(), 2U);
+    EXPECT_TRUE(std::get<Reply>(decode_replica(frames[0]).value()).wants_copy) << "a split reply keeps the field";
+}
+
 RC_GTEST_PROP(CodecReplica, every_message_survives_the_wire, ()) {
     const ReplicaMessage message = any_replica_message();
     const auto decoded = decode_replica(encode(message));
