@@ -157,7 +157,10 @@ Experiments::Experiments(boost::asio::io_context& loop, SocketTransport& sockets
           [this](const LinkEnd& end, SharedBytes frame) {
               std::visit([&](auto to) { sockets_.send_frame(to, std::move(frame)); }, end);
           },
-          hooks_.flush),
+          hooks_.flush,
+          [this](consensus::ReplicaId to, const faults::LinkFault& fault) {
+              sockets_.impair(to, fault.rate_bytes_s, fault.cut);
+          }),
       trace_(node.standing().self),
       crash_timer_(loop),
       pause_timer_(loop) {}

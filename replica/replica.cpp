@@ -82,7 +82,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                             on_peer_state(peer, up, detail);
                         },
                         [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
-                        [this](consensus::ReplicaId from) { node_.peer_transfers({from}); }}),
+                        [this](const consensus::Transfer& transfer) { on_peer_transfer(transfer); }}),
       clients_(loop_, cluster_, identity_, signatures_,
                ClientEvents{[this](Link& link, const consensus::ClientId& client) {
                                 spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());

@@ -140,6 +140,7 @@ class Replica final : private NodePort {
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
     [[nodiscard]] bool check_here(const VerifyTask& task);
     void verify(VerifyTask task);
+    void on_peer_transfer(const consensus::Transfer& transfer);
     void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);
     void on_client_frames(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames);
     void on_bell();

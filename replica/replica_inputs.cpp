@@ -82,6 +82,17 @@ void Replica::take_verified() {
     }
 }
 
+void Replica::on_peer_transfer(const consensus::Transfer& transfer) {
+    if (stopping_) {
+        return;
+    }
+    if (ticker_.is_resting()) {
+        begin_input();  // Runs the skipped ticks, so that the core records the progress at the current time.
+    }
+    node_.peer_transfers(transfer);
+    peers_.flush();  // The node may have sent padded probes.
+}
+
 void Replica::on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
     for (Bytes& frame : frames) {
         if (wire::kind_of(frame) == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {

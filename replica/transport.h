@@ -36,6 +36,9 @@ class SocketTransport final : public Transport {
     // These two queue an already encoded frame for a peer or a client.
     void send_frame(consensus::ReplicaId to, SharedBytes frame) { peers_.send(to, std::move(frame)); }
     void send_frame(LinkId to, SharedBytes frame) { clients_.send(to, std::move(frame)); }
+    // Applies the part of an injected network fault that acts on the frames queued for a peer: the rate limit, or 0 for
+    // none, and a cut, which drops them.
+    void impair(consensus::ReplicaId to, std::uint64_t bytes_per_s, bool is_cut);
     // Returns the client on this connection, or null if the connection is closed.
     [[nodiscard]] const consensus::ClientId* client_of(LinkId link) const { return clients_.client_of(link); }
 

@@ -17,9 +17,20 @@ namespace loyal::wire {
 
 [[nodiscard]] Bytes encode(const consensus::PeerMessage& message);
 [[nodiscard]] Result<consensus::PeerMessage> decode_peer(const consensus::ClusterContext& context, ByteView frame);
-// kind_of() classifies a peer's frame by its first byte, without decoding it. decode_peer() rejects a frame whose
+// kind_of() classifies a peer's frame by its first bytes, without decoding it. decode_peer() rejects a frame whose
 // content does not match this classification.
-enum class PeerFrameKind : std::uint8_t { other, vote, blocks, proposal };
+enum class PeerFrameKind : std::uint8_t {
+    other,
+    vote,
+    blocks,
+    proposal,
+    relay,
+    view_change,
+    new_view,
+    clock_probe,
+    state_chunk,
+    fragment,  // A part of a frame (fragments.h), which cannot be decoded by itself.
+};
 [[nodiscard]] PeerFrameKind kind_of(ByteView peer_frame);
 
 [[nodiscard]] Bytes encode(const ClientMessage& message);

@@ -194,6 +194,20 @@ Result<PeerMessage> blocks_from(const ClusterContext& context, const v1::Blocks&
     return blocks;
 }
 
+PeerFrameKind kind_of_field(int field) {
+    switch (field) {
+        case v1::PeerFrame::kVoteFieldNumber: return PeerFrameKind::vote;
+        case v1::PeerFrame::kBlocksFieldNumber: return PeerFrameKind::blocks;
+        case v1::PeerFrame::kProposeFieldNumber: return PeerFrameKind::proposal;
+        case v1::PeerFrame::kRelayFieldNumber: return PeerFrameKind::relay;
+        case v1::PeerFrame::kViewChangeFieldNumber: return PeerFrameKind::view_change;
+        case v1::PeerFrame::kNewViewFieldNumber: return PeerFrameKind::new_view;
+        case v1::PeerFrame::kClockProbeFieldNumber: return PeerFrameKind::clock_probe;
+        case v1::PeerFrame::kStateChunkFieldNumber: return PeerFrameKind::state_chunk;
+        default: return PeerFrameKind::other;
+    }
+}
+
 }  // namespace
 
 Bytes encode(const PeerMessage& message) {
@@ -204,29 +218,31 @@ Bytes encode(const PeerMessage& message) {
 
 PeerFrameKind kind_of(ByteView peer_frame) {
     constexpr unsigned length_delimited = 2;  // Protobuf's wire type for bytes and embedded messages.
-    constexpr auto tag_of = [](int field) {
-        return static_cast<std::uint8_t>(static_cast<unsigned>(field) << 3U | length_delimited);
-    };
-    switch (peer_frame.empty() ? 0 : peer_frame.front()) {
-        case tag_of(v1::PeerFrame::kVoteFieldNumber): return PeerFrameKind::vote;
-        case tag_of(v1::PeerFrame::kBlocksFieldNumber): return PeerFrameKind::blocks;
-        case tag_of(v1::PeerFrame::kProposeFieldNumber): return PeerFrameKind::proposal;
-        default: return PeerFrameKind::other;
+    if (peer_frame.empty()) {
+        return PeerFrameKind::other;
     }
+    unsigned tag = peer_frame[0];
+    if (tag == 0) {
+        return PeerFrameKind::fragment;
+    }
+    if (tag >= 0x80U) {  // The tags of fields 16 and above are varints of two bytes.
+        tag = peer_frame.size() < 2 ? 0 : (tag & 0x7FU) | static_cast<unsigned>(peer_frame[1]) << 7U;
+    }
+    return (tag & 7U) == length_delimited ? kind_of_field(static_cast<int>(tag >> 3U)) : PeerFrameKind::other;
 }
 
 Result<PeerMessage> decode_peer(const ClusterContext& context, ByteView bytes) {
+    const PeerFrameKind kind = kind_of(bytes);
+    if (kind == PeerFrameKind::fragment) {
+        return malformed("peer frame", "an invalid fragment");
+    }
     if (count_elements(bytes, v1::PeerFrame::kBlocksFieldNumber, v1::Blocks::kBlocksFieldNumber, blocks_max) >
         blocks_max) {
         return malformed("peer frame", "malformed, or too many blocks");
     }
     v1::PeerFrame frame;
     TRY(parse(frame, bytes, "peer frame"));
-    const auto kind = frame.has_vote()      ? PeerFrameKind::vote
-                      : frame.has_blocks()  ? PeerFrameKind::blocks
-                      : frame.has_propose() ? PeerFrameKind::proposal
-                                            : PeerFrameKind::other;
-    if (kind != kind_of(bytes)) {
+    if (kind != kind_of_field(static_cast<int>(frame.message_case()))) {
         return malformed("peer frame", "contains more than one message");
     }
     switch (frame.message_case()) {

@@ -200,17 +200,23 @@ Bytes SecureChannel::seal_frame(ByteView plain) {
 }
 
 void SecureChannel::seal_frame(ByteView plain, Bytes& out) {
+    seal_frame(plain, {}, out);
+}
+
+void SecureChannel::seal_frame(ByteView head, ByteView tail, Bytes& out) {
     LOYAL_ASSERT(established(), "seal_frame() requires an established connection");
-    LOYAL_ASSERT(!plain.empty() && plain.size() <= limits::frame_bytes_max,
+    const std::size_t plain_bytes = head.size() + tail.size();
+    LOYAL_ASSERT(plain_bytes > 0 && plain_bytes <= limits::frame_bytes_max,
                  "a frame must have 1 to frame_bytes_max bytes");
-    const std::size_t sealed_bytes = plain.size() + crypto::LinkCipher::overhead_bytes;
+    const std::size_t sealed_bytes = plain_bytes + crypto::LinkCipher::overhead_bytes;
     const std::size_t needed = out.size() + frame_prefix_bytes + sealed_bytes;
     if (needed > out.capacity()) {
         out.reserve(std::max(needed, 2 * out.capacity()));
     }
     append_prefix(out, sealed_bytes);
     const std::size_t begin = out.size();
-    out.insert(out.end(), plain.begin(), plain.end());
+    out.insert(out.end(), head.begin(), head.end());
+    out.insert(out.end(), tail.begin(), tail.end());
     state_->cipher->seal_in_place(out, begin);
 }
 

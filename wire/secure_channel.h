@@ -86,6 +86,8 @@ class SecureChannel {
     [[nodiscard]] Bytes seal_frame(ByteView plain);
     // Like the overload above, but appends the frame to `out`, so that many frames can be sent in one write.
     void seal_frame(ByteView plain, Bytes& out);
+    // Like the overload above, for a frame that consists of `head` followed by `tail`.
+    void seal_frame(ByteView head, ByteView tail, Bytes& out);
 
  private:
     struct State;

@@ -24,12 +24,13 @@ Json json_of(Json to, const faults::LinkFault& fault, const LinkFaultCounters& c
 
 FaultyLinks::FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
                          std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave,
-                         std::function<void()> flush)
+                         std::function<void()> flush, Impair impair)
     : numbers_(std::move(numbers)),
       self_(self),
       seed_(seed),
       leave_(std::move(leave)),
       flush_(std::move(flush)),
+      impair_(std::move(impair)),
       timer_(loop) {
     for (std::size_t id = 0; id < numbers_.size(); ++id) {
         peers_.emplace_back(seed + id * 0x10001);
@@ -43,7 +44,8 @@ void FaultyLinks::send(consensus::ReplicaId to, SharedBytes frame) {
         return;
     }
     const std::uint64_t now = now_us();
-    let_pass(peers_[to.value].depart(now, frame->size()), now, frame->size(), [this, to, frame] {
+    // The size is given as 0, because the connection applies the rate limit.
+    let_pass(peers_[to.value].depart(now, 0), now, frame->size(), [this, to, frame] {
         if (!peers_[to.value].in_force().cut) {
             leave_(to, frame);
         }
@@ -144,6 +146,7 @@ void FaultyLinks::set(const faults::Links& links) {
             links.to.empty() || std::find(links.to.begin(), links.to.end(), numbers_[id]) != links.to.end();
         if (named && id != self_.value) {
             peers_[id].set(links.fault);
+            impair_(consensus::ReplicaId(static_cast<std::uint16_t>(id)), links.fault);
         }
     }
 }

@@ -1,5 +1,6 @@
 // FaultyLinks injects network faults into all of a replica's outgoing connections, as decided by LinkFaults. It acts
-// before encryption, so a dropped or delayed frame does not disturb the cipher's counters.
+// before encryption, so a dropped or delayed frame does not disturb the cipher's counters. A rate limit between
+// replicas is left to the connection itself, so that send priorities and fragments work as on a slow network.
 //
 // Each peer connection has its own fault setting. All clients share one setting, but it is applied to each connection
 // independently. Client requests can also be dropped or delayed, after verification and before processing. Delayed
@@ -31,13 +32,15 @@ using LinkEnd = std::variant<consensus::ReplicaId, ClientLinkId>;
 
 class FaultyLinks {
  public:
+    using Impair = std::function<void(consensus::ReplicaId, const faults::LinkFault&)>;
     // Creates the network fault injector.
     // - `numbers` maps each replica index to its replica ID, which admin commands and status texts use.
     // - `leave` must queue a frame on its socket. It is called from the event loop and from inside send().
     // - `flush` must write the queued frames. It is called from the event loop after delayed frames were released.
+    // - `impair` must apply the rate limit of a peer's fault to the connection. It is called from inside set().
     FaultyLinks(boost::asio::io_context& loop, std::vector<std::uint16_t> numbers, consensus::ReplicaId self,
-                std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave,
-                std::function<void()> flush);
+                std::uint64_t seed, std::function<void(const LinkEnd&, SharedBytes)> leave, std::function<void()> flush,
+                Impair impair);
 
     void send(consensus::ReplicaId to, SharedBytes frame);
     // The delay injected into a frame, in microseconds, or nullopt if the frame was dropped. If the frame was
@@ -100,6 +103,7 @@ class FaultyLinks {
     std::uint64_t seed_;
     std::function<void(const LinkEnd&, SharedBytes)> leave_;
     std::function<void()> flush_;
+    Impair impair_;
     boost::asio::steady_timer timer_;
     std::vector<LinkFaults> peers_;
     Direction answers_, requests_;

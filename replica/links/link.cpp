@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 #include <utility>
@@ -16,14 +17,22 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t read_bytes = std::size_t{64} << 10U;
-// Limit of one batched write, since votes wait for it.
-constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;
-constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;  // Largest write buffer that is kept for reuse.
+constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
+constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
 // A peer that disappears silently is detected after about 6 s: by TCP keepalive if the connection is idle, and
 // otherwise by checking for acknowledgments (config/vanished.h). Reconnecting after a partition is faster than waiting
 // for TCP's exponential retransmission timer.
 constexpr int keepalive_idle_s = 3, keepalive_interval_s = 1, keepalive_probes = 3;
 constexpr int looks_per_silence = 6;
+// With an injected rate limit, a connection writes this many times per second, and makes up for a timer that is late by
+// up to `rate_lateness_max`.
+constexpr std::uint64_t rate_writes_per_s = 100;
+constexpr std::chrono::milliseconds rate_lateness_max{20};
+
+std::uint64_t link_clock_us() {
+    const auto now = std::chrono::steady_clock::now().time_since_epoch();
+    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
+}
 
 }  // namespace
 
@@ -42,7 +51,8 @@ Link::Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events 
       stats_(stats),
       timer_(socket_.get_executor()),
       // Not cleared: that would be memory that most links never need.
-      read_buffer_(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)) {
+      read_buffer_(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)),
+      rate_timer_(socket_.get_executor()) {
     boost::system::error_code error;
     const auto endpoint = socket_.remote_endpoint(error);
     remote_ = error ? "unknown" : endpoint.address().to_string() + ":" + std::to_string(endpoint.port());
@@ -81,6 +91,9 @@ void Link::await_handshake() {
 }
 
 void Link::watch() {
+    if (limits_.is_between_replicas) {
+        unsent_limit_.update(socket_.native_handle());
+    }
     timer_.expires_after(limits_.silence_max / looks_per_silence);
     timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
         if (error || self->closed_) {
@@ -99,8 +112,15 @@ bool Link::other_side_is_gone() {
 }
 
 void Link::read() {
-    if (reading_ || closed_ || close_after_write_ || backed_up_ || paused_) {
+    if (reading_ || closed_ || close_after_write_) {
         return;
+    }
+    if (backed_up_ || paused_) {
+        not_reading_since_us_ = not_reading_since_us_.value_or(link_clock_us());
+        return;
+    }
+    if (const auto since_us = std::exchange(not_reading_since_us_, std::nullopt)) {
+        receiver_.was_paused_for(link_clock_us() - *since_us);
     }
     reading_ = true;
     socket_.async_read_some(
@@ -137,27 +157,29 @@ void Link::on_read(std::size_t bytes) {
         watch();
         events_.up(*this);
     }
-    if (!received->frames.empty() && !closed_) {
-        stats_.frames_in += received->frames.size();
-        unhandled_frames_ += received->frames.size();
-        for (const Bytes& frame : received->frames) {
-            unhandled_bytes_ += frame.size();
-        }
-        backed_up_ = backed_up_ || unhandled_bytes_ > limits_.unhandled_bytes_max ||
-                     unhandled_frames_ > limits_.unhandled_frames_max;
-        grown_to_ = 0;
-        events_.frames(*this, std::move(received->frames));
+    if (up_ && !closed_) {
+        deliver(std::move(received->frames));
     }
-    tell_growth();
     flush();
     read();
 }
 
-void Link::tell_growth() {
-    const std::size_t bytes = channel_.buffered_bytes();
-    if (bytes >= grown_to_ + growth_bytes && up_ && !closed_) {
-        grown_to_ = bytes;
-        events_.grows(*this);
+void Link::deliver(std::vector<Bytes>&& frames) {
+    if (limits_.is_between_replicas) {
+        if (const auto arrival = receiver_.read(frames, channel_.buffered_bytes(), link_clock_us())) {
+            events_.grows(*this, *arrival);
+        }
+    }
+    stats_.frames_in += frames.size();
+    unhandled_frames_ += frames.size();
+    for (const Bytes& frame : frames) {
+        unhandled_bytes_ += frame.size();
+    }
+    // Incomplete frames count toward the limit. They cannot pause reading by themselves, as they would never complete.
+    backed_up_ = backed_up_ || (unhandled_frames_ > 0 && inbound_bytes() > limits_.unhandled_bytes_max) ||
+                 unhandled_frames_ > limits_.unhandled_frames_max;
+    if (!frames.empty() && !closed_) {
+        events_.frames(*this, std::move(frames));
     }
 }
 
@@ -175,58 +197,89 @@ void Link::refuse(const Error& error) {
     flush();
 }
 
-void Link::send(SharedBytes frame, bool first) {
+void Link::send(SharedBytes frame) {
+    awaits_flush_ = true;
     if (closed_ || close_after_write_ || frame->empty() || frame->size() > limits::frame_bytes_max) {
         ++stats_.frames_dropped;
         return;
     }
-    outbound_bytes_ += frame->size();
-    (first ? outbound_first_ : outbound_).push_back(std::move(frame));
-    if (outbound_bytes_ <= limits_.outbound_bytes_max) {
-        return;
-    }
-    if (!limits_.drop_oldest) {
+    const wire::PeerFrameKind kind = limits_.is_between_replicas ? wire::kind_of(*frame) : wire::PeerFrameKind::other;
+    queue_.push(std::move(frame), kind);
+    if (queue_.bytes() > limits_.outbound_bytes_max && !limits_.drop_oldest) {
         close("send queue is full because the remote side is not reading");
-        return;
     }
-    while (outbound_bytes_ > limits_.outbound_bytes_max) {
-        std::deque<SharedBytes>& oldest = outbound_.empty() ? outbound_first_ : outbound_;
-        outbound_bytes_ -= oldest.front()->size();
-        oldest.pop_front();
+    while (queue_.bytes() > limits_.outbound_bytes_max && queue_.drop_oldest()) {
         ++stats_.frames_dropped;
     }
 }
 
-// Precondition: at least one frame is queued.
-SharedBytes Link::next_outbound() {
-    std::deque<SharedBytes>& next = outbound_first_.empty() ? outbound_ : outbound_first_;
-    SharedBytes frame = std::move(next.front());
-    next.pop_front();
-    outbound_bytes_ -= frame->size();
-    return frame;
+void Link::drop_queued() {
+    while (queue_.drop_oldest()) {
+        ++stats_.frames_dropped;
+    }
 }
 
-// Writes the first batch synchronously if the socket accepts it. The rest is written asynchronously, so that other
-// handlers of the event loop can run in between.
+bool Link::may_take_frame() const {
+    return up_ && (awaits_writable_ ? queue_.frames(wire::SendClass::control) > 0 : !queue_.empty());
+}
+
+std::size_t Link::flush_bytes_max() {
+    if (!limits_.is_between_replicas) {
+        return 2 * write_bytes_max;
+    }
+    if (queue_.bytes() > wire::fragment_bytes) {
+        unsent_limit_.update(socket_.native_handle());
+    }
+    return unsent_limit_.bytes();
+}
+
+// Writes synchronously while the socket accepts the data, up to a limit. The rest stays in the queue until the socket
+// has sent most of it. Control frames can therefore overtake the rest, and other handlers can run in between.
 void Link::flush() {
-    if (writing_ || closed_ || !has_outbound()) {
+    awaits_flush_ = false;
+    const auto may_write = [this] { return !writing_ && !closed_ && (!handshake_out_.empty() || may_take_frame()); };
+    if (!may_write()) {
         return;
     }
-    gather();
-    write_now();
-    if (!writing_ && !closed_ && has_outbound()) {
-        gather();
-        write_rest(0);
+    for (std::size_t left = flush_bytes_max(); left > 0 && may_write();) {
+        // An injected rate limit takes one piece at a time, and spares the handshake.
+        const bool is_limited = bytes_per_s_ != 0 && handshake_out_.empty();
+        gather(bytes_per_s_ != 0 ? 1 : std::min(left, write_bytes_max));
+        left -= std::min(left, in_write_.size());
+        if (is_limited) {
+            write_rest(0);
+        } else {
+            write_now();
+        }
+    }
+    if (!writing_) {
+        await_writable();
     }
 }
 
-void Link::gather() {
-    in_write_.swap(handshake_out_);
+// Fills the write buffer until it holds at least `bytes_max` bytes, or nothing more may be sent.
+void Link::gather(std::size_t bytes_max) {
+    in_write_.assign(handshake_out_.begin(), handshake_out_.end());
     handshake_out_.clear();
-    while (up_ && outbound_bytes_ > 0 && in_write_.size() < write_bytes_max) {
-        channel_.seal_frame(*next_outbound(), in_write_);
-        ++stats_.frames_out;
+    if (queue_.bytes() > wire::fragment_bytes && !awaits_writable_) {
+        in_write_.reserve(std::min(queue_.bytes(), bytes_max) + 2 * wire::fragment_bytes);
     }
+    while (may_take_frame() && in_write_.size() < bytes_max) {
+        const SendQueue::Piece piece = queue_.pop(receiver_.accepts_fragments());
+        seal(piece);
+        stats_.frames_out += piece.ends_frame() ? 1U : 0U;
+    }
+}
+
+void Link::seal(const SendQueue::Piece& piece) {
+    if (piece.is_fragment()) {
+        channel_.seal_frame(wire::fragment_header(piece.send_class, piece.frame->size()), piece.content(), in_write_);
+        return;
+    }
+    const bool offers = limits_.is_between_replicas && piece.send_class == wire::SendClass::control &&
+                        !std::exchange(has_offered_fragments_, true) &&
+                        piece.size + wire::fragments_offer().size() <= limits::frame_bytes_max;
+    channel_.seal_frame(piece.content(), offers ? wire::fragments_offer() : ByteView(), in_write_);
 }
 
 void Link::write_now() {
@@ -246,24 +299,54 @@ void Link::write_now() {
 
 void Link::write_rest(std::size_t written) {
     writing_ = true;
-    asio::async_write(socket_, asio::buffer(in_write_) + written,
-                      [self = shared_from_this()](const boost::system::error_code& error, std::size_t bytes) {
+    const std::size_t rest = in_write_.size() - written;
+    if (bytes_per_s_ == 0) {
+        return write_part(written, rest);
+    }
+    const std::size_t bytes = std::clamp<std::uint64_t>(bytes_per_s_ / rate_writes_per_s, 1, rest);
+    const auto now = std::chrono::steady_clock::now();
+    const auto begin = rate_timer_.expiry() + rate_lateness_max >= now ? rate_timer_.expiry() : now;
+    rate_timer_.expires_at(begin + std::chrono::nanoseconds(bytes * 1'000'000'000 / bytes_per_s_));
+    rate_timer_.async_wait([self = shared_from_this(), written, bytes](const boost::system::error_code&) {
+        if (!self->closed_) {
+            self->write_part(written, bytes);
+        }
+    });
+}
+
+void Link::write_part(std::size_t written, std::size_t bytes) {
+    asio::async_write(socket_, asio::buffer(in_write_.data() + written, bytes),
+                      [self = shared_from_this(), written](const boost::system::error_code& error, std::size_t more) {
                           self->writing_ = false;
-                          self->stats_.bytes_out += bytes;
+                          self->stats_.bytes_out += more;
                           if (self->closed_) {
                               return;
                           }
                           if (error) {
-                              self->close(error.message());
-                              return;
+                              return self->close(error.message());
+                          }
+                          if (written + more < self->in_write_.size()) {
+                              return self->write_rest(written + more);
                           }
                           self->wrote_all();
+                          self->await_writable();
                           self->flush();
                       });
 }
 
+// Continues with the queued frames, if there are any, once the kernel has sent most of what it holds.
+void Link::await_writable() {
+    if (closed_ || !up_ || queue_.empty() || std::exchange(awaits_writable_, true)) {
+        return;
+    }
+    socket_.async_wait(Socket::wait_write, [self = shared_from_this()](const boost::system::error_code&) {
+        self->awaits_writable_ = false;
+        self->flush();  // If the socket has failed, the write reports it.
+    });
+}
+
 void Link::wrote_all() {
-    if (in_write_.capacity() > kept_bytes_max) {
+    if (queue_.empty() && in_write_.capacity() > kept_bytes_max) {
         Bytes().swap(in_write_);
     }
     in_write_.clear();
@@ -280,9 +363,8 @@ void Link::close(const std::string& why, bool hostile) {
     socket_.shutdown(Socket::shutdown_both, ignored);
     socket_.close(ignored);
     timer_.cancel();
-    outbound_first_.clear();
-    outbound_.clear();
-    outbound_bytes_ = 0;
+    rate_timer_.cancel();
+    queue_ = SendQueue();
     asio::post(socket_.get_executor(),
                [self = shared_from_this(), why, hostile] { self->events_.down(*self, why, hostile); });
 }
@@ -290,8 +372,8 @@ void Link::close(const std::string& why, bool hostile) {
 void Link::handled(std::size_t frame_bytes) {
     unhandled_bytes_ -= frame_bytes;
     --unhandled_frames_;
-    if (backed_up_ && unhandled_bytes_ < limits_.unhandled_bytes_max / 2 &&
-        unhandled_frames_ < limits_.unhandled_frames_max / 2) {
+    if (backed_up_ && (unhandled_frames_ == 0 || (inbound_bytes() < limits_.unhandled_bytes_max / 2 &&
+                                                  unhandled_frames_ < limits_.unhandled_frames_max / 2))) {
         backed_up_ = false;
         read();
     }

@@ -1,22 +1,25 @@
 // Link is one encrypted TCP connection to a peer or a client. It runs the framing, handshake and encryption of
 // wire/secure_channel.h on an Asio socket. Outgoing frames wait in a bounded queue as plaintext and are encrypted only
-// when written, so that the oldest ones can be dropped. Queued frames are batched into one write, which the socket
-// usually accepts immediately. Runs on the event loop. Callbacks are invoked by the loop, never from inside a method of
-// this class.
+// when the socket can take them, so that later ones can overtake them and the oldest ones can be dropped. Queued frames
+// are batched into one write, which the socket usually accepts immediately. Runs on the event loop. Callbacks are
+// invoked by the loop, never from inside a method of this class.
 #pragma once
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/bytes.h"
+#include "replica/links/peer_receiver.h"
+#include "replica/links/send_queue.h"
+#include "replica/links/unsent_limit.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::replica {
@@ -44,6 +47,9 @@ struct LinkLimits {
     // (`silence_max`). This frees the memory of the frames queued for it. Connections between replicas set it to false,
     // because a replica may legitimately be busy for longer.
     bool must_read = false;
+    // If true, frames have send classes and large ones travel in fragments (protocol rule W2). If false, all frames are
+    // sent whole and in order.
+    bool is_between_replicas = false;
 };
 
 // A connection that closed before its handshake was complete.
@@ -56,12 +62,11 @@ struct FailedHandshake {
 class Link : public std::enable_shared_from_this<Link> {
  public:
     using Socket = boost::asio::ip::tcp::socket;
-    static constexpr std::size_t growth_bytes = std::size_t{64} << 10U;
     struct Events {
         std::function<void(Link&)> up;  // Called when the handshake has completed.
         std::function<void(Link&, std::vector<Bytes>&& frames)> frames;
-        // Called repeatedly while a large frame is arriving, after every 64 KiB (`growth_bytes`) of it.
-        std::function<void(Link&)> grows;
+        // Called at most once per read while a large message from a replica is arriving, and before it is delivered.
+        std::function<void(Link&, const Arrival&)> grows;
         // Called once, when the connection closes. `hostile` is true if it was closed because the other side sent an
         // invalid handshake or a frame that failed authentication.
         std::function<void(Link&, const std::string& why, bool hostile)> down;
@@ -71,9 +76,15 @@ class Link : public std::enable_shared_from_this<Link> {
     static std::shared_ptr<Link> open(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events,
                                       const LinkLimits& limits, LinkStats& stats);
     void start();
-    // Queues a frame for the next flush(). If `first` is true, the frame is sent ahead of all normal-priority frames.
-    void send(SharedBytes frame, bool first = false);
+    // Queues a frame for the next flush().
+    void send(SharedBytes frame);
+    // Returns true if send() has been called since the last flush().
+    [[nodiscard]] bool awaits_flush() const { return awaits_flush_; }
     void flush();
+    // These two functions serve injected network faults. The first makes the connection send at most `bytes_per_s`,
+    // where 0 means no limit. The second drops all frames of which nothing has been sent.
+    void limit_rate(std::uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }
+    void drop_queued();
     void close(const std::string& why, bool hostile = false);
     // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
     void turn_away(std::string why) { refusal_ = std::move(why); }
@@ -89,13 +100,12 @@ class Link : public std::enable_shared_from_this<Link> {
     // Returns the remote side's authenticated key. Valid only after the handshake.
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
-    [[nodiscard]] std::size_t outbound_bytes() const { return outbound_bytes_; }
-    // Returns the number of queued frames, not counting high-priority ones.
-    [[nodiscard]] std::size_t outbound_frames() const { return outbound_.size(); }
+    [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }
+    [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
     // Returns the memory, in bytes, that this connection uses for frames that are unsent, partly received, or received
     // but not yet processed.
     [[nodiscard]] std::size_t held_bytes() const {
-        return outbound_bytes_ + channel_.buffered_bytes() + unhandled_bytes_;
+        return queue_.bytes() + channel_.buffered_bytes() + inbound_bytes();
     }
     [[nodiscard]] bool has_received() const { return has_received_; }
     [[nodiscard]] const std::string& remote() const { return remote_; }
@@ -110,13 +120,17 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] bool other_side_is_gone();
     void read();
     void on_read(std::size_t bytes);
-    void tell_growth();
-    [[nodiscard]] bool has_outbound() const { return !handshake_out_.empty() || (up_ && outbound_bytes_ > 0); }
-    void gather();
+    void deliver(std::vector<Bytes>&& frames);
+    [[nodiscard]] std::size_t inbound_bytes() const { return unhandled_bytes_ + receiver_.buffered_bytes(); }
+    [[nodiscard]] bool may_take_frame() const;
+    [[nodiscard]] std::size_t flush_bytes_max();
+    void gather(std::size_t bytes_max);
+    void seal(const SendQueue::Piece& piece);
     void write_now();
     void write_rest(std::size_t written);
+    void write_part(std::size_t written, std::size_t bytes);
     void wrote_all();
-    [[nodiscard]] SharedBytes next_outbound();
+    void await_writable();
     void refuse(const Error& error);
 
     std::uint64_t id_;
@@ -130,19 +144,24 @@ class Link : public std::enable_shared_from_this<Link> {
     std::string remote_;
     std::unique_ptr<std::uint8_t[]> read_buffer_;
     Bytes handshake_out_;
-    std::deque<SharedBytes> outbound_first_, outbound_;
-    std::size_t outbound_bytes_ = 0;
+    SendQueue queue_;
+    UnsentLimit unsent_limit_;
     Bytes in_write_;
+    PeerReceiver receiver_;
     std::size_t unhandled_bytes_ = 0, unhandled_frames_ = 0;
-    // While a large frame is being received: how many of its bytes had arrived when its progress was last reported to
-    // the Events::grows callback.
-    std::size_t grown_to_ = 0;
+    std::optional<std::uint64_t> not_reading_since_us_;  // Set while reading is paused, for either reason below.
+    // The injected rate limit, or 0. The timer expires when the bytes that are being written have taken their time.
+    std::uint64_t bytes_per_s_ = 0;
+    boost::asio::steady_timer rate_timer_;
     // True while reading from the socket is paused because too many received frames wait to be processed.
     bool backed_up_ = false;
     bool paused_ = false;        // True while reading is paused by pause().
     bool has_received_ = false;  // True once the remote side has sent a byte.
     bool reading_ = false;
     bool writing_ = false;
+    bool awaits_writable_ = false;  // While true, only control frames are passed to the socket.
+    bool awaits_flush_ = false;
+    bool has_offered_fragments_ = false;
     bool up_ = false;
     bool closed_ = false;
     bool close_after_write_ = false;

@@ -59,7 +59,7 @@ std::vector<std::uint64_t> LinkFaults::depart(std::uint64_t now_us, std::size_t 
         ++counters_.duplicated;
         departures.push_back(departure(now_us, 0));
     }
-    counters_.delayed += departures.front() > now_us ? 1 : 0;
+    counters_.delayed += departures.front() > now_us || fault_.rate_bytes_s != 0 ? 1 : 0;
     return departures;
 }
 

@@ -133,7 +133,7 @@ std::uint64_t LinkSet::call(Link::Socket socket, const crypto::LinkPeer& callee)
 std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel) {
     Link::Events events{[this](Link& link) { on_up(link); },
                         [this](Link& link, std::vector<Bytes>&& frames) { frames_arrived(link, std::move(frames)); },
-                        [this](Link& link) { frame_grows(link); },
+                        [this](Link& link, const Arrival& arrival) { frame_grows(link, arrival); },
                         [this](Link& link, const std::string& why, bool hostile) { on_down(link, why, hostile); }};
     const auto link =
         Link::open(next_id_++, std::move(socket), std::move(channel), std::move(events), options_.limits, stats_);
@@ -185,15 +185,15 @@ void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
     link_down(link, why);
 }
 
-void LinkSet::send(Link* link, SharedBytes frame, bool first) {
+void LinkSet::send(Link* link, SharedBytes frame) {
     if (link == nullptr) {
         ++stats_.frames_dropped;
         return;
     }
-    if (link->outbound_bytes() == 0) {
+    if (!link->awaits_flush()) {
         to_flush_.push_back(link->shared_from_this());
     }
-    link->send(std::move(frame), first);
+    link->send(std::move(frame));
 }
 
 void LinkSet::flush() {

@@ -78,7 +78,7 @@ class LinkSet {
     [[nodiscard]] virtual std::vector<Bytes> greeting() const { return {}; }
     virtual void link_up(Link& link) = 0;
     virtual void frames_arrived(Link& link, std::vector<Bytes>&& frames) = 0;
-    virtual void frame_grows(Link& /*link*/) {}
+    virtual void frame_grows(Link& /*link*/, const Arrival& /*arrival*/) {}
     virtual void link_down(Link& link, const std::string& why) = 0;
     virtual void handshake_failed(const Link& /*link*/, const FailedHandshake& /*failure*/) {}
 
@@ -89,7 +89,7 @@ class LinkSet {
     // Starts the handshake on an outgoing connection. Returns the connection ID.
     std::uint64_t call(Link::Socket socket, const crypto::LinkPeer& callee);
     // Queues a frame in the connection's bounded send queue. The frame is dropped if `link` is null.
-    void send(Link* link, SharedBytes frame, bool first = false);
+    void send(Link* link, SharedBytes frame);
     // Records that a message from the holder of key `who` failed to decode or verify. After three such messages, the
     // key is temporarily banned and its connection `link`, if not null, is closed.
     void strike(const crypto::PublicKey& who, Link* link, const std::string& why);

@@ -27,6 +27,7 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
     result.limits.handshake_timeout = options.handshake_timeout;
     result.limits.silence_max = options.silence_max;
     result.limits.must_read = options.must_read;
+    result.limits.is_between_replicas = true;
     result.handshakes_max = peer_handshakes_max;
     return result;
 }
@@ -221,6 +222,7 @@ void PeerTransport::link_up(Link& link) {
     }
     peer.link = &link;
     peer.is_reverse = is_reverse;
+    link.limit_rate(peer.bytes_per_s);
     events_.state(id, true, link.remote());
 }
 
@@ -228,9 +230,9 @@ void PeerTransport::frames_arrived(Link& link, std::vector<Bytes>&& frames) {
     events_.frames(ids_.at(link.peer_key()), link, std::move(frames));
 }
 
-void PeerTransport::frame_grows(Link& link) {
+void PeerTransport::frame_grows(Link& link, const Arrival& arrival) {
     if (events_.grows) {
-        events_.grows(ids_.at(link.peer_key()));
+        events_.grows({ids_.at(link.peer_key()), arrival.bytes, arrival.elapsed_us, arrival.is_proposal});
     }
 }
 
@@ -259,15 +261,20 @@ void PeerTransport::handshake_failed(const Link& link, const FailedHandshake& fa
     }
 }
 
-// Votes are sent first, because they are short and every commit waits for them. Proposals are dropped for a peer with a
-// long backlog: it is too far behind to use them and will fetch the blocks (N10), and they would only delay that
-// response.
+// Proposals are dropped for a peer with a long backlog: it is too far behind to use them and will fetch the blocks
+// (N10), and they would only delay that response.
 void PeerTransport::send(ReplicaId to, SharedBytes frame) {
-    const wire::PeerFrameKind kind = wire::kind_of(*frame);
     Link* link = link_of(to);
-    const bool is_behind = link != nullptr && link->outbound_frames() >= 4 * cluster_.window;
-    LinkSet::send(kind == wire::PeerFrameKind::proposal && is_behind ? nullptr : link, std::move(frame),
-                  kind == wire::PeerFrameKind::vote);
+    const bool is_useless = link != nullptr && link->outbound_proposals() >= 4 * cluster_.window &&
+                            wire::kind_of(*frame) == wire::PeerFrameKind::proposal;
+    LinkSet::send(is_useless ? nullptr : link, std::move(frame));
+}
+
+void PeerTransport::limit_rate(ReplicaId to, std::uint64_t bytes_per_s) {
+    peers_.at(to.value).bytes_per_s = bytes_per_s;
+    if (Link* link = link_of(to)) {
+        link->limit_rate(bytes_per_s);
+    }
 }
 
 void PeerTransport::strike(ReplicaId from, const std::string& why) {

@@ -22,20 +22,21 @@
 #include "base/result.h"
 #include "config/cluster.h"
 #include "config/dialer.h"
+#include "consensus/input_effect.h"
 #include "crypto/signature.h"
 #include "replica/links/link_set.h"
 
 namespace loyal::replica {
 
 struct PeerEvents {
-    // Delivers the frames received from an authenticated peer, in order. The receiver must call Link::handled() once
-    // for each frame.
+    // Delivers the frames received from an authenticated peer, in order within each send class. The receiver must call
+    // Link::handled() once for each frame.
     std::function<void(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames)> frames;
     std::function<void(consensus::ReplicaId peer, bool up, const std::string& detail)> state;
     // Called when an incoming connection fails its handshake. May be empty.
     std::function<void(const FailedHandshake&)> refused;
-    // Called when another part of a large frame from this peer has arrived. May be empty.
-    std::function<void(consensus::ReplicaId from)> grows = {};
+    // Called when another part of a large frame from a peer has arrived. May be empty.
+    std::function<void(const consensus::Transfer&)> grows = {};
 };
 
 struct PeerTransportOptions {
@@ -72,6 +73,8 @@ class PeerTransport final : public LinkSet {
     // Queues a frame for a peer. The frame may be dropped if the peer is not connected or the queue is full; the
     // protocol retransmits.
     void send(consensus::ReplicaId to, SharedBytes frame);
+    // Injects a network fault: limits the rate at which this and later connections send to the peer. 0 means no limit.
+    void limit_rate(consensus::ReplicaId to, std::uint64_t bytes_per_s);
     // Records that a peer's message failed to decode or verify. After three such messages, the connection is closed and
     // the peer is temporarily banned.
     void strike(consensus::ReplicaId from, const std::string& why);
@@ -100,12 +103,13 @@ class PeerTransport final : public LinkSet {
         // Counts the calls of give_up(). The timer's handler may already be queued when the timer is canceled, so it
         // compares the count with its own copy.
         std::uint64_t generation = 0;
+        std::uint64_t bytes_per_s = 0;  // The injected rate limit, or 0.
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
     void link_up(Link& link) override;
     void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
-    void frame_grows(Link& link) override;
+    void frame_grows(Link& link, const Arrival& arrival) override;
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;
     [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "tests/unit/wire/arbitrary.h"
 #include "wire/codec.h"
+#include "wire/fragments.h"
 #include "wire/loyal.pb.h"
 
 namespace loyal::wire {
@@ -78,6 +79,44 @@ TEST(CodecPeer, unknown_fields_are_ignored) {
     const auto decoded = decode_peer(context(), view_of(bytes));
     ASSERT_TRUE(decoded) << decoded.error().message;
     EXPECT_EQ(std::get<Heartbeat>(*decoded).committed, Height(7));
+}
+
+RC_GTEST_PROP(CodecPeer, the_offer_of_fragments_is_a_field_that_changes_no_message, ()) {
+    const PeerMessage message = any_peer_message();
+    const std::string bytes = string_of(encode(message)) + string_of(fragments_offer());
+    v1::PeerFrame frame;
+    RC_ASSERT(frame.ParseFromString(bytes) && frame.offer() == "loyal-frag1");
+    const auto decoded = decode_peer(context(), view_of(bytes));
+    const bool unchanged = decoded && same(message, *decoded);
+    RC_ASSERT(unchanged);
+}
+
+TEST(CodecPeer, a_message_cannot_hide_behind_the_tag_of_another_class) {
+    const std::string bytes = string_of(encode(Heartbeat{})) + string_of(encode(ClockProbe{1, 1'000}));
+    EXPECT_FALSE(decode_peer(context(), view_of(bytes)));
+}
+
+TEST(CodecPeer, a_heartbeat_announces_a_whole_block_id_or_none) {
+    v1::PeerFrame frame;
+    for (const std::size_t size : {0U, 1U, 31U, 32U, 33U}) {
+        frame.mutable_heartbeat()->set_proposed(std::string(size, 'x'));
+        EXPECT_EQ(decode(frame).has_value(), size == 0 || size == 32) << size;
+    }
+}
+
+TEST(CodecPeer, the_padding_of_a_probe_is_bounded) {
+    EXPECT_TRUE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max})));
+    EXPECT_FALSE(decode_peer(context(), encode(ClockProbe{1, ClockProbe::padding_bytes_max + 1})));
+    EXPECT_LT(encode(ClockProbe{1, UINT32_MAX}).size(), ClockProbe::padding_bytes_max + 100);
+    const Bytes plain = encode(ClockProbe{UINT64_MAX});
+    EXPECT_EQ(send_class_of(kind_of(plain), plain.size()), SendClass::control);
+}
+
+// The expected bytes are those of the releases that lack these fields.
+TEST(CodecPeer, unused_announcements_limits_and_padding_are_not_encoded) {
+    EXPECT_EQ(to_hex(encode(Heartbeat{View(3), View(4), Height(38), Height(40)})), "6a080803100418262028");
+    EXPECT_EQ(to_hex(encode(Fetch{Fetch::What::committed, Height(12), {}})), "52040801100c");
+    EXPECT_EQ(to_hex(encode(ClockProbe{7})), "b201020807");
 }
 
 TEST(CodecPeer, a_frame_without_a_message_is_refused_by_name) {

@@ -157,7 +157,10 @@ class FaultyLinksTest : public test::LoopTest {
         : links_(
               loop_, {0, 1, 2, 3}, consensus::ReplicaId(0), 5,
               [this](const LinkEnd& to, SharedBytes frame) { left_.emplace_back(to, frame->at(0)); },
-              [this] { ++flushes_; }) {}
+              [this] { ++flushes_; },
+              [this](consensus::ReplicaId to, const faults::LinkFault& fault) {
+                  rates_.at(to.value) = fault.rate_bytes_s;
+              }) {}
     void set(const std::string& line) {
         const auto command = faults::parse_control(line, 4);
         ASSERT_TRUE(command) << line;
@@ -176,6 +179,7 @@ class FaultyLinksTest : public test::LoopTest {
 
     std::vector<std::pair<LinkEnd, std::uint8_t>> left_;
     int flushes_ = 0;
+    std::array<std::uint64_t, 4> rates_{};
     FaultyLinks links_;
 };
 
@@ -201,6 +205,15 @@ TEST_F(FaultyLinksTest, late_frames_leave_in_order_and_are_flushed) {
         std::is_sorted(left_.begin(), left_.end(), [](const auto& a, const auto& b) { return a.second < b.second; }));
     EXPECT_GE(flushes_, 1);
     EXPECT_EQ(links_.held_bytes(), 0U);
+}
+
+TEST_F(FaultyLinksTest, a_rate_limit_between_replicas_is_left_to_the_connection) {
+    set("net to=2 rate=100");
+    send(2, 1);
+    EXPECT_EQ(names(), std::vector<int>{1});
+    EXPECT_EQ(rates_, (std::array<std::uint64_t, 4>{0, 0, 100, 0}));
+    links_.heal();
+    EXPECT_EQ(rates_[2], 0U);
 }
 
 TEST_F(FaultyLinksTest, clients_have_one_setting_and_links_of_their_own) {

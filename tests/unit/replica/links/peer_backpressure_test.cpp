@@ -1,0 +1,134 @@
+// The bounds on what a connection between replicas holds, in both directions.
+#include "tests/unit/replica/links/transport_fixture.h"
+
+namespace loyal::replica::links_test {
+namespace {
+
+// As many peers as there are do not fill the queue that all of them wait for.
+TEST_F(TransportTest, a_peer_has_so_many_frames_in_the_queue_however_short_they_are) {
+    start();
+    dial();
+    callee_->handles = false;
+    for (std::size_t i = 0; i < 20 * limits::verify_queue_max; ++i) {
+        caller_->transport.send(ReplicaId(3), frame("x"));
+    }
+    caller_->transport.flush();
+    EXPECT_FALSE(until([&] { return callee_->got.size() >= 20 * limits::verify_queue_max; }, 500ms));
+    EXPECT_LT(callee_->got.size(), 2 * limits::verify_queue_max) << "one read may bring some more";
+}
+
+// Its window is closed, which a time-out of unacknowledged data would count as silence.
+TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
+    for (const bool mutant : {false, true}) {
+        start();
+        PeerTransportOptions options;
+        options.silence_max = 500ms;
+        options.must_read = mutant;
+        dial(options);
+        callee_->transport.pause_all(true);
+        for (int i = 0; i < 8; ++i) {
+            caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
+        }
+        caller_->transport.flush();
+        const auto lost = [&] { return std::count(caller_->downs.begin(), caller_->downs.end(), 3) > 0; };
+        EXPECT_EQ(until(lost, mutant ? 20s : 2s), mutant);
+        callee_->transport.pause_all(false);
+        if (!mutant) {
+            EXPECT_TRUE(until([&] { return callee_->got.size() == 8; })) << "and goes on where it was";
+        }
+        TearDown();
+    }
+}
+
+TEST_F(TransportTest, a_frame_of_the_largest_size_arrives_whole) {
+    start();
+    dial();
+    caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41));
+    caller_->transport.flush();
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
+    EXPECT_EQ(callee_->got[0].second.size(), limits::frame_bytes_max);
+    EXPECT_GT(callee_->transfers.size(), 8U) << "its progress was reported";
+    EXPECT_LE(callee_->transfers.size(), limits::frame_bytes_max / wire::fragment_bytes);
+    caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(limits::frame_bytes_max + 1, 0x41));
+    EXPECT_EQ(caller_->transport.stats().frames_dropped, 1U) << "too large for any frame: dropped, not asserted";
+}
+
+TEST_F(TransportTest, what_waits_for_a_slow_peer_is_bounded_and_the_oldest_goes) {
+    start({.outbound_bytes_max = 1U << 20U});
+    const auto peer = call(2);
+    ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
+    peer->stop_reading();
+    for (int i = 0; i < 200; ++i) {
+        callee_->transport.send(ReplicaId(1), std::make_shared<const Bytes>(200'000, 0x41));
+        callee_->transport.flush();
+        EXPECT_LE(callee_->transport.outbound_bytes(), (std::size_t{1} << 20U) + 200'000);
+        loop_.restart();
+        loop_.poll();
+    }
+    EXPECT_GT(callee_->transport.stats().frames_dropped, 0U);
+    EXPECT_EQ(callee_->transport.links_up(), 1U) << "slow is not gone";
+}
+
+// It would have to work them off before it gets the blocks that it asks for.
+TEST_F(TransportTest, few_proposals_wait_for_a_peer_that_does_not_read) {
+    start();
+    const auto peer = call(2);
+    ASSERT_TRUE(until([&] { return peer->up && callee_->transport.links_up() == 1; }));
+    peer->stop_reading();
+    const auto send = [&](std::uint8_t first_byte, std::size_t bytes) {
+        callee_->transport.send(ReplicaId(1), std::make_shared<const Bytes>(bytes, first_byte));
+        callee_->transport.flush();
+        loop_.restart();
+        loop_.poll();
+    };
+    constexpr std::uint8_t proposal = 0x0A, heartbeat = 0x6A;  // Protobuf's tags in wire/loyal.proto
+    for (int i = 0; i < 200; ++i) {
+        send(proposal, 100'000);
+    }
+    const std::size_t waiting = callee_->transport.outbound_bytes();
+    EXPECT_GT(waiting, 0U);
+    EXPECT_LE(waiting, 4 * cluster_.window * 100'000);
+    EXPECT_GT(callee_->transport.stats().frames_dropped, 0U);
+    send(heartbeat, 100);
+    EXPECT_EQ(callee_->transport.outbound_bytes(), waiting + 100) << "anything else waits";
+}
+
+TEST_F(TransportTest, a_paused_transport_reads_nothing_until_it_goes_on) {
+    start();
+    dial();
+    callee_->transport.pause_all(true);
+    for (int i = 0; i < 50; ++i) {
+        caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(100'000, 0x41));
+    }
+    caller_->transport.flush();
+    loop_.restart();
+    loop_.run_for(200ms);
+    EXPECT_LE(callee_->got.size(), 1U) << "what one read brings that was under way";
+    callee_->transport.pause_all(false);
+    EXPECT_TRUE(until([&] { return callee_->got.size() == 50; }));
+}
+
+TEST_F(TransportTest, a_link_is_read_no_further_than_its_frames_are_handled) {
+    start();
+    dial();
+    callee_->handles = false;
+    constexpr std::size_t mebibyte = std::size_t{1} << 20U;
+    constexpr std::size_t count = 2 * limits::peer_inbound_bytes_max / mebibyte;
+    for (std::size_t i = 0; i < count; ++i) {
+        caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(mebibyte, 0x41));
+    }
+    caller_->transport.flush();
+    ASSERT_TRUE(until([&] { return callee_->got.size() * mebibyte > limits::peer_inbound_bytes_max; }));
+    loop_.restart();
+    loop_.run_for(200ms);
+    const std::size_t unhandled = callee_->got.size();
+    EXPECT_LE(unhandled, limits::peer_inbound_bytes_max / mebibyte + 1);
+    callee_->handles = true;
+    for (std::size_t i = 0; i < unhandled; ++i) {
+        callee_->transport.link_of(ReplicaId(0))->handled(mebibyte);
+    }
+    EXPECT_TRUE(until([&] { return callee_->got.size() == count; }));
+}
+
+}  // namespace
+}  // namespace loyal::replica::links_test

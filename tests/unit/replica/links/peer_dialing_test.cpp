@@ -1,0 +1,133 @@
+// How replicas connect to each other, and reconnect.
+#include "config/vanished.h"
+#include "tests/unit/replica/links/transport_fixture.h"
+
+namespace loyal::replica::links_test {
+namespace {
+
+TEST_F(TransportTest, two_replicas_link_up_and_talk_both_ways) {
+    start();
+    dial();
+    caller_->transport.send(ReplicaId(3), frame("hello"));
+    caller_->transport.send(ReplicaId(3), frame("again"));
+    callee_->transport.send(ReplicaId(0), frame("back"));
+    caller_->transport.flush();
+    callee_->transport.flush();
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 2 && caller_->got.size() == 1; }));
+    EXPECT_EQ(callee_->got[0], (std::pair<std::uint16_t, std::string>{0, "hello"}));
+    EXPECT_EQ(callee_->got[1].second, "again");
+    EXPECT_EQ(caller_->got[0], (std::pair<std::uint16_t, std::string>{3, "back"}));
+    EXPECT_GT(callee_->transport.stats().bytes_in, 0U);
+    EXPECT_EQ(callee_->transport.stats().frames_in, 2U);
+}
+
+TEST(Vanished, is_who_answers_neither_data_nor_probes) {
+    const auto after = [](unsigned repeats, unsigned probes, unsigned silence_ms) {
+        tcp_info info{};
+        info.tcpi_retransmits = static_cast<std::uint8_t>(repeats);
+        info.tcpi_probes = static_cast<std::uint8_t>(probes);
+        info.tcpi_last_ack_recv = silence_ms;
+        return config::has_vanished(info, 6s);
+    };
+    EXPECT_TRUE(after(5, 0, 6'000));
+    EXPECT_TRUE(after(0, 2, 6'000));
+    EXPECT_FALSE(after(5, 0, 5'000)) << "it may still answer";
+    EXPECT_FALSE(after(0, 0, 60'000)) << "its window is closed, and it said so when it was asked last";
+    EXPECT_FALSE(after(1, 0, 60'000)) << "idle until now, and one packet was lost";
+}
+
+TEST_F(TransportTest, a_lost_link_is_dialled_again) {
+    start();
+    dial();
+    callee_->transport.link_of(ReplicaId(0))->close("test");
+    ASSERT_TRUE(until([&] { return caller_->ups.size() == 2 && callee_->transport.links_up() == 1; }));
+    caller_->transport.send(ReplicaId(3), frame("after"));
+    caller_->transport.flush();
+    EXPECT_TRUE(until([&] { return callee_->got.size() == 1; }));
+}
+
+TEST_F(TransportTest, a_replica_that_starts_later_is_reached) {
+    start();
+    callee_->transport.stop();
+    loop_.restart();
+    loop_.run_for(20ms);
+    callee_.reset();
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    caller_->transport.dial_all();
+    ASSERT_TRUE(until([&] { return caller_->downs.size() >= 6; })) << "refused, and tried again";
+    EXPECT_EQ(caller_->transport.links_up(), 0U);
+    cluster_.replicas[3].peer_port = port_;
+    callee_ = std::make_unique<Peer>(loop_, cluster_, 3);
+    ASSERT_TRUE(callee_->transport.listen(callee_->cluster.replicas[3]));
+    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
+}
+
+TEST_F(TransportTest, an_override_redirects_the_next_attempt) {
+    start();
+    cluster_.replicas[3].advertise = "127.0.0.2";
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    caller_->transport.dial_all();
+    ASSERT_TRUE(until([&] { return std::ranges::count(caller_->downs, 3) > 0; }));
+    caller_->transport.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
+    EXPECT_TRUE(until([&] { return caller_->transport.link_of(ReplicaId(3)) != nullptr; }));
+}
+
+TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until_a_regular_connection_replaces_it) {
+    start({.reverse_after = 1ms});
+    cluster_.replicas[0].peer_port = 0;
+    cluster_.replicas[3].advertise = "127.0.0.2";
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0);
+    caller_->transport.dial_all();
+    ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
+    callee_->cluster.replicas[0].peer_port = caller_->transport.port();
+    callee_->transport.dial_all();
+    const auto link = [&] { return callee_->transport.link_of(ReplicaId(0)); };
+    ASSERT_TRUE(until([&] { return link() != nullptr && caller_->transport.links_up() == 1; }));
+    EXPECT_TRUE(link()->is_outgoing());
+
+    caller_->transport.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
+    ASSERT_TRUE(until([&] { return link() != nullptr && !link()->is_outgoing(); }));
+    const std::uint64_t regular = link()->id();
+    Caller late(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key,
+                caller_->transport.port());
+    ASSERT_TRUE(until([&] { return late.closed; })) << "a reverse connection does not replace a regular one";
+    callee_->transport.send(ReplicaId(0), frame("still here"));
+    callee_->transport.flush();
+    ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
+    EXPECT_EQ(link()->id(), regular);
+}
+
+TEST_F(TransportTest, the_member_at_the_advertised_address_displaces_a_stale_copy_that_connected_in_reverse) {
+    start();
+    cluster_.replicas[0].peer_port = 0;
+    cluster_.replicas[3].advertise = "127.0.0.2";
+    caller_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.backoff_min = 5ms, .backoff_max = 5ms});
+    PeerTransport& lower = caller_->transport;
+    ASSERT_TRUE(lower.listen(caller_->cluster.replicas[0]));
+    lower.dial_all();
+    Caller stale(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key, lower.port());
+    ASSERT_TRUE(until([&] { return lower.link_of(ReplicaId(3)) != nullptr; }));
+    const auto downs_of = [&](int id) { return std::ranges::count(caller_->downs, id); };
+    const auto of_member = downs_of(3), of_absent = downs_of(1);
+    ASSERT_TRUE(until([&] { return downs_of(1) >= of_absent + 3; }));
+    EXPECT_EQ(downs_of(3), of_member) << "a failed attempt does not report a connected peer as down";
+
+    lower.set_overrides(*config::AddressOverrides::parse({"3@127.0.0.2=127.0.0.1"}));
+    ASSERT_TRUE(until([&] { return stale.closed && callee_->transport.links_up() == 1; }));
+    ASSERT_NE(lower.link_of(ReplicaId(3)), nullptr);
+    EXPECT_TRUE(lower.link_of(ReplicaId(3))->is_outgoing());
+}
+
+TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
+    start();
+    const auto first = call(2);
+    ASSERT_TRUE(until([&] { return first->up && callee_->transport.links_up() == 1; }));
+    const auto second = call(2);
+    ASSERT_TRUE(until([&] { return second->up && first->closed; }));
+    EXPECT_EQ(callee_->transport.links_up(), 1U);
+    second->write(second->seal("mine"));
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
+}
+
+}  // namespace
+}  // namespace loyal::replica::links_test

@@ -1,0 +1,115 @@
+// Send classes and fragments between replicas, over sockets (protocol rule W2).
+#include "base/connection_estimate.h"
+#include "tests/unit/replica/links/sample_frames.h"
+#include "tests/unit/replica/links/transport_fixture.h"
+
+namespace loyal::replica::links_test {
+namespace {
+
+class PrioritiesTest : public TransportTest {
+ protected:
+    // Connects two replicas, and lets the sender learn that the receiver accepts fragments.
+    void connect_pair() {
+        start();
+        dial();
+        callee_->transport.send(ReplicaId(0), sample_frame(Tag::heartbeat, 10));
+        callee_->transport.flush();
+        ASSERT_TRUE(until([&] { return caller_->got.size() == 1; }));
+    }
+    void send(const SharedBytes& message) {
+        caller_->transport.send(ReplicaId(3), message);
+        caller_->transport.flush();
+    }
+    [[nodiscard]] std::vector<std::size_t> sizes() const {
+        std::vector<std::size_t> all;
+        for (const auto& [from, message] : callee_->got) {
+            all.push_back(message.size());
+        }
+        return all;
+    }
+};
+
+TEST_F(PrioritiesTest, control_frames_overtake_queued_data_in_their_own_order) {
+    connect_pair();
+    caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, 100));
+    caller_->transport.send(ReplicaId(3), sample_frame(Tag::new_view, 10));
+    caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, 101));
+    send(sample_frame(Tag::vote, 11));
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 4; }));
+    EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 11, 100, 101}));
+}
+
+TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_send) {
+    connect_pair();
+    callee_->transport.pause_all(true);
+    const SharedBytes proposal = sample_frame(Tag::proposal, limits::frame_bytes_max);
+    send(proposal);
+    EXPECT_FALSE(until([&] { return caller_->transport.outbound_bytes() == 0; }, 100ms));
+    send(sample_frame(Tag::heartbeat, 10));
+    callee_->transport.pause_all(false);
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));
+    EXPECT_EQ(callee_->got[0].second.size(), 10U);
+    EXPECT_TRUE(callee_->got[1].second == string_of(*proposal));
+    EXPECT_EQ(callee_->transport.stats().frames_in, 2U);
+    EXPECT_EQ(caller_->transport.stats().frames_out, 2U);
+}
+
+TEST_F(PrioritiesTest, a_peer_without_the_offer_gets_no_fragments) {
+    start();
+    const auto older = call(2);
+    ASSERT_TRUE(until([&] { return older->up; }));
+    older->write(older->seal(string_of(*sample_frame(Tag::heartbeat, 10))));
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
+    callee_->transport.send(ReplicaId(1), sample_frame(Tag::proposal, 100'000));
+    callee_->transport.flush();
+    ASSERT_TRUE(until([&] { return !older->frames.empty(); }));
+    EXPECT_TRUE(older->frames[0] == *sample_frame(Tag::proposal, 100'000));
+}
+
+TEST_F(PrioritiesTest, a_padded_probe_yields_a_rate) {
+    connect_pair();
+    send(std::make_shared<const Bytes>(
+        wire::encode(consensus::ClockProbe{0, consensus::ClockProbe::padding_bytes_max})));
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
+    ConnectionEstimate estimate;
+    for (const consensus::Transfer& transfer : callee_->transfers) {
+        EXPECT_FALSE(transfer.is_proposal);
+        EXPECT_EQ(transfer.bytes == 0, transfer.elapsed_us == 0);
+        estimate.add_transfer(transfer.bytes, transfer.elapsed_us);
+    }
+    EXPECT_TRUE(estimate.bytes_per_ms());
+}
+
+TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a_vote_overtake) {
+    connect_pair();
+    caller_->transport.limit_rate(ReplicaId(3), 500'000);
+    const auto begin = std::chrono::steady_clock::now();
+    send(sample_frame(Tag::proposal, 3'000'000));
+    ASSERT_TRUE(until([&] { return callee_->transfers.size() == 2; }));
+    EXPECT_GE(std::chrono::steady_clock::now() - begin, 60ms) << "two fragments at 500 kB/s";
+    send(sample_frame(Tag::vote, 10));
+    ASSERT_TRUE(until([&] { return !callee_->got.empty(); }));
+    EXPECT_EQ(sizes(), std::vector<std::size_t>{10});
+    caller_->transport.limit_rate(ReplicaId(3), 0);
+    EXPECT_TRUE(until([&] { return callee_->got.size() == 2; }));
+}
+
+TEST_F(PrioritiesTest, incomplete_frames_count_as_unhandled_but_cannot_stop_reading_by_themselves) {
+    connect_pair();
+    callee_->handles = false;
+    for (std::uint8_t i = 0; i < 3; ++i) {
+        caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, limits::frame_bytes_max, i));
+    }
+    send(sample_frame(Tag::blocks, limits::frame_bytes_max));
+    Link& link = *callee_->transport.link_of(ReplicaId(0));
+    ASSERT_TRUE(until([&] { return link.held_bytes() > limits::peer_inbound_bytes_max; }));
+    EXPECT_FALSE(until([&] { return link.held_bytes() > limits::peer_inbound_bytes_max + 100'000; }, 100ms));
+    callee_->handles = true;
+    for (const std::size_t size : sizes()) {
+        link.handled(size);
+    }
+    EXPECT_TRUE(until([&] { return callee_->got.size() == 4; }));
+}
+
+}  // namespace
+}  // namespace loyal::replica::links_test

@@ -1,0 +1,156 @@
+// Reassembly of fragments and the timing of large messages (protocol rule W2), without sockets.
+#include "replica/links/peer_receiver.h"
+
+#include <gtest/gtest.h>
+#include <rapidcheck/gtest.h>
+
+#include "base/limits.h"
+#include "tests/unit/replica/links/sample_frames.h"
+
+namespace loyal::replica::links_test {
+namespace {
+
+class PeerReceiverTest : public ::testing::Test {
+ protected:
+    // Feeds one read, and keeps the frames that it delivers.
+    std::optional<Arrival> read(std::vector<Bytes> frames, std::uint64_t now_us = 0, std::size_t buffered = 0) {
+        const auto arrival = receiver_.read(frames, buffered, now_us);
+        delivered_.insert(delivered_.end(), frames.begin(), frames.end());
+        return arrival;
+    }
+    static Bytes with_offer(Tag tag) {
+        Bytes bytes = *sample_frame(tag, 10);
+        const ByteView offer = wire::fragments_offer();
+        bytes.insert(bytes.end(), offer.begin(), offer.end());
+        return bytes;
+    }
+
+    PeerReceiver receiver_;
+    std::vector<Bytes> delivered_;
+};
+
+TEST_F(PeerReceiverTest, the_offer_is_taken_from_the_first_control_frame) {
+    read({*sample_frame(Tag::proposal, 10), with_offer(Tag::heartbeat)});
+    EXPECT_TRUE(receiver_.accepts_fragments());
+    EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
+}
+
+TEST_F(PeerReceiverTest, a_client_cannot_forge_the_offer_of_an_older_release) {
+    read({with_offer(Tag::relay), *sample_frame(Tag::heartbeat, 10), with_offer(Tag::vote)});
+    EXPECT_FALSE(receiver_.accepts_fragments());
+    EXPECT_EQ(delivered_.at(0), with_offer(Tag::relay));
+}
+
+TEST_F(PeerReceiverTest, an_invalid_fragment_is_delivered_and_fails_to_decode) {
+    const auto fragment = [](wire::SendClass send_class, Tag tag, std::size_t frame_bytes, std::size_t size) {
+        const wire::FragmentHeader header = wire::fragment_header(send_class, frame_bytes);
+        Bytes bytes = *sample_frame(tag, size);
+        bytes.insert(bytes.begin(), header.begin(), header.end());
+        return bytes;
+    };
+    constexpr std::size_t full = wire::fragment_bytes;
+    read({fragment(wire::SendClass::bulk, Tag::blocks, full + 10, full)});
+    const std::vector<Bytes> invalid{
+        Bytes{0},
+        Bytes{0, 1, 0, 0, 1, 0},                                                 // no content
+        fragment(wire::SendClass::control, Tag::vote, 2 * full, full),           // never fragmented
+        fragment(static_cast<wire::SendClass>(4), Tag::blocks, 2 * full, full),  // unknown class
+        fragment(wire::SendClass::proposal, Tag::blocks, 2 * full, full),        // content of another class
+        fragment(wire::SendClass::proposal, Tag::proposal, full, full),          // needs no fragments
+        fragment(wire::SendClass::proposal, Tag::proposal, 2 * full, 10),        // too short
+        fragment(wire::SendClass::proposal, Tag::proposal, 2 * full, full + 1),  // too long
+        fragment(wire::SendClass::proposal, Tag::proposal, limits::frame_bytes_max + 1, full),
+        fragment(wire::SendClass::relay, Tag::relay, limits::frame_bytes_max, full),
+        fragment(wire::SendClass::bulk, Tag::blocks, 2 * full, full),  // another frame's length
+        fragment(wire::SendClass::bulk, Tag::blocks, full + 10, 11),   // beyond the end
+    };
+    EXPECT_FALSE(read(invalid));
+    EXPECT_TRUE(delivered_ == invalid);
+    EXPECT_EQ(receiver_.buffered_bytes(), full);
+    for (const Bytes& each : invalid) {
+        EXPECT_FALSE(wire::decode_peer({}, each));
+    }
+}
+
+RC_GTEST_PROP(ReassemblerProperty, corrupt_lost_and_repeated_fragments_give_no_memory_and_no_other_class, ()) {
+    static const std::vector<Bytes> pool = [] {
+        std::vector<Bytes> all;
+        for (const Tag tag : {Tag::proposal, Tag::relay, Tag::blocks}) {
+            const std::vector<Bytes> fragments = fragments_of(sample_frame(tag, 40'000));
+            all.insert(all.end(), fragments.begin(), fragments.end());
+        }
+        return all;
+    }();
+    const auto below = [](std::size_t bound) { return *rc::gen::resize(100, rc::gen::inRange<std::size_t>(0, bound)); };
+    wire::Reassembler reassembler;
+    std::size_t held = 0;
+    for (int step = 0; step < 40; ++step) {
+        Bytes fragment = pool[below(pool.size())];
+        if (const std::size_t at = below(32); at < 8) {
+            fragment[at] = static_cast<std::uint8_t>(below(256));
+        } else if (at == 8) {
+            fragment.resize(below(2 * fragment.size()));
+        }
+        const auto progress = reassembler.add(fragment);
+        held += progress ? fragment.size() - wire::fragment_header_bytes : 0;
+        if (progress && progress->frame) {
+            const Bytes& whole = *progress->frame;
+            const bool is_of_class = wire::send_class_of(wire::kind_of(whole), whole.size()) == progress->send_class;
+            RC_ASSERT(is_of_class);
+            held -= whole.size();
+        }
+        RC_ASSERT(reassembler.buffered_bytes() == held);
+    }
+}
+
+TEST_F(PeerReceiverTest, reports_the_first_fragment_and_then_times_only_the_message_itself) {
+    const auto fragments = fragments_of(sample_frame(Tag::proposal, 40'000));
+    const auto first = read({fragments[0]}, 1'000);
+    ASSERT_TRUE(first);
+    EXPECT_EQ(first->bytes + first->elapsed_us, 0U);
+    EXPECT_TRUE(first->is_proposal);
+    EXPECT_FALSE(read({*sample_frame(Tag::vote, 200)}, 2'000, wire::fragment_bytes + 25)) << "an incomplete fragment";
+    const auto second = read({fragments[1], *sample_frame(Tag::vote, 200)}, 5'000);
+    ASSERT_TRUE(second);
+    EXPECT_EQ(second->bytes, wire::fragment_bytes);
+    EXPECT_EQ(second->elapsed_us, 4'000U);
+    receiver_.was_paused_for(1'000'000);
+    const auto last = read({fragments[2]}, 1'007'000);
+    ASSERT_TRUE(last);
+    EXPECT_EQ(last->bytes, 40'000 - 2 * wire::fragment_bytes);
+    EXPECT_EQ(last->elapsed_us, 2'000U);
+    EXPECT_FALSE(read(fragments, 2'000'000)) << "a message that arrives in one read";
+}
+
+TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_completely) {
+    const auto proposal = fragments_of(sample_frame(Tag::proposal, 9 * wire::fragment_bytes));
+    const auto probe = fragments_of(sample_frame(Tag::clock_probe, 9 * wire::fragment_bytes));
+    std::array<Arrival, 2> totals;
+    for (std::size_t i = 0; i < 11; ++i) {
+        if (const auto arrival = read(i < 9 ? std::vector{proposal[i], probe[i]} : std::vector<Bytes>(), i * 100)) {
+            totals[arrival->is_proposal ? 1 : 0].bytes += arrival->bytes;
+            totals[arrival->is_proposal ? 1 : 0].elapsed_us += arrival->elapsed_us;
+        }
+    }
+    for (const Arrival& total : totals) {
+        EXPECT_EQ(total.bytes, 8 * wire::fragment_bytes);
+        EXPECT_EQ(total.elapsed_us, 800U);
+    }
+}
+
+TEST_F(PeerReceiverTest, an_unfragmented_frame_is_reported_as_a_possible_proposal_but_not_for_single_bytes) {
+    EXPECT_FALSE(read({}, 1'000, 1'000));
+    const auto first = read({}, 3'000, 21'000);
+    ASSERT_TRUE(first);
+    EXPECT_TRUE(first->is_proposal);
+    EXPECT_EQ(first->bytes, 20'000U);
+    EXPECT_EQ(first->elapsed_us, 2'000U);
+    EXPECT_FALSE(read({}, 4'000, 21'001));
+    const auto last = read({*sample_frame(Tag::blocks, 30'000)}, 5'000);
+    ASSERT_TRUE(last);
+    EXPECT_NEAR(static_cast<double>(last->bytes), 9'000, 30);
+    EXPECT_EQ(last->elapsed_us, 2'000U);
+}
+
+}  // namespace
+}  // namespace loyal::replica::links_test
