@@ -7,6 +7,7 @@
 #include "replica/node/refused_frames.h"
 #include "replica/workers/spare_memory.h"
 #include "wire/codec.h"
+#include "wire/fragments.h"
 
 namespace loyal::replica {
 namespace {
@@ -45,20 +46,39 @@ void VerifyPool::stop() {
 void VerifyPool::submit(VerifyTask task) {
     waiting_.fetch_add(1, std::memory_order_relaxed);
     waiting_bytes_.fetch_add(task.frame.size(), std::memory_order_relaxed);
-    const bool vote = wire::kind_of(task.frame) == wire::PeerFrameKind::vote;
-    const Kind kind = std::holds_alternative<ClientFrame>(task.author) ? Kind::client : vote ? Kind::vote : Kind::peer;
-    const LaneId id{task.link, kind};
+    const Kind kind = kind_of(task);
     {
         const std::lock_guard lock(mutex_);
-        Lane& lane = lanes_[id];
-        const bool announced = lane.taken || lane.begun || !lane.tasks.empty();
-        lane.tasks.push_back(std::move(task));
-        if (announced) {
-            return;  // it has its turn already, or gets one when its worker comes back
+        // To stay behind earlier control frames, a frame first waits in their lane, from which take_turn() moves it.
+        const bool follows_control = kind == Kind::peer && lanes_.contains({task.link, Kind::control});
+        if (!enqueue(follows_control ? Kind::control : kind, std::move(task))) {
+            return;
         }
-        turns_of(kind).push_back(id);
     }
     ready_.notify_one();
+}
+
+VerifyPool::Kind VerifyPool::kind_of(const VerifyTask& task) {
+    if (std::holds_alternative<ClientFrame>(task.author)) {
+        return Kind::client;
+    }
+    const wire::PeerFrameKind kind = wire::kind_of(task.frame);
+    if (kind == wire::PeerFrameKind::vote) {
+        return Kind::vote;
+    }
+    return wire::send_class_of(kind, task.frame.size()) == wire::SendClass::control ? Kind::control : Kind::peer;
+}
+
+// Returns true if the lane was idle, so that a worker must be woken. Precondition: the mutex is held.
+bool VerifyPool::enqueue(Kind kind, VerifyTask task) {
+    const LaneId id{task.link, kind};
+    Lane& lane = lanes_[id];
+    const bool is_idle = !lane.taken && !lane.begun && lane.tasks.empty();
+    lane.tasks.push_back(std::move(task));
+    if (is_idle) {
+        turns_of(kind).push_back(id);
+    }
+    return is_idle;
 }
 
 std::optional<VerifyPool::LaneId> VerifyPool::next_lane() {
@@ -90,7 +110,7 @@ void VerifyPool::run() {
         }
         Lane& lane = lanes_[*id];
         lane.taken = true;
-        take_turn(lane, lock);
+        take_turn(id->second, lane, lock);
         lane.taken = false;  // references into a std::map stay valid, and a taken lane is never erased by others
         if (lane.tasks.empty() && !lane.begun) {
             lanes_.erase(*id);
@@ -100,7 +120,7 @@ void VerifyPool::run() {
     }
 }
 
-void VerifyPool::take_turn(Lane& lane, std::unique_lock<std::mutex>& lock) {
+void VerifyPool::take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock) {
     std::size_t work = work_;
     while (work > 0 && !stopped_) {
         std::optional<VerifyTask> next;
@@ -110,6 +130,12 @@ void VerifyPool::take_turn(Lane& lane, std::unique_lock<std::mutex>& lock) {
             }
             next = std::move(lane.tasks.front());
             lane.tasks.pop_front();
+            if (kind == Kind::control && kind_of(*next) == Kind::peer) {
+                if (enqueue(Kind::peer, std::move(*next))) {
+                    ready_.notify_one();
+                }
+                continue;
+            }
         }
         lock.unlock();
         const std::size_t done = next ? begin(lane, std::move(*next)) : go_on(lane, work);

@@ -1,6 +1,8 @@
-// VerifyPool decodes frames and verifies signatures on worker threads, off the event loop. Each connection has two
-// queues, called lanes: one for votes and one for all other frames. A vote therefore never waits behind a large
-// message, even one from the same sender. Within a lane, results are delivered in arrival order.
+// VerifyPool decodes frames and verifies signatures on worker threads, off the event loop. A peer's connection has
+// three queues, called lanes: one for votes, one for the other control frames (wire/fragments.h), and one for the rest.
+// A vote or a heartbeat therefore never waits behind a block, even one from the same sender. Within a lane, results are
+// delivered in arrival order. Only a vote overtakes a control frame, so a proposal follows the NEW-VIEW and the
+// heartbeat that arrived before it.
 //
 // The lanes take turns. Votes have priority in every second turn, and in the other turns peers and clients alternate,
 // so no flood of messages can delay a vote. A turn does a bounded amount of work and may end in the middle of a
@@ -80,7 +82,7 @@ class VerifyPool {
     [[nodiscard]] std::size_t waiting_bytes() const { return waiting_bytes_.load(std::memory_order_relaxed); }
 
  private:
-    enum class Kind : std::uint8_t { vote, peer, client };
+    enum class Kind : std::uint8_t { vote, peer, client, control };
     // Identifies one queue of frames (a lane) by its connection ID and the kind of frames in it.
     using LaneId = std::pair<std::uint64_t, Kind>;
     // A partly verified message. Its verification was suspended to give other connections a turn.
@@ -99,13 +101,18 @@ class VerifyPool {
     };
     void run();
     [[nodiscard]] std::optional<LaneId> next_lane();
-    void take_turn(Lane& lane, std::unique_lock<std::mutex>& lock);
+    void take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock);
     [[nodiscard]] std::size_t begin(Lane& lane, VerifyTask task);
     [[nodiscard]] std::size_t go_on(Lane& lane, std::size_t work);
     void hand_over(VerifyResult result);
     [[nodiscard]] VerifyResult result_of(VerifyTask task, Result<VerifyOutcome> outcome) const;
     [[nodiscard]] Result<VerifyOutcome> check(const VerifyTask& task) const;
-    [[nodiscard]] std::deque<LaneId>& turns_of(Kind kind) { return turns_[static_cast<std::size_t>(kind)]; }
+    [[nodiscard]] static Kind kind_of(const VerifyTask& task);
+    [[nodiscard]] bool enqueue(Kind kind, VerifyTask task);
+    // Control lanes take turns with the peers' other lanes, because a control frame can hold many signatures.
+    [[nodiscard]] std::deque<LaneId>& turns_of(Kind kind) {
+        return turns_[static_cast<std::size_t>(kind == Kind::control ? Kind::peer : kind)];
+    }
 
     const consensus::MessageVerifier& verifier_;
     Inbox<VerifyResult>& results_;

@@ -276,6 +276,45 @@ TEST_P(VerifyPoolTurns, a_message_with_thousands_of_signatures_holds_up_no_vote)
     EXPECT_EQ(last, GetParam() == VerifyPool::turn_work) << "in one go, everybody waits for it";
 }
 
+TEST_F(VerifyPoolTest, a_heartbeat_does_not_wait_for_a_block) {
+    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 100);
+    // The worker stops at the block's first signature until the heartbeat is queued.
+    struct GatedVerifier final : crypto::SignatureVerifier {
+        bool verify(const crypto::PublicKey&, ByteView, const crypto::Signature&) const override {
+            is_open.wait(false);
+            return true;
+        }
+        std::atomic<bool> is_open{false};
+    } gated;
+    const consensus::MessageVerifier verifier(membership_, gated);
+    VerifyPool pool(verifier, results_, 1, 8);
+    pool.submit({3, PeerFrame{ReplicaId(3)}, proposal});
+    pool.submit({3, PeerFrame{ReplicaId(3)}, heartbeat(1)});
+    gated.is_open = true;
+    gated.is_open.notify_all();
+    const auto results = waiter_.collect(results_, 2);
+    ASSERT_EQ(results.size(), 2U);
+    EXPECT_EQ(results.back().frame_bytes, proposal.size());
+}
+
+TEST_F(VerifyPoolTest, a_proposal_never_overtakes_the_control_frames_before_it) {
+    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 1);
+    VerifyPool pool(*verifier_, results_, 2, 1);
+    constexpr std::size_t rounds = 20, heartbeats = 50;
+    for (std::size_t round = 0; round < rounds; ++round) {
+        for (std::size_t i = 0; i < heartbeats; ++i) {
+            pool.submit({3, PeerFrame{ReplicaId(3)}, heartbeat(i)});
+        }
+        pool.submit({3, PeerFrame{ReplicaId(3)}, proposal});
+    }
+    std::size_t proposals_seen = 0, heartbeats_seen = 0;
+    for (const VerifyResult& result : waiter_.collect(results_, rounds * (heartbeats + 1))) {
+        ++(result.frame_bytes == proposal.size() ? proposals_seen : heartbeats_seen);
+        ASSERT_GE(heartbeats_seen, proposals_seen * heartbeats);
+    }
+    EXPECT_EQ(proposals_seen, rounds);
+}
+
 TEST_F(VerifyPoolTest, a_bad_signature_far_behind_is_found) {
     Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 200);
     auto decoded = wire::decode_peer(membership_.context, proposal);
