@@ -132,6 +132,7 @@ class Replica final : private NodePort {
     void fetch_state(const consensus::FetchState& target) override;
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
     void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
+    void state_chunk_arriving(consensus::ReplicaId from) override { workers_.background.chunk_arriving(from); }
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;

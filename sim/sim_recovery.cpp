@@ -200,6 +200,10 @@ void SimReplica::state_chunk(consensus::ReplicaId from, consensus::StateChunk ch
     }
 }
 
+void SimReplica::state_chunk_arriving(consensus::ReplicaId from) {
+    recovery_->arriving(from, context_.scheduler.now_ms());
+}
+
 // Returns true if the next step is due now.
 bool SimReplica::step_recovery() {
     int steps_left = fetch_steps_a_turn;

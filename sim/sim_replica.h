@@ -185,6 +185,7 @@ class SimReplica final : private replica::NodePort,
     void fetch_state(const consensus::FetchState& target) override;
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request) override;
     void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) override;
+    void state_chunk_arriving(consensus::ReplicaId from) override;
     void accuse(const consensus::Accuse& evidence) override;
     void log(const std::string& text) override;
 

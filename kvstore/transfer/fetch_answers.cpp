@@ -17,13 +17,6 @@ using consensus::ReplicaId;
 using consensus::StateChunk;
 using consensus::StatePart;
 
-namespace {
-
-// The maximum number of timed-out requests to remember, so that their late responses are not held against a peer.
-constexpr std::size_t given_up_max = 4096;
-
-}  // namespace
-
 void StateFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
     if (failed_ || finished_ || !peers_.known(from) || peers_.dropped(from)) {
         return;
@@ -31,32 +24,30 @@ void StateFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
     const RequestKey key{from, chunk.part, chunk.index};
     const auto found = chunk.checkpoint == target_.height ? outstanding_.find(key) : outstanding_.end();
     if (found == outstanding_.end()) {
-        if (peers_.unasked(from)) {
+        if (!take_late(key, chunk) && peers_.unasked(from)) {
             drop(from, "it sent too many unrequested chunks");
         }
         return;
     }
     if (!chunk.available) {
-        peers_.forgotten(from, found->second.bytes);
-        (void)peers_.unasked(from);  // this was its answer
+        peers_.forgotten(retire(found, from).ticket);
+        (void)peers_.unasked(from);  // This chunk is the response that the peer owed.
         peers_.has_no_checkpoint(from, now_ms_);
-        const Outstanding request = std::move(found->second);
-        outstanding_.erase(found);
-        ask_others(key, request);
         return;
     }
-    const Outstanding request = found->second;
-    const std::string wrong = use(from, chunk, request);
+    const std::string wrong = use(chunk, found->second);
     if (wrong.empty()) {
         counts_.bytes += chunk.content->size();
-        peers_.answered(from, request.bytes, request.asked_ms, now_ms_);
-        outstanding_.erase(key);
+        peers_.answered(retire(found, std::nullopt).ticket, chunk.content->size(), now_ms_);
         return;
     }
     // This may be a late response to a timed-out request with the same index, which is not the peer's fault.
-    if (const auto late = given_up_.find(key); late != given_up_.end()) {
-        if (--late->second == 0) {
-            given_up_.erase(late);
+    if (take_late(key, chunk)) {
+        return;
+    }
+    if (const auto excused = given_up_.find(key); excused != given_up_.end()) {
+        if (--excused->second == 0) {
+            given_up_.erase(excused);
         }
         (void)peers_.unasked(from);
         return;
@@ -64,13 +55,33 @@ void StateFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
     drop(from, wrong);
 }
 
-std::string StateFetch::use(ReplicaId from, const StateChunk& chunk, const Outstanding& request) {
+bool StateFetch::take_late(const RequestKey& key, const StateChunk& chunk) {
+    const auto found = chunk.checkpoint == target_.height ? late_.find(key) : late_.end();
+    if (found == late_.end()) {
+        return false;
+    }
+    const Outstanding request = std::move(late_.extract(found).mapped());
+    if (!chunk.available) {
+        peers_.has_no_checkpoint(key.peer, now_ms_);
+        return false;
+    }
+    if (!use(chunk, request).empty()) {
+        return false;
+    }
+    counts_.bytes += chunk.content->size();
+    peers_.answered(request.ticket, chunk.content->size(), now_ms_);
+    forget_supplied();
+    return true;
+}
+
+// A request that timed out can get two responses, so items that have already arrived are skipped.
+std::string StateFetch::use(const StateChunk& chunk, const Outstanding& request) {
     if (chunk.content == nullptr) {
         return "it sent a response without content";
     }
     switch (chunk.part) {
         case StatePart::subtree: return use_subtree(chunk);
-        case StatePart::leaves: return use_leaves(from, chunk, request);
+        case StatePart::leaves: return use_leaves(chunk, request);
         case StatePart::records: return use_records(chunk, request);
     }
     return {};
@@ -81,16 +92,22 @@ std::string StateFetch::use_subtree(const StateChunk& chunk) {
     if (!digests || digests->size() != subtree_digests) {
         return "it sent malformed digests";
     }
+    const bool was_known = tree_.knows(chunk.index);
     if (!tree_.take(chunk.index, *digests)) {
         return "it sent digests that do not match their parent in the Merkle tree";
     }
+    if (was_known) {
+        return {};
+    }
     if (chunk.index == 0) {
         look_below_top();
+    } else {
+        cursors_.push_back(TargetTree::first_bucket_of(chunk.index));
     }
     return {};
 }
 
-std::string StateFetch::use_leaves(ReplicaId from, const StateChunk& chunk, const Outstanding& request) {
+std::string StateFetch::use_leaves(const StateChunk& chunk, const Outstanding& request) {
     auto groups = decode_buckets(chunk.index, request.count, *chunk.content);
     if (!groups) {
         return "it sent malformed leaves";
@@ -107,13 +124,9 @@ std::string StateFetch::use_leaves(ReplicaId from, const StateChunk& chunk, cons
     for (std::size_t i = 0; i < groups->size(); ++i) {
         const auto bucket = chunk.index + static_cast<Bucket>(i);
         if (bucket_states_[bucket] == BucketState::wanted && !failed_) {
+            bucket_leaves_.add((*groups)[i].size(), 1);
             const auto kept = builder_.leaves(bucket);
             begin_gathering(bucket, std::move((*groups)[i]), kept ? *kept : std::vector<Leaf>());
-        }
-    }
-    for (auto i = request.count; i > groups->size(); --i) {
-        if (bucket_states_[chunk.index + i - 1] == BucketState::wanted) {
-            wanted_.buckets.push_front({chunk.index + i - 1, from});
         }
     }
     return {};
@@ -138,40 +151,24 @@ std::string StateFetch::use_records(const StateChunk& chunk, const Outstanding& 
     if (records->size() < request.leaves.size() && chunk.content->size() < state_answer_bytes_min) {
         return "it omitted requested records that would have fit in the response";
     }
-    for (std::size_t i = request.leaves.size(); i > records->size(); --i) {
-        wanted_.records.push_front({request.leaves[i - 1], std::nullopt});
-    }
-    record_bytes_ =
-        0.75 * record_bytes_ + 0.25 * static_cast<double>(chunk.content->size()) / static_cast<double>(records->size());
+    record_bytes_.add(chunk.content->size(), records->size());
     for (std::size_t i = 0; i < records->size(); ++i) {
+        const Leaf& leaf = request.leaves[i];
+        if (!is_missing(leaf)) {
+            continue;
+        }
         ++counts_.records_fetched;
-        const Bucket bucket = bucket_of(request.leaves[i].name);
-        Gathering& into = gathering_.at(bucket);
+        Gathering& into = gathering_.at(bucket_of(leaf.name));
         add(into, std::move((*records)[i]));
-        --into.missing;
-        complete_if_whole(bucket);
+        into.missing.erase(leaf.name);
+        complete_if_whole(bucket_of(leaf.name));
     }
     return {};
 }
 
-// Requeues the items of a failed request ahead of new ones, to be requested from a different peer.
-void StateFetch::ask_others(const RequestKey& key, const Outstanding& request) {
-    const PeerChoice avoid = key.peer;
-    switch (key.part) {
-        case StatePart::subtree: wanted_.subtrees.emplace_front(key.index, avoid); break;
-        case StatePart::leaves:
-            for (std::uint32_t i = request.count; i > 0; --i) {
-                if (bucket_states_[key.index + i - 1] == BucketState::wanted) {
-                    wanted_.buckets.push_front({key.index + i - 1, avoid});
-                }
-            }
-            break;
-        case StatePart::records:
-            for (auto leaf = request.leaves.rbegin(); leaf != request.leaves.rend(); ++leaf) {
-                wanted_.records.push_front({*leaf, avoid});
-            }
-            break;
-    }
+bool StateFetch::is_missing(const Leaf& leaf) const {
+    const auto found = gathering_.find(bucket_of(leaf.name));
+    return found != gathering_.end() && found->second.missing.contains(leaf.name);
 }
 
 void StateFetch::drop(ReplicaId peer, const std::string& why) {
@@ -179,29 +176,10 @@ void StateFetch::drop(ReplicaId peer, const std::string& why) {
     dropped_.push_back({peer, why});
     for (auto at = outstanding_.lower_bound({peer, StatePart{}, 0});
          at != outstanding_.end() && at->first.peer == peer;) {
-        peers_.forgotten(peer, at->second.bytes);
-        ask_others(at->first, at->second);
-        at = outstanding_.erase(at);
+        peers_.forgotten(retire(at++, peer).ticket);
     }
     // Not all peers can be Byzantine, so retry all of them rather than never recovering.
     peers_.forgive_if_all_are_dropped();
-}
-
-void StateFetch::expire() {
-    for (auto at = outstanding_.begin(); at != outstanding_.end();) {
-        const ReplicaId peer = at->first.peer;
-        if (now_ms_ < at->second.asked_ms + peers_.timeout_ms(peer)) {
-            ++at;
-            continue;
-        }
-        ++counts_.late;
-        peers_.late(peer, at->second.bytes, now_ms_);
-        if (given_up_.size() < given_up_max) {
-            ++given_up_[at->first];
-        }
-        ask_others(at->first, at->second);
-        at = outstanding_.erase(at);
-    }
 }
 
 }  // namespace loyal::kvstore

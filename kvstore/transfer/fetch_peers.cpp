@@ -1,10 +1,10 @@
 #include "kvstore/transfer/fetch_peers.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/limits.h"
 
 namespace loyal::kvstore {
 
@@ -13,75 +13,234 @@ using consensus::ReplicaId;
 namespace {
 
 constexpr unsigned lateness_max = 8;
+constexpr unsigned backoff_max = 4;
+constexpr std::size_t first_requests_per_peer = 16;
+constexpr std::size_t window_bytes_min = 128U << 10U;
+constexpr std::size_t requests_per_window = 4;
+// A window holds this much time's worth of data beyond the round trip, for the work at both ends.
+constexpr std::uint64_t window_slack_ms = 100;
+// A round trip up to this length is accepted even if the other peers are close.
+constexpr std::uint64_t plausible_round_trip_us = 400'000;
+// A response up to this size takes about one round trip.
+constexpr std::size_t small_response_bytes = 16U << 10U;
 
 }  // namespace
 
 FetchPeers::FetchPeers(ReplicaId self, std::size_t replicas, FetchPeerLimits limits, IsLinked is_linked)
-    : self_(self), limits_(limits), is_linked_(std::move(is_linked)), peers_(replicas) {}
+    : self_(self), limits_(limits), is_linked_(std::move(is_linked)), peers_(replicas) {
+    for (Peer& peer : peers_) {
+        peer.requests_max = std::min(first_requests_per_peer, limits_.requests_per_peer);
+    }
+}
 
 bool FetchPeers::known(ReplicaId peer) const {
     return peer != self_ && peer.value < peers_.size();
 }
 
-void FetchPeers::asked(ReplicaId peer, std::size_t bytes) {
-    ++peers_[peer.value].outstanding;
-    ++outstanding_;
-    outstanding_bytes_ += bytes;
+bool FetchPeers::another_responds(ReplicaId id) const {
+    for (ReplicaId other; other.value < peers_.size(); other = other.next()) {
+        const Peer& peer = peers_[other.value];
+        if (other != id && usable(other) && !peer.without && peer.lateness == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
-void FetchPeers::over(Peer& peer, std::size_t bytes) {
-    LOYAL_ASSERT(peer.outstanding > 0 && outstanding_ > 0 && outstanding_bytes_ >= bytes,
-                 "a request must be completed only once");
-    --peer.outstanding;
-    --outstanding_;
-    outstanding_bytes_ -= bytes;
+// ---- Windows
+
+std::uint64_t FetchPeers::round_trip_ms(std::uint64_t own_us) const {
+    const std::uint64_t most_us = std::max(plausible_round_trip_us, 2 * usual_round_trip_us_);
+    return (usual_round_trip_us_ == 0 ? own_us : std::min(own_us, most_us)) / 1'000;
 }
 
-void FetchPeers::answered(ReplicaId id, std::size_t bytes, std::uint64_t asked_ms, std::uint64_t now_ms) {
+// The window covers the bandwidth-delay product with a margin, in which a higher rate can show. The faulty peers
+// together can occupy at most half of the total.
+std::size_t FetchPeers::window_bytes(const Peer& peer) const {
+    std::uint64_t bytes = window_bytes_min + peer.earned_bytes;
+    if (const auto rate = peer.connection.bytes_per_ms()) {
+        bytes = std::min(bytes, *rate * (round_trip_ms(peer.connection.least_us()) * 3 / 2 + window_slack_ms));
+    }
+    const std::size_t share = limits_.bytes_max / (2 * std::max<std::size_t>(faults(), 1));
+    return std::min<std::size_t>(std::max<std::size_t>(bytes, window_bytes_min), share);
+}
+
+std::size_t FetchPeers::windows_bytes() const {
+    std::size_t bytes = 0;
+    for (ReplicaId id; id.value < peers_.size(); id = id.next()) {
+        bytes += usable(id) ? window_bytes(peers_[id.value]) : 0;
+    }
+    return bytes;
+}
+
+std::size_t FetchPeers::request_bytes(ReplicaId id) const {
+    return std::min(window_bytes(peers_[id.value]) / requests_per_window, limits::state_chunk_bytes_max / 2);
+}
+
+std::optional<ReplicaId> FetchPeers::pick(std::optional<ReplicaId> avoid, std::uint64_t now_ms,
+                                          const std::function<bool(ReplicaId)>& taken) {
+    if (outstanding_ >= limits_.requests_max || outstanding_bytes_ >= limits_.bytes_max) {
+        return std::nullopt;
+    }
+    std::optional<ReplicaId> best;
+    double best_fill = 0;
+    for (std::size_t i = 0; i < peers_.size(); ++i) {
+        const ReplicaId id(static_cast<std::uint16_t>((turn_ + i) % peers_.size()));
+        const Peer& peer = peers_[id.value];
+        if (!usable(id) || peer.rest_until_ms > now_ms || peer.flights.size() >= peer.requests_max || taken(id) ||
+            ((id == avoid || peer.spare_until_ms > now_ms) && another_responds(id))) {
+            continue;
+        }
+        const double fill = static_cast<double>(peer.flight_bytes) / static_cast<double>(window_bytes(peer));
+        if (fill < 1 && (!best || best == avoid || (id != avoid && fill < best_fill))) {
+            best = id;
+            best_fill = fill;
+        }
+    }
+    if (best) {
+        turn_ = best->value + std::size_t{1};
+    }
+    return best;
+}
+
+// ---- Requests and responses
+
+FetchPeers::Ticket FetchPeers::asked(ReplicaId id, ResponseSize size, std::uint64_t now_ms) {
     Peer& peer = peers_[id.value];
-    over(peer, bytes);
-    peer.window = std::min(peer.window + 1, limits_.requests_per_peer);
-    peer.lateness = 0;
+    const Ticket ticket{id, ++tickets_, now_ms, peer.flights.empty()};
+    Flight flight{size.expected, size.most, 0, now_ms, 0};
+    if (!peer.flights.empty()) {
+        flight.surprise_bytes = std::max(size.most, peer.flights.rbegin()->second.surprise_bytes);
+    }
+    // A peer that timed out gets more time only if the others did too, which suggests that the network is slow.
+    if (peer.lateness > 0 && another_responds(id)) {
+        flight.surprise_bytes = 0;
+    } else {
+        flight.backoff = std::min(peer.lateness, backoff_max);
+    }
+    peer.flights.emplace(ticket.number, flight);
+    peer.flight_bytes += size.expected;
+    ++outstanding_;
+    outstanding_bytes_ += size.expected;
+    return ticket;
+}
+
+bool FetchPeers::land(const Ticket& ticket) {
+    Peer& peer = peers_[ticket.peer.value];
+    const auto found = peer.flights.find(ticket.number);
+    if (found == peer.flights.end()) {
+        return false;
+    }
+    peer.flight_bytes -= found->second.expected_bytes;
+    outstanding_bytes_ -= found->second.expected_bytes;
+    --outstanding_;
+    peer.flights.erase(found);
+    return true;
+}
+
+void FetchPeers::answered(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms) {
+    Peer& peer = peers_[ticket.peer.value];
+    const bool in_time = land(ticket);
+    measure(ticket, bytes, now_ms);
+    for (auto later = peer.flights.upper_bound(ticket.number); later != peer.flights.end(); ++later) {
+        later->second.ahead_bytes += bytes;
+        later->second.advanced_ms = now_ms;
+    }
     peer.without = false;
-    const auto took = static_cast<double>(now_ms - asked_ms);
-    if (!peer.measured) {
-        peer.measured = true;
-        peer.round_trip_ms = took;
-        peer.variation_ms = took / 2;
+    if (in_time) {
+        peer.requests_max = std::min(peer.requests_max + 1, limits_.requests_per_peer);
+        peer.earned_bytes += bytes;
+        peer.lateness = 0;
+        peer.spare_until_ms = 0;
         return;
     }
-    peer.variation_ms = 0.75 * peer.variation_ms + 0.25 * std::fabs(peer.round_trip_ms - took);
-    peer.round_trip_ms = 0.875 * peer.round_trip_ms + 0.125 * took;
+    peer.owes -= std::min<std::size_t>(peer.owes, 1);
+    // A peer that has caught up with its requests was only delayed, for example by its disk.
+    if (peer.owes == 0) {
+        peer.rest_until_ms = std::min(peer.rest_until_ms, now_ms);
+        peer.spare_until_ms = std::min(peer.spare_until_ms, now_ms + limits_.ask_again_ms);
+    }
 }
 
-void FetchPeers::late(ReplicaId id, std::size_t bytes, std::uint64_t now_ms) {
-    Peer& peer = peers_[id.value];
-    over(peer, bytes);
-    ++peer.owes;
-    peer.window = std::max<std::size_t>(1, peer.window / 2);
+void FetchPeers::measure(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms) {
+    Peer& peer = peers_[ticket.peer.value];
+    ConnectionEstimate& connection = peer.connection;
+    const std::uint64_t took_us = (now_ms - ticket.asked_ms) * 1'000;
+    const bool is_small = bytes <= small_response_bytes;
+    if ((ticket.is_first && is_small) || took_us < connection.least_us()) {
+        connection.add_round_trip(took_us);
+    }
+    // The response began to arrive one round trip after the request, or else directly after the previous response.
+    const std::uint64_t earliest_ms = ticket.asked_ms + connection.least_us() / 1'000;
+    if (!is_small || earliest_ms <= peer.answered_ms) {
+        const std::uint64_t began_ms = std::min(std::max(earliest_ms, peer.answered_ms), now_ms);
+        connection.add_transfer(bytes, (now_ms - began_ms) * 1'000);
+    }
+    peer.answered_ms = now_ms;
+    compare_peers();
+}
+
+void FetchPeers::compare_peers() {
+    std::vector<std::uint64_t> round_trips, rates;
+    for (const Peer& peer : peers_) {
+        if (!peer.dropped && peer.connection.has_round_trip()) {
+            round_trips.push_back(std::max<std::uint64_t>(peer.connection.overdue_us(), 1));
+        }
+        if (const auto rate = peer.connection.bytes_per_ms(); rate && !peer.dropped) {
+            rates.push_back(*rate);
+        }
+    }
+    usual_round_trip_us_ = round_trips.size() > faults() ? nth_smallest(round_trips, faults() + 1) : 0;
+    usual_bytes_per_ms_ = rates.size() > faults() ? nth_smallest(rates, rates.size() - faults()) : 0;
+}
+
+// ---- Timeouts
+
+std::uint64_t FetchPeers::silence_ms(const Peer& peer) const {
+    return peer.connection.has_round_trip() ? limits_.timeout_min_ms + round_trip_ms(peer.connection.overdue_us())
+                                            : limits_.timeout_first_ms;
+}
+
+// Returns how long the response and the earlier ones may take to arrive: at half of the peer's rate, but at no less
+// than a quarter of the usual one. The allowance for an unexpectedly large response is further limited to what the
+// slowest supported line needs when all peers share it.
+std::uint64_t FetchPeers::transfer_ms(const Peer& peer, const Flight& flight) const {
+    const std::uint64_t sources = peers_.size() - (self_.value < peers_.size() ? 1U : 0U);
+    const std::uint64_t share = ConnectionEstimate::uplink_bytes_per_ms_min / sources;
+    const std::uint64_t rate = std::max(peer.connection.bytes_per_ms().value_or(share), usual_bytes_per_ms_ / 2) / 2;
+    return (flight.ahead_bytes + flight.expected_bytes) / rate + flight.surprise_bytes / std::max(rate, share);
+}
+
+bool FetchPeers::is_overdue(const Ticket& ticket, std::uint64_t now_ms) const {
+    const Peer& peer = peers_[ticket.peer.value];
+    const Flight& flight = peer.flights.at(ticket.number);
+    const std::uint64_t silence = std::min(silence_ms(peer) << flight.backoff, limits_.timeout_max_ms);
+    const bool is_silent = now_ms >= std::max(flight.advanced_ms, peer.arriving_ms) + silence;
+    return (is_silent && limits_.reports_arrivals) ||
+           now_ms >= ticket.asked_ms + silence + (transfer_ms(peer, flight) << flight.backoff);
+}
+
+void FetchPeers::late(const Ticket& ticket, std::uint64_t now_ms) {
+    forgotten(ticket);
+    Peer& peer = peers_[ticket.peer.value];
+    peer.requests_max = std::max<std::size_t>(1, peer.requests_max / 2);
+    peer.earned_bytes /= 2;
     peer.lateness = std::min(peer.lateness + 1, lateness_max);
     // A peer that keeps timing out gets requests less and less often, but is never dropped: it may be slow but correct.
     // While other peers respond, the pause must be long enough for the transfer to finish without waiting for this one.
     if (peer.lateness > 2) {
-        const bool others_answer = std::any_of(peers_.begin(), peers_.end(), [](const Peer& other) {
-            return other.measured && other.lateness == 0 && !other.dropped;
-        });
-        peer.rest_until_ms = now_ms + limits_.ask_again_ms + (others_answer ? 2 * timeout_ms(id) : 0);
+        peer.rest_until_ms = now_ms + limits_.ask_again_ms;
+        peer.spare_until_ms = peer.rest_until_ms + 2 * limits_.timeout_max_ms;
     }
 }
 
-std::uint64_t FetchPeers::timeout_ms(ReplicaId id) const {
-    const Peer& peer = peers_[id.value];
-    const std::uint64_t usual = peer.measured ? static_cast<std::uint64_t>(peer.round_trip_ms + 4 * peer.variation_ms)
-                                              : limits_.timeout_first_ms;
-    return std::min(std::max(usual, limits_.timeout_min_ms) << std::min(peer.lateness, 4U), limits_.timeout_max_ms);
+void FetchPeers::forgotten(const Ticket& ticket) {
+    const bool was_outstanding = land(ticket);
+    LOYAL_ASSERT(was_outstanding, "a request must be completed only once");
+    ++peers_[ticket.peer.value].owes;
 }
 
-void FetchPeers::forgotten(ReplicaId id, std::size_t bytes) {
-    Peer& peer = peers_[id.value];
-    over(peer, bytes);
-    ++peer.owes;
-}
+// ---- Which peers take part
 
 bool FetchPeers::unasked(ReplicaId id) {
     Peer& peer = peers_[id.value];
@@ -126,13 +285,13 @@ bool FetchPeers::dropped(ReplicaId id) const {
     return peers_[id.value].dropped;
 }
 
-std::size_t FetchPeers::serving() const {
+bool FetchPeers::too_few_serve() const {
     std::size_t count = 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
         const bool serves = !peers_[i].without && peers_[i].lateness < lateness_max;
         count += usable(ReplicaId(static_cast<std::uint16_t>(i))) && serves ? 1U : 0U;
     }
-    return count;
+    return count <= faults();
 }
 
 bool FetchPeers::nobody_has_it() const {

@@ -14,17 +14,16 @@ namespace loyal::kvstore {
 
 using consensus::LeafName;
 using consensus::ReplicaId;
-using consensus::StateChunk;
-using consensus::StatePart;
-using consensus::StateRequest;
 using crypto::Digest;
 
 namespace {
 
-constexpr std::size_t subtree_bytes = subtree_digests * 32;
-constexpr std::size_t leaf_bytes = sizeof(LeafName) + 32;
-// Leaves that are wanted and not yet asked for: enough for every window.
-constexpr std::size_t wanted_buckets_max = 4096;
+// Limits on the buckets whose leaves are not requested yet, and on those whose records are incomplete.
+constexpr std::size_t wanted_buckets_max = 4'096, gathering_max = 16'384;
+// The most time that passes for the transfer between two calls of tick().
+constexpr std::uint64_t tick_ms_max = 100;
+// The number of samples that a mean remembers, and how many of them it keeps when the target changes.
+constexpr double mean_weight_max = 4'096, mean_weight_kept = 16;
 
 // In strictly ascending order, of that bucket, and not none.
 bool is_of(Bucket bucket, const std::vector<Leaf>& leaves) {
@@ -44,6 +43,12 @@ StateFetch::StateFetch(const FetchOptions& options, const StateRoot& target, Sta
     begin();
 }
 
+void StateFetch::Mean::add(std::size_t sum, std::size_t count) {
+    const double total = weight + static_cast<double>(count);
+    value = (value * weight + static_cast<double>(sum)) / total;
+    weight = std::min(total, mean_weight_max);
+}
+
 // ---- Its driver
 
 void StateFetch::want(const StateRoot& newer) {
@@ -53,15 +58,22 @@ void StateFetch::want(const StateRoot& newer) {
 }
 
 void StateFetch::tick(std::uint64_t now_ms) {
-    now_ms_ = std::max(now_ms_, now_ms);
-    expire();
+    if (now_ms > ticked_ms_) {
+        now_ms_ += std::min(now_ms - std::exchange(ticked_ms_, now_ms), tick_ms_max);
+    }
+}
+
+void StateFetch::on_arriving(ReplicaId from) {
+    if (peers_.known(from)) {
+        peers_.arriving(from, now_ms_);
+    }
 }
 
 bool StateFetch::work() {
     if (failed_ || finished_) {
         return false;
     }
-    if (should_move_on()) {
+    if (newer_ && needs_newer()) {
         move_on();
     }
     const bool more = open_buckets();
@@ -69,12 +81,6 @@ bool StateFetch::work() {
         return complete();
     }
     return more && !failed_;
-}
-
-std::vector<std::pair<ReplicaId, StateRequest>> StateFetch::take_requests() {
-    while (!failed_ && !finished_ && (ask_subtree() || ask_records() || ask_leaves())) {
-    }
-    return std::exchange(requests_, {});
 }
 
 bool StateFetch::stale() const {
@@ -93,21 +99,25 @@ FetchProgress StateFetch::progress() const {
 
 void StateFetch::begin() {
     for (const auto& [key, request] : outstanding_) {
-        peers_.forgotten(key.peer, request.bytes);
+        peers_.forgotten(request.ticket);
     }
     outstanding_.clear();
+    subtrees_asked_ = buckets_asked_ = 0;
+    late_.clear();
     given_up_.clear();
     requests_.clear();
     bucket_states_.assign(buckets, BucketState::unknown);
     buckets_done_ = 0;
-    cursor_ = 0;
+    cursors_.clear();
     wanted_ = {};
     gathering_.clear();
     gathered_bytes_ = 0;
     finished_ = false;
     failed_.reset();
     tree_.begin(target_.root);
-    if (!tree_.knows(0)) {  // otherwise it is the empty state, and nobody need be asked
+    if (tree_.knows(0)) {  // The state is empty.
+        look_below_top();
+    } else {
         look_for_subtree(0);
     }
 }
@@ -128,16 +138,15 @@ void StateFetch::look_for_subtree(std::uint32_t part) {
 }
 
 void StateFetch::look_below_top() {
-    for (std::uint32_t part = 1; part <= subtree_digests; ++part) {
+    for (std::size_t i = 0; i < subtree_digests; ++i) {
+        const auto part = static_cast<std::uint32_t>((first_subtree_ + i) % subtree_digests + 1);
         if (!tree_.knows(part)) {
             look_for_subtree(part);
         }
+        if (tree_.knows(part)) {
+            cursors_.push_back(TargetTree::first_bucket_of(part));
+        }
     }
-}
-
-// Switch to the newer checkpoint if all peers that still serve the current one could be faulty and stall the transfer.
-bool StateFetch::should_move_on() const {
-    return newer_ && !wanted_.nothing() && peers_.serving() <= (options_.replicas - 1) / 3;
 }
 
 void StateFetch::move_on() {
@@ -147,6 +156,16 @@ void StateFetch::move_on() {
         return;
     }
     peers_.retarget();
+    // Continue where the previous pass stopped. Starting over would fetch the changes to the first buckets again for
+    // every checkpoint, and might never reach the last buckets.
+    for (std::size_t i = 0; i < buckets; ++i) {
+        const std::size_t bucket = (first_subtree_ * subtree_digests + i) % buckets;
+        if (bucket_states_[bucket] != BucketState::done) {
+            first_subtree_ = static_cast<std::uint32_t>(bucket / subtree_digests);
+            break;
+        }
+    }
+    record_bytes_.weight = std::min(record_bytes_.weight, mean_weight_kept);
     begin();
 }
 
@@ -176,21 +195,26 @@ bool StateFetch::complete() {
 
 // Bounded by what is gathered, and by what is wanted and not yet asked for.
 bool StateFetch::may_open() const {
-    const double expected = static_cast<double>(wanted_.records.size()) * record_bytes_;
-    return gathering_.empty() || (gathered_bytes_ + static_cast<std::size_t>(expected) < options_.gathered_bytes_max &&
-                                  gathering_.size() < wanted_buckets_max);
+    const double each = record_bytes_.value + static_cast<double>(sizeof(WantedRecord) + 2 * sizeof(Leaf));
+    const auto expected = static_cast<std::size_t>(static_cast<double>(wanted_.records.size()) * each);
+    return gathering_.empty() ||
+           (gathered_bytes_ + expected < options_.gathered_bytes_max && gathering_.size() < gathering_max);
 }
 
-// True when there is more to open at once.
+// Examines subtrees in the order in which they were verified, so that a withheld one does not delay the others. Returns
+// true if more buckets can be examined immediately.
 bool StateFetch::open_buckets() {
     for (std::size_t step = 0; step < options_.buckets_per_step; ++step) {
-        if (cursor_ == buckets || failed_ || !tree_.knows_bucket(cursor_) ||
-            wanted_.buckets.size() >= wanted_buckets_max || !may_open()) {
+        if (cursors_.empty() || failed_ || wanted_.buckets.size() >= wanted_buckets_max || !may_open()) {
             return false;
         }
-        open(cursor_++);
+        const Bucket bucket = cursors_.front()++;
+        if (cursors_.front() % subtree_digests == 0) {
+            cursors_.pop_front();
+        }
+        open(bucket);
     }
-    return cursor_ < buckets;
+    return !cursors_.empty();
 }
 
 void StateFetch::open(Bucket bucket) {
@@ -248,8 +272,8 @@ void StateFetch::begin_gathering(Bucket bucket, std::vector<Leaf> leaves, const 
             unknown.erase(found);
         }
     }
-    into.missing = unknown.size();
     for (const auto& [name, leaf] : unknown) {
+        into.missing.insert(into.missing.end(), name);
         wanted_.records.push_back({*leaf, std::nullopt});
     }
     complete_if_whole(bucket);
@@ -264,7 +288,7 @@ void StateFetch::add(Gathering& into, StateRecord record) {
 
 void StateFetch::complete_if_whole(Bucket bucket) {
     const auto found = gathering_.find(bucket);
-    if (found->second.missing > 0 || failed_) {
+    if (!found->second.missing.empty() || failed_) {
         return;
     }
     if (Result<void> put = builder_.put(bucket, found->second.leaves, std::move(found->second.records)); !put) {
@@ -279,97 +303,6 @@ void StateFetch::complete_if_whole(Bucket bucket) {
 void StateFetch::done(Bucket bucket) {
     bucket_states_[bucket] = BucketState::done;
     ++buckets_done_;
-}
-
-// ---- Requests
-
-StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, std::size_t bytes, PeerChoice avoid) {
-    return peers_.pick(bytes, avoid, now_ms_, [&](ReplicaId peer) {
-        return outstanding_.contains(RequestKey{peer, part, index});
-    });
-}
-
-void StateFetch::send(ReplicaId peer, StateRequest request, Outstanding one) {
-    one.asked_ms = now_ms_;
-    peers_.asked(peer, one.bytes);
-    ++counts_.requests;
-    outstanding_[{peer, request.part, request.index}] = std::move(one);
-    requests_.emplace_back(peer, std::move(request));
-}
-
-bool StateFetch::ask_subtree() {
-    if (wanted_.subtrees.empty()) {
-        return false;
-    }
-    const auto [index, avoid] = wanted_.subtrees.front();
-    const PeerChoice peer = choose(StatePart::subtree, index, subtree_bytes, avoid);
-    if (!peer) {
-        return false;
-    }
-    wanted_.subtrees.pop_front();
-    send(*peer, {target_.height, StatePart::subtree, index, {}, 1}, {1, {}, 0, subtree_bytes});
-    return true;
-}
-
-// A range of buckets may reach over empty ones, whose leaves cost nothing.
-bool StateFetch::extends(Bucket first, std::uint32_t count, const WantedBucket& next) const {
-    if (next.bucket < first + count || next.bucket >= first + limits::state_buckets_max) {
-        return false;
-    }
-    return tree_.are_empty(first + count, next.bucket);
-}
-
-bool StateFetch::ask_leaves() {
-    if (wanted_.buckets.empty() || !may_open()) {
-        return false;
-    }
-    const WantedBucket first = wanted_.buckets.front();
-    std::uint32_t count = 1;   // of the range
-    std::size_t together = 1;  // of the wanted ones in it
-    while (together < std::min(options_.buckets_per_request, wanted_.buckets.size()) &&
-           wanted_.buckets[together].avoid == first.avoid && extends(first.bucket, count, wanted_.buckets[together])) {
-        count = wanted_.buckets[together].bucket - first.bucket + 1;
-        ++together;
-    }
-    // As many leaves a bucket as there were so far.
-    const std::size_t bytes = together * 16 * leaf_bytes;
-    const PeerChoice peer = choose(StatePart::leaves, first.bucket, bytes, first.avoid);
-    if (!peer) {
-        return false;
-    }
-    wanted_.buckets.erase(wanted_.buckets.begin(), wanted_.buckets.begin() + static_cast<std::ptrdiff_t>(together));
-    send(*peer, {target_.height, StatePart::leaves, first.bucket, {}, count}, {count, {}, 0, bytes});
-    return true;
-}
-
-bool StateFetch::ask_records() {
-    if (wanted_.records.empty()) {
-        return false;
-    }
-    constexpr std::size_t half_a_chunk = limits::state_chunk_bytes_max / 2;
-    const auto fitting = static_cast<std::size_t>(static_cast<double>(half_a_chunk) / record_bytes_);
-    const std::size_t count_max =
-        std::clamp<std::size_t>(fitting, 1, std::min(options_.names_per_request, limits::state_names_max));
-    const PeerChoice avoid = wanted_.records.front().avoid;
-    std::size_t count = 1;
-    while (count < count_max && count < wanted_.records.size() && wanted_.records[count].avoid == avoid) {
-        ++count;
-    }
-    const auto bytes = static_cast<std::size_t>(static_cast<double>(count) * record_bytes_);
-    const Bucket index = bucket_of(wanted_.records.front().leaf.name);
-    const PeerChoice peer = choose(StatePart::records, index, bytes, avoid);
-    if (!peer) {
-        return false;
-    }
-    StateRequest request{target_.height, StatePart::records, index, {}, 1};
-    Outstanding one{1, {}, 0, bytes};
-    for (std::size_t i = 0; i < count; ++i) {
-        request.names.push_back(wanted_.records.front().leaf.name);
-        one.leaves.push_back(wanted_.records.front().leaf);
-        wanted_.records.pop_front();
-    }
-    send(*peer, std::move(request), std::move(one));
-    return true;
 }
 
 }  // namespace loyal::kvstore

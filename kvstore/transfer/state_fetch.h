@@ -5,7 +5,7 @@
 // state holds with the right digest are reused. The rest is requested from all peers in parallel.
 //
 // A peer that sends an invalid response is reported and dropped for the rest of the transfer. A slow peer gets fewer
-// requests. A peer that no longer has the checkpoint is retried later.
+// requests, and its late responses are still used. A peer that no longer has the checkpoint is retried later.
 //
 // The class is single-threaded and does no network I/O. The caller passes in received chunks and the time, calls work()
 // until it returns false, and sends the requests returned by take_requests().
@@ -20,6 +20,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,10 +61,8 @@ struct FetchOptions {
     Salt salt;
     FetchPeerLimits peers;
     FetchPeers::IsLinked is_linked = {};
-    // Number of hash buckets whose Merkle leaves one request fetches. At most limits::state_buckets_max.
-    std::size_t buckets_per_request = 16;
-    // Number of records that one request fetches. At most limits::state_names_max.
-    std::size_t names_per_request = 256;
+    // The most records that one request fetches. At most limits::state_names_max.
+    std::size_t names_per_request = 512;
     std::size_t buckets_per_step = 64;  // The number of buckets that one call to work() examines.
     std::size_t gathered_bytes_max = std::size_t{16} << 20;
 };
@@ -102,12 +101,15 @@ class StateFetch {
     void want(const StateRoot& newer);
 
     void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk);
-    // Sets the current monotonic time and handles request timeouts. Call it before the first work() and then every few
-    // ticks.
+    // Reports that a part of a large message, presumably a chunk, has arrived from a peer.
+    void on_arriving(consensus::ReplicaId from);
+    // Sets the current monotonic time. Call it before the first work(), and then at least ten times per second. A
+    // longer pause is taken for a stall of this process, and does not count against the peers.
     void tick(std::uint64_t now_ms);
     // Does one step of the transfer's local processing, and returns true if it should be called again. Each step is
     // short, except the one that merges and verifies the whole state (StateBuilder::settle).
     [[nodiscard]] bool work();
+    // Handles timeouts and returns the requests to send. Pass in all received chunks first.
     [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests();
 
     [[nodiscard]] const StateRoot& target() const { return target_; }
@@ -118,6 +120,8 @@ class StateFetch {
     // Returns true if no usable peer has the target checkpoint and no newer checkpoint is known. The transfer keeps
     // retrying the peers in the meantime.
     [[nodiscard]] bool stale() const;
+    // Returns true if all peers that still serve the target checkpoint could be faulty and stall the transfer.
+    [[nodiscard]] bool needs_newer() const { return !wanted_.nothing() && peers_.too_few_serve(); }
     [[nodiscard]] FetchProgress progress() const;
     // Returns the peers that were dropped since the last call, with the reason for each.
     [[nodiscard]] std::vector<DroppedPeer> take_dropped() { return std::exchange(dropped_, {}); }
@@ -146,24 +150,30 @@ class StateFetch {
         friend auto operator<=>(const RequestKey&, const RequestKey&) = default;
     };
     struct Outstanding {
-        std::uint32_t count = 1;  // The number of hash buckets requested, if this request is for Merkle leaves.
+        // If this request is for Merkle leaves: the length of its range of hash buckets, and how many are not empty.
+        std::uint32_t count = 0, filled = 0;
         // The Merkle leaves that identify the requested records, if this request is for records.
-        std::vector<Leaf> leaves;
-        std::uint64_t asked_ms = 0;
-        std::size_t bytes = 0;  // The expected size of the response.
+        std::vector<Leaf> leaves = {};
+        FetchPeers::Ticket ticket = {};
     };
+    using Requests = std::map<RequestKey, Outstanding>;
     // A hash bucket of the state whose Merkle leaves are known, but whose records have not all arrived yet.
     struct Gathering {
         std::vector<Leaf> leaves;
         std::vector<StateRecord> records;
-        std::size_t missing = 0;
+        std::set<consensus::LeafName> missing;
         std::size_t bytes = 0;  // Total size of the records collected so far for this bucket.
+    };
+    // The mean of recent samples, starting from a guess. Names are hashes, so each response is a random sample.
+    struct Mean {
+        double value = 0;
+        double weight = 1;
+        void add(std::size_t sum, std::size_t count);
     };
     enum class BucketState : std::uint8_t { unknown, wanted, gathering, done };
 
     // ---- Functions that decide which checkpoint to fetch, and when to switch to a newer one
     void begin();
-    [[nodiscard]] bool should_move_on() const;
     void move_on();
     // Finishes the transfer or switches to a newer checkpoint, once all data of the current checkpoint has arrived.
     // Returns true if more work remains.
@@ -184,32 +194,38 @@ class StateFetch {
     void complete_if_whole(Bucket bucket);
     void done(Bucket bucket);
 
-    // ---- Functions that send requests to peers and handle their timeouts
+    // ---- Functions that send requests to peers and handle their timeouts, defined in fetch_requests.cpp
+    [[nodiscard]] bool ask_next();
     [[nodiscard]] bool ask_subtree();
     [[nodiscard]] bool ask_leaves();
     [[nodiscard]] bool extends(Bucket first, std::uint32_t count, const WantedBucket& next) const;
     [[nodiscard]] bool ask_records();
-    [[nodiscard]] PeerChoice choose(consensus::StatePart part, std::uint32_t index, std::size_t bytes,
-                                    PeerChoice avoid);
-    void send(consensus::ReplicaId peer, consensus::StateRequest request, Outstanding one);
+    [[nodiscard]] PeerChoice choose(consensus::StatePart part, std::uint32_t index, PeerChoice avoid);
+    void send(consensus::ReplicaId peer, consensus::StateRequest request, Outstanding one,
+              FetchPeers::ResponseSize size);
+    // Removes a request from the outstanding ones, and requeues the items that are still missing ahead of new ones.
+    Outstanding retire(Requests::iterator at, PeerChoice avoid);
     void expire();
+    // Removes from the queues the items that a late response has supplied.
+    void forget_supplied();
 
     // ---- Functions that process the peers' responses, defined in fetch_answers.cpp. Each `use` function returns the
     // reason why the received chunk is invalid, or an empty string if it is valid.
-    [[nodiscard]] std::string use(consensus::ReplicaId from, const consensus::StateChunk& chunk,
-                                  const Outstanding& request);
+    [[nodiscard]] std::string use(const consensus::StateChunk& chunk, const Outstanding& request);
     [[nodiscard]] std::string use_subtree(const consensus::StateChunk& chunk);
-    [[nodiscard]] std::string use_leaves(consensus::ReplicaId from, const consensus::StateChunk& chunk,
-                                         const Outstanding& request);
+    [[nodiscard]] std::string use_leaves(const consensus::StateChunk& chunk, const Outstanding& request);
     [[nodiscard]] std::string use_records(const consensus::StateChunk& chunk, const Outstanding& request);
-    void ask_others(const RequestKey& key, const Outstanding& request);
+    // Returns true if the chunk is a valid response to a request that timed out.
+    [[nodiscard]] bool take_late(const RequestKey& key, const consensus::StateChunk& chunk);
+    [[nodiscard]] bool is_missing(const Leaf& leaf) const;
     void drop(consensus::ReplicaId peer, const std::string& why);
 
     const FetchOptions options_;
     StateBuilder& builder_;
     LocalState& local_;
     FetchPeers peers_;
-    std::uint64_t now_ms_ = 0;
+    std::uint64_t ticked_ms_ = 0;  // The caller's time.
+    std::uint64_t now_ms_ = 0;     // The transfer's time, which omits stalls of this process.
 
     StateRoot target_;
     // A newer checkpoint to switch to when the current target is complete or unavailable.
@@ -225,14 +241,23 @@ class StateFetch {
     TargetTree tree_;
     std::vector<BucketState> bucket_states_;
     std::size_t buckets_done_ = 0;
-    Bucket cursor_ = 0;  // The next hash bucket of the state that the transfer will examine.
+    // The subtree with which the pass over the current target begins, counting from 0. A pass wraps around.
+    std::uint32_t first_subtree_ = 0;
+    // For each verified subtree whose hash buckets have not all been examined, the next bucket to examine.
+    std::deque<Bucket> cursors_;
     std::map<Bucket, Gathering> gathering_;
     std::size_t gathered_bytes_ = 0;
-    double record_bytes_ = 512;  // Moving average of the record size, starting from a guess.
+    // The first guess is high, so that the first requests do not fill the line for long if the records are large.
+    Mean record_bytes_{32 << 10};
+    Mean bucket_leaves_{16};  // The number of leaves in a bucket that is not empty.
 
     Wanted wanted_;
-    std::map<RequestKey, Outstanding> outstanding_;
-    // Requests for the current checkpoint that timed out, but whose responses may still arrive.
+    Requests outstanding_;
+    std::size_t subtrees_asked_ = 0, buckets_asked_ = 0;  // The totals of `outstanding_`.
+    std::size_t upper_requests_ = 0;                      // The number of requests since the last one for records.
+    // The latest requests for the current checkpoint that timed out, but whose responses may still arrive.
+    Requests late_;
+    // The number of timeouts for each key. That many responses with the key may fail to match the latest request.
     std::map<RequestKey, std::size_t> given_up_;
     std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> requests_;
     std::vector<DroppedPeer> dropped_;

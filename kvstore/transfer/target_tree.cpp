@@ -9,7 +9,13 @@ using crypto::Digest;
 
 void TargetTree::begin(const Digest& root) {
     root_ = root;
-    earlier_ = std::exchange(digests_, std::vector<Digest>(buckets));
+    earlier_.resize(digests_.size());
+    for (std::size_t bucket = 0; bucket < digests_.size(); ++bucket) {
+        if (subtree_known_[bucket / subtree_digests]) {
+            earlier_[bucket] = digests_[bucket];
+        }
+    }
+    digests_.assign(buckets, Digest{});
     const bool is_empty = root == Digest{};
     top_.clear();
     if (is_empty) {
@@ -25,7 +31,7 @@ bool TargetTree::take(std::uint32_t part, std::span<const Digest> digests) {
     if (part == 0) {
         top_.assign(digests.begin(), digests.end());
         for (std::size_t node = 0; node < subtree_digests; ++node) {
-            subtree_known_[node] = top_[node] == Digest{};
+            subtree_known_[node] = subtree_known_[node] || top_[node] == Digest{};
         }
         return true;
     }

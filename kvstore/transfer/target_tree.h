@@ -20,15 +20,15 @@ class TargetTree {
     // Verifies and stores one part (subtree) of the Merkle tree. Returns false and changes nothing if the digests do
     // not belong to the checkpoint being fetched.
     [[nodiscard]] bool take(std::uint32_t part, std::span<const crypto::Digest> digests);
-    // Tries to reuse the Merkle subtree numbered `part` from the checkpoint that was being fetched before the current
+    // Tries to reuse the Merkle subtree numbered `part` from a checkpoint that was being fetched before the current
     // one. Returns true if the subtree is the same in both checkpoints.
     [[nodiscard]] bool take_earlier(std::uint32_t part);
 
     // Returns true if the Merkle subtree numbered `part` has been verified. An empty subtree counts as verified without
     // being fetched.
     [[nodiscard]] bool knows(std::uint32_t part) const { return part == 0 ? !top_.empty() : subtree_known_[part - 1]; }
-    [[nodiscard]] bool knows_bucket(Bucket bucket) const {
-        return knows(0) && subtree_known_[bucket / subtree_digests];
+    [[nodiscard]] static Bucket first_bucket_of(std::uint32_t part) {
+        return static_cast<Bucket>((part - 1) * subtree_digests);
     }
     [[nodiscard]] const crypto::Digest& digest_of(Bucket bucket) const { return digests_[bucket]; }
     // Returns true if every hash bucket in [first, end) is either empty or not verified yet.
@@ -42,8 +42,7 @@ class TargetTree {
     std::vector<bool> subtree_known_;
     // The digest of each hash bucket of the state. An entry is valid only once its subtree has been verified.
     std::vector<crypto::Digest> digests_;
-    // The bucket digests of the checkpoint that the transfer was fetching before it switched, or empty if it never
-    // switched.
+    // The bucket digests that were last verified for an earlier checkpoint, or empty if the transfer never switched.
     std::vector<crypto::Digest> earlier_;
 };
 

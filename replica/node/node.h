@@ -73,7 +73,11 @@ class Node {
     // Passes to the core the evidence of misbehavior that was found in a rejected peer message (refused_frames.h).
     void refused_peer_message(const consensus::Evidence& evidence);
     // Signals that another part of a large message from this peer has arrived.
-    void peer_transfers(const consensus::Transfer& transfer) { step(transfer); }
+    void peer_transfers(const consensus::Transfer& transfer) {
+        step(transfer);
+        // Even a possible proposal counts, because a state chunk from release 0.2.0 cannot be told from one.
+        port_.state_chunk_arriving(transfer.from);
+    }
     // Signals that the connection to a peer is established. The node then sends the peer two things:
     // - this replica's settings, so that the peer can compare them with its own;
     // - the latest vote and view change that it received from that peer, so that the peer can detect whether it has

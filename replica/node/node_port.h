@@ -70,6 +70,8 @@ class NodePort {
     // Passes a chunk of a checkpoint, received from a peer, to the running state transfer. The chunk is unverified:
     // only its size has been checked.
     virtual void state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) = 0;
+    // Reports that a part of a large message, which may be a state chunk, has arrived from a peer.
+    virtual void state_chunk_arriving(consensus::ReplicaId /*from*/) {}
     virtual void accuse(const consensus::Accuse& evidence) = 0;
     // Writes a line to the replica's diagnostic log.
     virtual void log(const std::string& text) = 0;

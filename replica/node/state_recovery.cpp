@@ -9,8 +9,6 @@ namespace {
 
 constexpr std::uint64_t replayed_blocks_per_step = 64;
 constexpr std::uint64_t fetch_poll_ms = 5;
-// With a million records that is 500 of them, two requests' worth.
-constexpr std::size_t fetched_buckets_per_request = 32;
 
 auto explained_as(const char* what) {
     return [what](const Error& error) { return Error{error.code, std::string(what) + ": " + error.message}; };
@@ -86,6 +84,13 @@ void StateRecovery::receive(consensus::ReplicaId from, const consensus::StateChu
     }
 }
 
+void StateRecovery::arriving(consensus::ReplicaId from, std::uint64_t now_ms) {
+    if (fetch_) {
+        fetch_->tick(now_ms);
+        fetch_->on_arriving(from);
+    }
+}
+
 Result<StateRecovery::Delay> StateRecovery::step(std::uint64_t now_ms, const std::function<bool()>& has_time) {
     now_ms_ = now_ms;
     switch (status_.phase) {
@@ -156,7 +161,6 @@ void StateRecovery::begin() {
     options.is_linked = options_.is_linked;
     options.peers = options_.peers;
     options.salt = options_.state.checkpoints.salt;
-    options.buckets_per_request = fetched_buckets_per_request;
     fetch_ = std::make_unique<kvstore::StateFetch>(options, wanted, *builder_, *old_);
     fetch_->tick(now_ms_);
     stale_reported_ = false;

@@ -117,6 +117,8 @@ class StateRecovery {
     // existing state is treated as lost from then on.
     void fetch(const consensus::FetchState& target, std::uint64_t now_ms);
     void receive(consensus::ReplicaId from, const consensus::StateChunk& chunk, std::uint64_t now_ms);
+    // Reports that a part of a large message has arrived from a peer, whose requests therefore do not time out yet.
+    void arriving(consensus::ReplicaId from, std::uint64_t now_ms);
     // Milliseconds until step() should be called again, or nullopt if there is nothing to do until the next fetch().
     using Delay = std::optional<std::uint64_t>;
     // Does a bounded amount of state transfer work. In the fetching phase, it keeps working as long as the callback

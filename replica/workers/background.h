@@ -84,6 +84,7 @@ class Background {
     // Returns the file that saves the clock across restarts. This thread writes it once per second; after stop(), the
     // caller may write it.
     [[nodiscard]] ClockRecordFile& clock_record() { return clock_record_; }
+    void chunk_arriving(consensus::ReplicaId from) { keeper_.chunk_arriving(from); }
     [[nodiscard]] KeeperStatus state() const { return keeper_.status(); }
     [[nodiscard]] const std::atomic<bool>& keeper_works() const { return keeper_.works(); }
     [[nodiscard]] std::uint64_t log_scrubbed() const { return log_scrubbed_.load(std::memory_order_relaxed); }

@@ -166,6 +166,12 @@ void StateKeeper::chunk(consensus::ReplicaId from, const consensus::StateChunk& 
     recovery_.receive(from, chunk, milliseconds_of(Clock::now()));
 }
 
+void StateKeeper::chunk_arriving(consensus::ReplicaId from) {
+    if (from.value < arriving_.size()) {
+        arriving_[from.value].store(true, std::memory_order_relaxed);
+    }
+}
+
 void StateKeeper::damaged(const std::string& why) {
     if (std::exchange(damage_told_, true) || recovery_.lost()) {
         return;
@@ -186,6 +192,11 @@ void StateKeeper::fetch(const consensus::FetchState& target) {
 }
 
 StateKeeper::Clock::time_point StateKeeper::recover(Clock::time_point now) {
+    for (consensus::ReplicaId peer; peer.value < arriving_.size(); peer = peer.next()) {
+        if (arriving_[peer.value].exchange(false, std::memory_order_relaxed)) {
+            recovery_.arriving(peer, milliseconds_of(now));
+        }
+    }
     const auto delay = recovery_.step(milliseconds_of(now), [now] { return Clock::now() < now + transfer_step; });
     if (!delay) {
         fatal(fatal_code_of(delay.error().code), delay.error().message);

@@ -3,10 +3,12 @@
 // lost, it drives the state transfer (StateRecovery). Every call does a bounded amount of work, except the step of a
 // state transfer that merges the fetched records.
 //
-// Threading: all methods except status() and works() must be called from one thread. The keeper reads the active state
-// while other threads read and write it. A state that it is building is private to it until it delivers StateRebuilt.
+// Threading: all methods except status(), works() and chunk_arriving() must be called from one thread. The keeper reads
+// the active state while other threads read and write it. A state that it is building is private to it until it
+// delivers StateRebuilt.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -18,6 +20,7 @@
 #include <vector>
 
 #include "consensus/input_effect.h"
+#include "consensus/membership.h"
 #include "consensus/roster.h"
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
@@ -111,6 +114,8 @@ class StateKeeper final : private RecoveryListener {
     // Sends a client the status of the newest snapshot. Snapshots below height `from` are ignored.
     void tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from);
     void chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk);
+    // Reports that a part of a large message has arrived from a peer. May be called from any thread.
+    void chunk_arriving(consensus::ReplicaId from);
     // Returns some of the state file's free pages to the file system. Returns false if no space was released.
     [[nodiscard]] bool give_back_room();
     // Does one step of checkpointing, scrubbing or state transfer. Returns the latest time at which to call it again.
@@ -153,6 +158,8 @@ class StateKeeper final : private RecoveryListener {
     mutable std::mutex mutex_;
     KeeperStatus status_;
     std::atomic<bool> works_{false};
+    // By replica index: whether chunk_arriving() has been called since the last step of the transfer.
+    std::array<std::atomic<bool>, consensus::places_max> arriving_{};
 };
 
 }  // namespace loyal::replica

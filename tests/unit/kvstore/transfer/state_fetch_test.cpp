@@ -690,7 +690,7 @@ TEST(FetchPeersTest, who_has_no_link_is_neither_asked_nor_hoped_for) {
     using consensus::ReplicaId;
     ReplicaId linked(1);
     kvstore::FetchPeers peers(ReplicaId(0), 4, {}, [&linked](ReplicaId peer) { return peer == linked; });
-    const auto next = [&peers] { return peers.pick(1, std::nullopt, 0, [](ReplicaId) { return false; }); };
+    const auto next = [&peers] { return peers.pick(std::nullopt, 0, [](ReplicaId) { return false; }); };
     EXPECT_EQ(next(), ReplicaId(1));
     EXPECT_EQ(next(), ReplicaId(1));
     linked = ReplicaId(3);
@@ -706,16 +706,14 @@ TEST(FetchPeersTest, who_never_answers_is_left_alone_while_another_does_also_for
     const consensus::ReplicaId dead(1), alive(2);
     const kvstore::FetchPeerLimits bounds;
     kvstore::FetchPeers peers(consensus::ReplicaId(0), 3, bounds);
-    peers.asked(alive, 1);
-    peers.answered(alive, 1, 0, 0);
+    peers.answered(peers.asked(alive, {}, 0), 1, 0);
     for (int i = 0; i < 3; ++i) {
-        peers.asked(dead, 1);
-        peers.late(dead, 1, 0);
+        peers.late(peers.asked(dead, {}, 0), 0);
     }
     peers.retarget();
     const auto is_busy = [&](consensus::ReplicaId peer) { return peer == alive; };
-    EXPECT_EQ(peers.pick(1, std::nullopt, bounds.timeout_max_ms, is_busy), std::nullopt);
-    EXPECT_EQ(peers.pick(1, std::nullopt, 3 * bounds.timeout_max_ms, is_busy), dead) << "it may be back";
+    EXPECT_EQ(peers.pick(std::nullopt, bounds.timeout_max_ms, is_busy), std::nullopt);
+    EXPECT_EQ(peers.pick(std::nullopt, 3 * bounds.timeout_max_ms, is_busy), dead) << "it may be back";
 }
 
 }  // namespace
