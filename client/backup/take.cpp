@@ -156,7 +156,7 @@ class Taking {
     // Returns false if the membership changed before the fetch was complete.
     [[nodiscard]] Result<bool> fetch_from_members();
     void send(kvstore::StateFetch& fetch);
-    bool take_parts(kvstore::StateFetch& fetch);
+    void take_parts(kvstore::StateFetch& fetch);
     [[nodiscard]] bool follow(kvstore::StateFetch& fetch);
     void show(const kvstore::StateFetch& fetch);
     [[nodiscard]] Result<void> write_file(const std::filesystem::path& partial);
@@ -175,6 +175,7 @@ class Taking {
     std::size_t denials_ = 0;          // Number of replicas that denied the request of the latest poll.
     std::set<ReplicaId> liars_;        // Replicas already reported for an invalid signature.
     std::uint64_t next_look_ms_ = 0;
+    bool is_discarded_ = false;  // True if a replica has responded that it does not have the state of `proof_`.
     TakeReport report_;
 };
 
@@ -376,12 +377,11 @@ void Taking::send(kvstore::StateFetch& fetch) {
     }
 }
 
-// Returns true if any chunk arrived, whether or not it was useful.
-bool Taking::take_parts(kvstore::StateFetch& fetch) {
-    bool any = false;
+void Taking::take_parts(kvstore::StateFetch& fetch) {
     for (Mailbox::Part& part : mailbox_->parts_within(pause)) {
-        any = any || part.chunk.has_value();
+        fetch.tick(monotonic_ms());
         if (part.chunk) {
+            is_discarded_ = is_discarded_ || (!part.chunk->available && part.chunk->checkpoint == proof_.root.height);
             fetch.on_chunk(part.from, *part.chunk);
             continue;
         }
@@ -390,7 +390,6 @@ bool Taking::take_parts(kvstore::StateFetch& fetch) {
         fetch.on_chunk(part.from,
                        StateChunk{part.request.checkpoint, part.request.part, part.request.index, false, nullptr});
     }
-    return any;
 }
 
 // Switches to a newer state after the replicas have discarded the current one. Returns false if there is none yet.
@@ -406,6 +405,7 @@ bool Taking::follow(kvstore::StateFetch& fetch) {
     note(fmt::format("the cluster advanced from checkpoint {} to {}; fetching the differences",
                      proof_.root.height.value, newer->root.height.value));
     proof_ = std::move(*newer);
+    is_discarded_ = false;
     fetch.want(proof_.root);
     return true;
 }
@@ -435,6 +435,7 @@ Result<bool> Taking::fetch_from_members() {
     fetch_options.replicas = replicas();
     fetch_options.salt = salt_;
     fetch_options.peers.bytes_max = answers_bytes_max;
+    fetch_options.peers.reports_arrivals = false;
     kvstore::NoLocalState nothing;
     kvstore::StateFetch fetch(fetch_options, proof_.root, *spool_, nothing);
     std::uint64_t last_progress_ms = monotonic_ms();
@@ -445,7 +446,7 @@ Result<bool> Taking::fetch_from_members() {
         }
         send(fetch);
         const std::uint64_t bytes_before = fetch.progress().bytes;
-        (void)take_parts(fetch);
+        take_parts(fetch);
         if (fetch.progress().bytes != bytes_before) {
             last_progress_ms = monotonic_ms();
         }
@@ -453,7 +454,7 @@ Result<bool> Taking::fetch_from_members() {
             note(fmt::format("replica {} is faulty: {}; continuing without that replica", number_of(dropped.peer).value,
                              dropped.why));
         }
-        if (fetch.stale() && follow(fetch)) {
+        if ((fetch.stale() || (is_discarded_ && fetch.needs_newer())) && follow(fetch)) {
             last_progress_ms = monotonic_ms();
         }
         show(fetch);
