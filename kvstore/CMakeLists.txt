@@ -25,5 +25,5 @@ set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INC
 # loyal_state_transfer: fetches and serves checkpoints. It does no I/O, so the simulator can run it too.
 loyal_library(loyal_state_transfer
     SOURCES transfer/fetch_answers.cpp transfer/fetch_peers.cpp transfer/fetch_requests.cpp transfer/log_release.cpp
-        transfer/old_state.cpp transfer/serve_state.cpp transfer/state_fetch.cpp transfer/target_tree.cpp
+        transfer/old_state.cpp transfer/serve_queue.cpp transfer/serve_state.cpp transfer/state_fetch.cpp transfer/target_tree.cpp
     PUBLIC loyal_consensus loyal_kvstore)

@@ -128,7 +128,11 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       ticker_(loop_, node_, [this] { on_tick(); }),
       workers_([this] { asio::post(loop_, [this] { on_bell(); }); }, verifier_, *data_.log, keeper_options()),
       storage_(cluster_, data_, node_, workers_, clients_, evidence_, alarms_,
-               StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); }}),
+               StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); },
+                            [this](consensus::ReplicaId peer) {
+                                const Link* link = peers_.entry_of(peer) == nullptr ? nullptr : peers_.link_of(peer);
+                                return link == nullptr ? 0 : link->outbound_bytes();
+                            }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {

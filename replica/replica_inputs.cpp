@@ -292,7 +292,7 @@ void Replica::on_keeper_event(KeeperEvent event) {
             send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
         }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
-        node_.state_served(answer->to, std::move(answer->chunk));
+        storage_.state_served(answer->to, std::move(answer->chunk));
     } else if (auto* to_client = std::get_if<AnswerClient>(&event)) {
         admin_.reply(std::move(*to_client));
     } else if (auto* whole = std::get_if<StateRebuilt>(&event)) {

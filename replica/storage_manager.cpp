@@ -51,7 +51,20 @@ void StorageManager::stable(consensus::Height checkpoint) {
 
 void StorageManager::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
     log_release_.asked(to, request.checkpoint, monotonic_us() / 1'000);
-    workers_.background.submit(ServeState{to, std::move(request)});
+    serve_queue_.push(to, std::move(request));
+    serve_waiting();
+}
+
+void StorageManager::state_served(consensus::ReplicaId to, consensus::StateChunk chunk) {
+    node_.state_served(to, std::move(chunk));
+    serve_queue_.served(to);
+    serve_waiting();
+}
+
+void StorageManager::serve_waiting() {
+    for (auto& [to, request] : serve_queue_.take(hooks_.peer_backlog)) {
+        workers_.background.submit(ServeState{to, std::move(request)});
+    }
 }
 
 // ---- The state
@@ -72,6 +85,7 @@ void StorageManager::state_rebuilt(StateRebuilt rebuilt) {
 }
 
 void StorageManager::poll() {
+    serve_waiting();
     const consensus::CoreState now = node_.stance();
     if (!now.state_lost.empty() && !std::exchange(loss_told_, true)) {
         spdlog::warn("event=recovering why=\"{}\"", now.state_lost);

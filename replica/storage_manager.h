@@ -9,6 +9,7 @@
 #include <string>
 
 #include "kvstore/transfer/log_release.h"
+#include "kvstore/transfer/serve_queue.h"
 #include "replica/alarms.h"
 #include "replica/disk/data_folder.h"
 #include "replica/disk/disk_watch.h"
@@ -26,6 +27,8 @@ struct StorageHooks {
     // Callback that hands pending log writes over to the log thread. These are the records that the event loop had
     // planned to write itself.
     std::function<void()> hand_over_writes;
+    // Returns the number of bytes that wait to be sent to a peer.
+    std::function<std::size_t(consensus::ReplicaId)> peer_backlog;
 };
 
 class StorageManager {
@@ -40,6 +43,7 @@ class StorageManager {
     void serve_state(consensus::ReplicaId to, consensus::StateRequest request);
 
     // ---- Handlers for the results that the worker threads report
+    void state_served(consensus::ReplicaId to, consensus::StateChunk chunk);
     void state_damaged(const std::string& why);
     void state_rebuilt(StateRebuilt rebuilt);
     void disk_measured(const DiskUse& use);
@@ -58,6 +62,7 @@ class StorageManager {
     void install(StateRebuilt rebuilt);
     void drain_log();
     void release_log();
+    void serve_waiting();
     void check_log(const DiskUse& use);
 
     const config::Cluster& cluster_;
@@ -76,6 +81,7 @@ class StorageManager {
     bool loss_recorded_ = false;  // True once the loss of the state has been recorded in the data directory.
     std::uint64_t installs_ = 0;
 
+    kvstore::ServeQueue serve_queue_;
     kvstore::LogRelease log_release_;
     consensus::Height log_released_;
     bool log_damage_told_ = false;  // True if the last call to Node::log_damaged() reported at least one corrupt block.
