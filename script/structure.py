@@ -100,7 +100,8 @@ FORBIDDEN = (
     (r"replica/node/", "|".join((NETWORK, THREADS, CHANCE))),
     (r"sim/(?!main\.cpp|swarm\.cpp)", "|".join((NETWORK, THREADS, CHANCE))),
     # `loyal version` prints LMDB's version.
-    (r"(?!kvstore/store/(free_pages|lmdb_store|lmdb_version|store_check)\.cpp|cli/version_command\.cpp|tests/)", LMDB),
+    (r"(?!kvstore/store/((free_pages|lmdb_\w+|store_check)\.cpp|lmdb_environment\.h)|cli/version_command\.cpp|tests/)",
+     LMDB),
 )
 
 # Two cycles are accepted. The fault parser looks up the Byzantine behaviors, which implement an interface in faults/.

@@ -1,0 +1,58 @@
+// LmdbStore::Environment holds the handles of one open LMDB environment. It classifies LMDB's errors, pools read
+// transactions, and keeps track of the space in the data file. Only the files of LmdbStore include this header.
+#pragma once
+
+#include <lmdb.h>
+
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kvstore/store/free_pages.h"
+#include "kvstore/store/lmdb_store.h"
+#include "kvstore/store/readable_map.h"
+#include "kvstore/store/reader_table.h"
+
+namespace loyal::kvstore {
+
+struct LmdbStore::Environment {
+    std::string path;
+    std::string registered;  // in OpenFolders
+    MDB_env* env = nullptr;
+    std::vector<MDB_dbi> tables;
+    bool lazy = false;
+    std::mutex mutex;
+    std::vector<MDB_txn*> idle_readers;  // reset, to be renewed: a fifth of the price of a new one
+    std::uint64_t zeroed_end = 0;        // the data file is written up to here; of the writing thread
+    ReaderTable reader_table;
+    std::optional<ReadableMap> map;
+    FreePages free_pages;  // of the thread that gives back room
+
+    Environment() = default;
+    Environment(const Environment&) = delete;
+    Environment& operator=(const Environment&) = delete;
+    ~Environment();
+
+    // Records that this process has the directory open, until this object is destroyed. Asserts that it was not open.
+    void register_folder(const std::string& canonical_path);
+
+    [[nodiscard]] tl::unexpected<Error> error(int rc, const std::string& what) const;
+    // A failed sync is never retried, whatever its cause, because the contents of the disk are unknown.
+    [[nodiscard]] tl::unexpected<Error> sync_error(int rc) const;
+    // Classifies a failed commit. `syncs_failed` is the value of failed_syncs() before the commit.
+    [[nodiscard]] tl::unexpected<Error> commit_error(int rc, std::uint64_t syncs_failed, const std::string& what) const;
+
+    [[nodiscard]] std::uint64_t used_bytes() const;
+    // Returns the size of the pages that were freed and will be used again.
+    [[nodiscard]] std::uint64_t free_bytes();
+    [[nodiscard]] Result<void> check_free_pages();
+    [[nodiscard]] Result<bool> lists_free_pages();
+    void write_zeros_ahead();
+
+    // Begins a read transaction, which must be passed to give_back() when it is finished.
+    [[nodiscard]] Result<MDB_txn*> take_reader();
+    void give_back(MDB_txn* txn);
+};
+
+}  // namespace loyal::kvstore
