@@ -24,8 +24,7 @@ tl::unexpected<Error> malformed_answer(const char* what) {
 void write_item(CanonicalWriter& out, const Item& item) {
     write_key(out, item.key);
     out.sized(item.value);
-    out.number(item.revision.value).number(item.created.value).number(item.version).number(item.timestamp.packed);
-    out.number(item.lease.value);
+    out.numbers(item.revision.value, item.created.value, item.version, item.timestamp.packed, item.lease.value);
 }
 
 Item read_item(CanonicalReader& in) {
@@ -177,15 +176,26 @@ std::uint8_t txn_flags(const TxnResult& result) {
     return static_cast<std::uint8_t>((result.succeeded ? txn_succeeded : 0) | of_path);
 }
 
+// Returns a writer with enough capacity for the encoded result and a status.
+CanonicalWriter writer_for(const RangeResult& result) {
+    std::size_t bytes = 32;
+    for (const Item& item : result.items) {
+        bytes += item.key.size() + item.value.size() + item.author.size() + 64;
+    }
+    return CanonicalWriter(bytes);
+}
+
 }  // namespace
 
 Bytes encode_range_result(const RangeResult& result) {
-    std::size_t bytes = 32;
-    for (const Item& item : result.items) {
-        bytes += item.key.size() + item.value.size() + 64;
-    }
-    CanonicalWriter out(bytes);
+    CanonicalWriter out = writer_for(result);
     write_range_result(out, result);
+    return out.take();
+}
+
+Bytes encode_range_answer(const RangeResult& result) {
+    CanonicalWriter out = writer_for(result);
+    write_range_result(out.number(static_cast<std::uint8_t>(Status::ok)), result);
     return out.take();
 }
 

@@ -169,6 +169,8 @@ struct QueryAnswer {
     Bytes result;
 };
 [[nodiscard]] Bytes encode_query_answer(const QueryAnswer& answer);
+// Returns the encoding of a successful QueryAnswer whose result is this range, without an intermediate copy.
+[[nodiscard]] Bytes encode_range_answer(const RangeResult& result);
 [[nodiscard]] Result<QueryAnswer> decode_query_answer(ByteView bytes);
 
 }  // namespace loyal::kvstore

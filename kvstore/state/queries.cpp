@@ -94,9 +94,8 @@ QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& quer
     return {Status::ok, encode_client_report(report)};
 }
 
-Result<QueryAnswer> answer_range(const QuerySource& source, const Range& range, std::size_t bytes_max) {
-    KeyReader& reader = source.reader;
-    auto found = TRY(reader.range(range, bytes_max));
+QueryAnswer answer_range(const QuerySource& source, const Range& range, const KeyReader::Answer& found) {
+    const KeyReader& reader = source.reader;
     switch (found.status) {
         case Status::ok: return QueryAnswer{Status::ok, encode_range_result(found.range)};
         case Status::compacted: return QueryAnswer{Status::compacted, encode_count(reader.oldest_for(range).value)};
@@ -122,7 +121,8 @@ QueryAnswer over_work_limit(const WorkMeter& meter) {
 
 Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, std::size_t bytes_max) {
     if (const auto* range = std::get_if<Range>(&query)) {
-        return answer_range(source, *range, bytes_max);
+        const auto found = TRY(source.reader.range(*range, bytes_max));
+        return answer_range(source, *range, found);
     }
     if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
         return lease->lease.value != 0 ? answer_one_lease(source.view, source.meta, *lease)
@@ -137,6 +137,16 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
                            stored ? Bytes(stored->begin(), stored->end()) : consensus::encode_governance({})};
     }
     return answer_lock(source.view, std::get<LockQuery>(query));
+}
+
+Result<Bytes> encoded_answer_to(const QuerySource& source, const Query& query, std::size_t bytes_max) {
+    const auto* range = std::get_if<Range>(&query);
+    if (range == nullptr) {
+        return answer_query(source, query, bytes_max).map(encode_query_answer);
+    }
+    const auto found = TRY(source.reader.range(*range, bytes_max));
+    return found.status == Status::ok ? encode_range_answer(found.range)
+                                      : encode_query_answer(answer_range(source, *range, found));
 }
 
 }  // namespace loyal::kvstore

@@ -27,5 +27,7 @@ struct QuerySource {
 // Evaluates a query. A range read returns at most `bytes_max` bytes of items, except that the first item is always
 // included.
 [[nodiscard]] Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, std::size_t bytes_max);
+// Returns the same bytes as encode_query_answer(answer_query()), with one copy less of a range's items.
+[[nodiscard]] Result<Bytes> encoded_answer_to(const QuerySource& source, const Query& query, std::size_t bytes_max);
 
 }  // namespace loyal::kvstore

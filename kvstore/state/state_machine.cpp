@@ -224,9 +224,9 @@ Result<ReadAnswer> StateMachine::read(const Query& query) const {
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
     KeyReader reader(view, meta);
-    const auto answer =
-        TRY(answer_query({reader, view, meta, live_.clients, last_rules_}, query, limits::range_bytes_max));
-    return ReadAnswer{meta.height, meta.hlc, meta.revision, encode_query_answer(answer)};
+    Bytes answer =
+        TRY(encoded_answer_to({reader, view, meta, live_.clients, last_rules_}, query, limits::range_bytes_max));
+    return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
 }
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {

@@ -326,9 +326,11 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     wire::ReadReply reply;
     reply.replica = standing_.self;
     reply.nonce = request.nonce;
-    reply.digest = read_digests_.of(answer->result);
     if (request.wants(answer->result.size())) {
+        reply.digest = read_digests_.of(answer->result);
         reply.result = std::move(answer->result);
+    } else {
+        reply.digest = read_digests_.of(std::move(answer->result));
     }
     reply.revision = answer->revision;
     reply.executed = answer->executed;

@@ -37,16 +37,25 @@ wire::Reply make_reply(const ReplyContext& context, const kvstore::Replies& repl
     return reply;
 }
 
-crypto::Digest ReadDigests::of(const Bytes& result) {
+template <class Content>
+crypto::Digest ReadDigests::hash(Content&& result) {
     constexpr std::size_t remembered_bytes_min = 64U << 10U;
     if (result.size() < remembered_bytes_min) {
         return crypto::digest_of("read", result);
     }
     if (result != last_) {
-        last_ = result;
-        digest_ = crypto::digest_of("read", result);
+        last_ = std::forward<Content>(result);
+        digest_ = crypto::digest_of("read", last_);
     }
     return digest_;
+}
+
+crypto::Digest ReadDigests::of(const Bytes& result) {
+    return hash(result);
+}
+
+crypto::Digest ReadDigests::of(Bytes&& result) {
+    return hash(std::move(result));
 }
 
 }  // namespace loyal::replica

@@ -29,8 +29,13 @@ struct ReplyContext {
 class ReadDigests {
  public:
     [[nodiscard]] crypto::Digest of(const Bytes& result);
+    // Saves a copy if the caller does not need the result any more.
+    [[nodiscard]] crypto::Digest of(Bytes&& result);
 
  private:
+    template <class Content>
+    [[nodiscard]] crypto::Digest hash(Content&& result);
+
     Bytes last_;
     crypto::Digest digest_;
 };
