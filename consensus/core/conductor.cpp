@@ -127,7 +127,10 @@ void Core::Conductor::on_received(ReplicaId peer, const PeerMessage& message) {
                    [&](const Blocks& blocks) { on_blocks(from, blocks); },
                    [&](const PreVote& pre_vote) { on_pre_vote(from, pre_vote); },
                    [&](const PreVoteGrant& grant) { on_pre_vote_grant(from, grant); },
-                   [&](const ClockProbe&) { out_.reject(from, "a clock probe is the node's to answer"); },
+                   [&](const ClockProbe& probe) {
+                       probe.padding_bytes > 0 ? send_padded_probes()
+                                               : out_.reject(from, "a clock probe is the node's to answer");
+                   },
                    [&](const ClockAnswer&) { out_.reject(from, "a clock answer is the node's to read"); },
                    [&](const Echo& echo) { on_echo(from, echo); },
                    [&](const Recover& recover) { on_recover(from, recover); },

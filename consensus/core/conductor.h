@@ -111,6 +111,7 @@ class Core::Conductor {
 
     // ---- conductor_views.cpp: view changes and equivocation (V1 to V7, E1)
     void start_view_change(View view, ViewChangeReason why);
+    void rank_turn(ViewChangeReason why);
     [[nodiscard]] std::vector<Header> headers_to_report() const;
     void learn_rules();
     [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);
@@ -210,7 +211,6 @@ class Core::Conductor {
     Accountability accountability_;
     std::uint64_t tick_ = 0;
     std::uint64_t wall_ms_ = 0;  // The latest wall-clock time given to the core, in ms.
-    std::uint64_t next_padded_probe_tick_ = 0;
     const bool restarted_;
 };
 

@@ -7,8 +7,7 @@
 namespace loyal::consensus {
 namespace {
 
-constexpr std::uint64_t trial_ms = 10'000;  // A primary that works for this long has passed its trial (L3).
-constexpr std::uint64_t padded_probe_interval_ms = 30'000;
+constexpr std::uint64_t trial_ms = 5'000;  // A primary that works for this long has passed its trial (L3).
 
 }  // namespace
 
@@ -21,7 +20,10 @@ void Core::Conductor::on_tick() {
     if (!setup_.is_guest()) {
         relay_envelopes();
         check_leader();
-        send_padded_probes();
+        const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
+        if (for_timeout || for_sample) {
+            send_padded_probes();
+        }
         check_view_change_timer();
         help_amnesiacs();
         resend();
@@ -60,7 +62,7 @@ void Core::Conductor::relay_envelopes() {
 
 void Core::Conductor::relay(Envelope envelope) {
     if (times_primary()) {
-        turnaround_.relayed(envelope, instant());
+        turnaround_.relayed(envelope, proposals_.pool(), instant());
     }
     out_.send(voter_.leader(), Relay{std::move(envelope)});
 }
@@ -72,16 +74,12 @@ bool Core::Conductor::times_primary() const {
 }
 
 // A backup replica that receives data slowly cannot tell whether the primary or the network is to blame. It therefore
-// sends a padded probe to the other backup replicas. They are in the same situation and do the same, so each of them
-// learns the rates of its other connections (W1).
+// sends a padded probe to the other backup replicas. They respond by doing the same, so each of them learns the rates
+// of its other connections (W1).
 void Core::Conductor::send_padded_probes() {
-    const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
-    if (!(for_timeout || for_sample) || tick_ < next_padded_probe_tick_ || setup_.leads(voter_.entered())) {
-        return;
-    }
-    next_padded_probe_tick_ = tick_ + setup_.ticks_of(padded_probe_interval_ms);
     for (const MemberIndex member : setup_.members) {
-        if (!setup_.is_self(member) && member != voter_.leader()) {
+        if (!setup_.leads(voter_.entered()) && !setup_.is_self(member) && member != voter_.leader() &&
+            distances_.take_probe_turn(member, tick_)) {
             out_.send(member, ClockProbe{0, ClockProbe::padding_bytes_max});
         }
     }
@@ -106,7 +104,8 @@ void Core::Conductor::check_leader() {
         time_out(why);
     } else if (!rotate()) {
         withdraw_complaint();
-        if (pacemaker_.tenure_ms(tick_) >= trial_ms) {
+        const std::uint64_t turn_ms = setup_.options.tenure_ms;
+        if (pacemaker_.tenure_ms(tick_) >= (turn_ms == 0 ? trial_ms : std::min(trial_ms, turn_ms * 3 / 4))) {
             ranking_.proved(voter_.leader());
         }
     }
@@ -238,7 +237,7 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
     catch_up_.receives_from(from, tick_);
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
-        pacemaker_.receives(tick_, transfer.bytes);
+        pacemaker_.receives(tick_, transfer.is_proposal ? transfer.bytes : 0);
         catch_up_.receives(tick_);
     }
 }

@@ -24,14 +24,7 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
     }
     const bool by_plan = voter_.view_ends() || amnesia_.somebody_recovers(tick_);
     pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
-    if (why == ViewChangeReason::tenure_ended) {
-        ranking_.proved(voter_.leader());
-    }
-    for (const MemberIndex member : setup_.members) {
-        if (why == ViewChangeReason::recovering && amnesia_.is_recovering(member, tick_)) {
-            ranking_.cut_short(voter_.entered(), member);
-        }
-    }
+    rank_turn(why);
     ranking_.promised(view, tick_ + pacemaker_.progress_ticks(view));
     end_amnesia_if_proven(view);
     voter_.promise(view);
@@ -46,6 +39,30 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
     proposals_.drop_held();
     out_.emit(Trace{"view change to " + std::to_string(view.value)});
     join_view_change();
+}
+
+// Tells the ranking how the current turn ends. Every replica that sees a working turn cut short records that, whatever
+// its own reason for leaving, because a Byzantine replica can hide its RECOVER from some of them (L4).
+void Core::Conductor::rank_turn(ViewChangeReason why) {
+    if (!voter_.in_view()) {
+        return;
+    }
+    const Options& options = setup_.options;
+    if (voter_.view_ends()) {
+        if (options.tenure_blocks != 0 && voter_.blocks_of_view() >= options.tenure_blocks) {
+            ranking_.proved(voter_.leader());
+        }
+        return;
+    }
+    const bool was_working = setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
+    if (was_working && 10 * setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= 9 * options.recovery_rotation_ms) {
+        ranking_.cut_short(voter_.entered());
+    }
+    for (const MemberIndex member : setup_.members) {
+        if (why == ViewChangeReason::recovering && amnesia_.is_recovering(member, tick_)) {
+            ranking_.forfeit(member, voter_.entered());
+        }
+    }
 }
 
 // Returns the headers from the prepare head downward, which let the new primary relate this replica's last vote to the
@@ -170,7 +187,7 @@ void Core::Conductor::time_out(const char* why) {
 
 // Skipping a view, and ending one for a recovering peer, need the support of a quorum. Byzantine replicas therefore
 // cannot cause either by misleading one correct replica, and cannot make all correct primaries lose their turns. f+1
-// replicas can shorten the turns that follow a recovery, because no more correct ones may have seen the RECOVER (L4).
+// replicas can shorten the turns that follow a recovery, because Byzantine ones will not help to end their own (L4).
 std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() const {
     if (ranking_.wants_to_skip(voter_.promised(), tick_)) {
         return Rotation{ViewChangeReason::passed_over, setup_.quorum.q};

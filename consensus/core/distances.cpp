@@ -9,6 +9,7 @@ namespace {
 
 // A peer is probed once per second, and stops counting after this long without a response.
 constexpr std::uint64_t unresponsive_ms = 4'000;
+constexpr std::uint64_t padded_probe_interval_ms = 30'000;
 constexpr std::uint64_t wide_area_us = 4'000;
 // However fast the network is, a busy host needs time to decrypt, copy and hash a block.
 constexpr std::uint64_t hashing_bytes_per_ms = 32'768;
@@ -41,6 +42,13 @@ void Distances::expire(std::uint64_t tick) {
     if (changed) {
         combine();
     }
+}
+
+bool Distances::take_probe_turn(ReplicaId peer, std::uint64_t tick) {
+    std::uint64_t& next = peers_.at(peer.value).next_probe_tick;
+    const bool is_due = tick >= next;
+    next = is_due ? tick + setup_.ticks_of(padded_probe_interval_ms) : next;
+    return is_due;
 }
 
 std::vector<std::uint64_t> Distances::round_trips_us(RoundTrip kind, ReplicaId except) const {
@@ -77,6 +85,10 @@ std::uint64_t Distances::reach_ms(ReplicaId primary) const {
     const auto others = round_trips_us(&ConnectionEstimate::smoothed_us, primary);
     const std::size_t rank = others.size() + 1 - std::min(setup_.quorum.fb, others.size() + 1);
     return std::max(quorum_ms_, nth_smallest(others, rank) / 1'000);
+}
+
+std::uint64_t Distances::primary_ms(ReplicaId primary) const {
+    return std::clamp(of(primary).smoothed_us() / 1'000, quorum_ms_, reach_ms(primary));
 }
 
 std::uint64_t Distances::lowest_bytes_per_ms() const {

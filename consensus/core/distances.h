@@ -22,6 +22,9 @@ class Distances {
     // Called on every tick. Stops counting the peers that no longer respond.
     void expire(std::uint64_t tick);
 
+    // Returns true if `peer` may be sent a padded probe now, and then not again for 30 s.
+    [[nodiscard]] bool take_probe_turn(ReplicaId peer, std::uint64_t tick);
+
     // Returns the estimate for one peer, which that peer can influence. `peer` must be below Setup::sources().
     [[nodiscard]] const ConnectionEstimate& of(ReplicaId peer) const { return peers_.at(peer.value).estimate; }
     [[nodiscard]] bool responds(ReplicaId peer) const { return peers_.at(peer.value).measured_tick.has_value(); }
@@ -37,6 +40,10 @@ class Distances {
     // because near ones withhold their votes. A Byzantine primary and its accomplices cannot raise it.
     [[nodiscard]] std::uint64_t reach_ms(ReplicaId primary) const;
 
+    // Returns the round trip to `primary`, but at least that to the nearest quorum and at most the reach. No Byzantine
+    // peer can raise it, whether or not the primary is correct.
+    [[nodiscard]] std::uint64_t primary_ms(ReplicaId primary) const;
+
     // Returns the lowest rate at which a correct primary sends to this replica: the slowest supported uplink, shared
     // by all peers, and with half of it left for other traffic.
     [[nodiscard]] std::uint64_t lowest_bytes_per_ms() const;
@@ -50,6 +57,7 @@ class Distances {
     struct Peer {
         ConnectionEstimate estimate;
         std::optional<std::uint64_t> measured_tick;  // Tick of the latest round trip; nullopt if that is long ago.
+        std::uint64_t next_probe_tick = 0;
     };
     using RoundTrip = std::uint64_t (ConnectionEstimate::*)() const;
     [[nodiscard]] std::vector<std::uint64_t> round_trips_us(RoundTrip kind, ReplicaId except) const;

@@ -286,7 +286,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
         if (is_new) {
             // Limit how much time before the relay counts as ordering latency, because until then the client alone
             // decides when the primary gets the envelope.
-            entry.timed_from = std::max(entry.timed_from, tick - std::min(tick, policy.patience));
+            entry.timed_from = std::max(entry.timed_from, tick - std::min({tick, policy.patience, policy.counted_max}));
             if (tick - entry.here_tick < policy.patience + transfer) {
                 continue;
             }

@@ -123,6 +123,8 @@ class EnvelopePool {
         // How long a pending request's admission check stays valid, in ticks. After that time the request is checked
         // again, provided that more blocks have been executed since. If nullopt, requests are never checked again.
         std::optional<std::uint64_t> admission_lasts = {};
+        // At most this many ticks before the relay count as the primary's latency.
+        std::uint64_t counted_max = UINT64_MAX;
     };
     struct Due {
         std::vector<Envelope> relay;

@@ -317,6 +317,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
         progress_deadline_.reset();
         return nullptr;
     }
+    needs_rates_ = needs_rates_ || (is_receiving(tick) && tenure_over(facts.blocks, tick));  // For the grace period.
     if (!leading && !facts.end_in_chain && tenure_over(facts.blocks, tenure_grace_percent, tick)) {
         return "the primary stays beyond its tenure";
     }
@@ -495,7 +496,7 @@ bool Pacemaker::is_stuck(View view, std::uint64_t tick) const {
 // assumption that it still is.
 std::uint64_t Pacemaker::relay_ticks(std::uint64_t tick) const {
     const bool former = led_until_ && tick - *led_until_ < setup_.ticks_of(former_leader_ms);
-    const std::uint64_t distance_ticks = 2 * distances_.reach_ms(primary_) / setup_.options.tick_ms;
+    const std::uint64_t distance_ticks = 2 * distances_.primary_ms(primary_) / setup_.options.tick_ms;
     return former ? 0 : setup_.ticks_of(setup_.options.order_latency_ms) + distance_ticks;
 }
 
@@ -507,7 +508,7 @@ std::uint64_t Pacemaker::relay_bytes_per_ms(std::uint64_t tick) const {
 
 // A relay is repeated only when it could have reached the primary and come back in a proposal.
 std::uint64_t Pacemaker::relay_again_ticks(View view, std::uint64_t relayed_bytes) const {
-    const std::uint64_t round_trips = 3 * distances_.reach_ms(primary_) / setup_.options.tick_ms;
+    const std::uint64_t round_trips = 3 * distances_.primary_ms(primary_) / setup_.options.tick_ms;
     return std::max({progress_ticks(view) / 4, setup_.resend_ticks(), round_trips}) +
            transfer_ticks(relayed_bytes + received_bytes_);
 }

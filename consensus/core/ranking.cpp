@@ -24,15 +24,19 @@ void Ranking::failed(ReplicaId primary, View view) {
     record.failures = std::min(record.failures + 1, trial_doublings_max + 1);
 }
 
-// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. It therefore forfeits
-// its next turn. In case it has accomplices, all other turns of the following round are as short.
-void Ranking::cut_short(View view, ReplicaId peer) {
-    if (!is_enabled() || !setup_.rules.has("L4") || peer == setup_.leader_of(view)) {
-        return;
+// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. All other turns of the
+// following round are therefore as short, and the sender loses its next one.
+void Ranking::cut_short(View view) {
+    if (is_enabled() && setup_.rules.has("L4") && !is_short(view)) {
+        short_below_ = view.plus(setup_.quorum.n);
     }
-    short_below_ = view.plus(setup_.quorum.n);
-    Record& record = records_.at(peer.value);
-    record.barred_below = std::max(record.barred_below, short_below_);
+}
+
+void Ranking::forfeit(ReplicaId peer, View view) {
+    if (setup_.rules.has("L4")) {
+        Record& record = records_.at(peer.value);
+        record.barred_below = std::max(record.barred_below, view.plus(setup_.quorum.n));
+    }
 }
 
 bool Ranking::is_distant(ReplicaId peer) const {

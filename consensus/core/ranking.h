@@ -19,10 +19,12 @@ class Ranking {
     // ---- The results of turns
     // Records that `primary` was replaced after a timeout, and that the cluster has since entered `view`.
     void failed(ReplicaId primary, View view);
-    // Records that `primary` completed its turn, or has worked for long enough to pass its trial.
+    // Records that `primary` has worked for long enough to pass its trial.
     void proved(ReplicaId primary) { records_.at(primary.value) = {}; }
-    // Records that `view` ends early because `peer` reported that it has lost its votes (protocol rule A4).
-    void cut_short(View view, ReplicaId peer);
+    // Records that `view` ends early although its primary works, as it does when a peer recovers (protocol rule A4).
+    void cut_short(View view);
+    // Records that `peer` caused that in `view`, by reporting that it has lost its votes.
+    void forfeit(ReplicaId peer, View view);
 
     // ---- Skipping a view (protocol rule L3)
     // Called when this replica sends VIEW-CHANGE for `view`. Decides whether it asks to skip that view, which it then
@@ -39,7 +41,7 @@ class Ranking {
     }
     // Returns true if the primary of `view` is among the f worst replicas, and bad enough to be skipped.
     [[nodiscard]] bool passes_over(View view) const;
-    // Returns true if `view` follows within one round of a view that a recovery cut short (protocol rule L4).
+    // Returns true if `view` follows within one round of a view that was cut short (protocol rule L4).
     [[nodiscard]] bool is_short(View view) const { return view < short_below_; }
 
  private:

@@ -133,6 +133,7 @@ void LeaderStats::end_tenure() {
     }
     // Without a backlog the clients determine the throughput, so a low rate in such a turn does not lower the recorded
     // rate.
+    record.last_rate = best_rate_;
     record.rate = had_backlog_ ? best_rate_ : std::max(record.rate, best_rate_);
 }
 
@@ -165,11 +166,12 @@ LeaderStats::Slow LeaderStats::check(std::uint64_t now_ms) {
     const bool backlog = ticks_ > 0 && backlog_ticks_ * 100 >= ticks_ * backlog_percent;
     const std::uint64_t normal_ms = normal_latency_ms(*leader_);
     const bool judged = window_latencies_.size() >= window_samples_min;
-    low_throughput_ = 2 * rate < expected_rate(*leader_);
+    const auto last = of_others(*leader_, [](const Limits&, const Record& record) { return record.last_rate; });
+    low_throughput_ = 2 * rate < last.at(last.size() - 1 - std::min(limits_.faults, last.size() - 1));
     Slow slow = Slow::no;
     if (judged && *window_latencies_.percentile(50) > slow_factor * normal_ms) {
         slow = Slow::late;
-    } else if (backlog && low_throughput_) {
+    } else if (backlog && 2 * rate < expected_rate(*leader_)) {
         slow = Slow::few;
     }
     if (slow != Slow::no) {

@@ -130,7 +130,8 @@ class LeaderStats {
     // as primary. The unit is work per second, where each operation and each KiB counts as one.
     [[nodiscard]] std::uint64_t expected_rate(ReplicaId leader) const;
     [[nodiscard]] std::optional<std::uint64_t> latency_ms(ReplicaId leader) const;
-    // Returns true if the current primary's last period had less than half of the expected throughput.
+    // Returns true if the current primary's last period had less than half of the throughput of the others' last
+    // turns.
     [[nodiscard]] bool has_low_throughput() const { return low_throughput_; }
     // Sets the latency that the distance between the replicas adds to the configured order_latency_ms.
     void set_distance(std::uint64_t ms) { distance_ms_ = ms; }
@@ -144,6 +145,7 @@ class LeaderStats {
         // The replica's 90th percentile ordering latency in its last turn as primary that had enough samples.
         std::optional<std::uint64_t> latency_ms;
         std::uint64_t rate = 0;
+        std::uint64_t last_rate = 0;  // The best rate of its last turn, however light the load was.
     };
     void end_tenure();
     void close_window(std::uint64_t now_ms);

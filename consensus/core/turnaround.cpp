@@ -12,7 +12,7 @@ constexpr std::size_t turn_samples_min = 8;
 // A correct primary may wait for its previous block, and voting times vary from block to block.
 constexpr std::uint64_t voting_rounds_allowed = 3;
 // Generous costs of verifying an envelope and of handling an operation, which delay a block before it is accepted.
-constexpr std::uint64_t envelope_cost_us = 250, operation_cost_us = 20;
+constexpr std::uint64_t envelope_cost_us = 150, operation_cost_us = 20;
 // A sample that exceeds its limit by less than the first margin is noise. One that exceeds it by less than the second
 // counts only partly, so that a busy host needs far longer to look slow than a primary that stalls on purpose.
 constexpr std::uint64_t noise_ms = 5, clearly_slow_ms = 20;
@@ -37,18 +37,12 @@ void Turnaround::begin_turn(ReplicaId primary) {
 }
 
 // An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
-void Turnaround::relayed(const Envelope& envelope, Instant now) {
+void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
+    std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
     const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
-    if (std::any_of(open_.begin(), open_.end(), is_same)) {
-        return;
+    if (open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
+        open_.push_back({envelope.digest, now, excused_us_, bytes_});
     }
-    if (open_.size() == open_samples_max) {
-        if (setup_.ms_of(now.tick - open_.front().relayed.tick) < verdict_lasts_ms) {
-            return;
-        }
-        open_.pop_front();
-    }
-    open_.push_back({envelope.digest, now, excused_us_, bytes_});
 }
 
 void Turnaround::accepted(const Block& block, Reputation reputation, Instant now) {
@@ -107,9 +101,11 @@ void Turnaround::judge(const Sample& sample, Reputation reputation, Instant now)
         static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean()) + 2 * distances_.quorum_ms();
     needs_rates_ = needs_rates_ || (with_transfer_ms > limit_ms + noise_ms && bytes_ - sample.bytes >= 1'024);
     // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
-    // with other primaries. More load raises the latency too, but then the throughput is not low.
+    // with other primaries. More load raises the latency too, but then the throughput is not low. Byzantine backup
+    // replicas can make a quorum depend on distant members in this turn only, so the limit allows for that.
     const auto usual_ms = usual_of_others_ms();
-    const bool is_worse = usual_ms && turnaround_ms + voting_ms > 2 * *usual_ms + noise_ms &&
+    const bool is_worse = usual_ms &&
+                          turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_)) + noise_ms &&
                           (reputation.on_trial || reputation.low_throughput);
     if (turnaround_ms > limit_ms + clearly_slow_ms) {
         charge(waited_ms, 100, reputation.on_trial, now.tick);

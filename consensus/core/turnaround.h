@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "consensus/core/distances.h"
+#include "consensus/core/envelope_pool.h"
 #include "consensus/core/suspicion.h"
 
 namespace loyal::consensus {
@@ -27,8 +28,8 @@ class Turnaround {
 
     // Records the previous primary's result, and starts measuring `primary`.
     void begin_turn(ReplicaId primary);
-    // Starts timing an envelope that this replica has relayed to the primary.
-    void relayed(const Envelope& envelope, Instant now);
+    // Starts timing an envelope that this replica has relayed to the primary. Samples that have left `pool` end.
+    void relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now);
     // Records a tick during which this replica's own executor or checkpoint would have held up any primary.
     void busy() { excused_us_ += setup_.options.tick_ms * 1'000; }
 

@@ -283,7 +283,7 @@ void Node::tick_reconfiguration() {
 bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMessage& message) {
     if (const auto* probe = std::get_if<consensus::ClockProbe>(&message)) {
         if (probe->padding_bytes > 0) {
-            return true;
+            return false;
         }
         if (const auto answer = clocks_.probed(from, *probe, port_.wall_us())) {
             peers_.send(from, *answer);

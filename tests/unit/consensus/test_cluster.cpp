@@ -238,7 +238,6 @@ bool TestCluster::inject(std::size_t from, std::size_t to, const PeerMessage& me
     if (const auto* probe = std::get_if<ClockProbe>(&message); probe != nullptr && probe->padding_bytes > 0) {
         step(to, Transfer{ReplicaId(static_cast<std::uint16_t>(from)), probe->padding_bytes,
                           probe->padding_bytes * 1'000UL / probe_bytes_per_ms, false});
-        return true;
     }
     injected.push_back(message);
     auto verified = verifier->verify(message, ReplicaId(static_cast<std::uint16_t>(from)));

@@ -464,6 +464,7 @@ TEST(Transfer, who_orders_megabytes_is_not_late) {
             Shape shape = shape_of(off, {});
             shape.tune = [](Options& options) { options.tenure_ms = 0; };
             TimedCluster timed(shape);
+            timed.cluster.probe_bytes_per_ms = 24'000;  // The other connections are no faster.
             timed.cluster.measure_rates();
             timed.load = {0, 4, {0, 1, 2, 3}, 1, 1'000'000};
             timed.network = [](const Packet& packet) -> std::optional<std::uint64_t> {

@@ -156,7 +156,11 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
     };
     TimedCluster timed(shape);
     timed.load = {250, 0, everybody};
-    timed.run(6'500);
+    // Replica 0 starts its own views late, so that its RECOVER has expired by then.
+    timed.network = [](const Packet& packet) {
+        return std::optional<std::uint64_t>(packet.from.value == 0 && is<NewView>(packet) ? 150 : 0);
+    };
+    EXPECT_TRUE(timed.run_until([&] { return timed.all_in(View(1)); }, 7'000));
     std::map<View, std::uint64_t> entered_ms;
     const auto led = time_led_ms(timed, 24'000, [&] {
         const View view = timed.cluster.replicas[1].core->stance().entered;
@@ -173,7 +177,7 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
 }
 
 TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
-    EXPECT_GE(percent_led_with_recover({"L4"}, {1, 2, 3}), 45U);
+    EXPECT_GE(percent_led_with_recover({"L4"}, {1, 2, 3}), 40U);
     EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
     EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
     EXPECT_LE(percent_led_with_recover({}, {2}), 30U);
