@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "consensus/messages.h"
@@ -44,6 +45,9 @@ struct Approver {
     crypto::PublicKey key;
     friend bool operator==(const Approver&, const Approver&) = default;
 };
+
+// The prefix of the name under which a configuration encodes its timers, as if they were an approver.
+inline constexpr std::string_view timers_prefix = "timers.";
 
 // Replaces all timers, from the epoch of the configuration that contains it (protocol rule G18).
 struct TimerChange {

@@ -20,7 +20,7 @@ static_assert(limits::replicas_max <= entries_max && limits::approvers_max <= en
 // - The highest bit of `expires` is set. Replicas of that release reject such a distant deadline, so no configuration
 //   that they accepted has the bit. Clients do not check the deadline.
 constexpr std::uint64_t sets_timers_bit = std::uint64_t{1} << 63U;
-constexpr std::string_view timers_prefix = "timers.", timers_of_file = "timers.file";
+constexpr std::string_view timers_of_file = "timers.file";
 constexpr std::string_view timer_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 constexpr std::size_t digits_per_timer = 5, bits_per_digit = 6;
 constexpr std::size_t timers_name_bytes = timers_prefix.size() + timer_settings.size() * digits_per_timer;

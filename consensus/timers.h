@@ -58,7 +58,7 @@ struct TimerSetting {
 // The order is part of the encoding of a configuration, and the ranges are part of cluster feature version 6.
 inline constexpr std::array<TimerSetting, 11> timer_settings{{
     {"heartbeat_ms", TimerSetting::Kind::integer, &Timers::heartbeat_ms, 10, 2'000},
-    {"order_latency_ms", TimerSetting::Kind::integer, &Timers::order_latency_ms, 10, 60'000},
+    {"order_latency_ms", TimerSetting::Kind::integer, &Timers::order_latency_ms, 10, 2'000},
     {"progress_min_ms", TimerSetting::Kind::integer, &Timers::progress_min_ms, 100, 60'000},
     {"progress_max_ms", TimerSetting::Kind::integer, &Timers::progress_max_ms, 2'000, 600'000},
     {"precision_ms", TimerSetting::Kind::integer, &Timers::precision_ms, 100, 900},

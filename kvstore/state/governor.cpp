@@ -116,6 +116,14 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     if (next && next->timers && writer_.rules() < consensus::execution_rules_timers) {
         return Status::invalid;
     }
+    // Release 0.2.0 shows a change of timers as an approver with such a name, so a real one could pass for harmless.
+    const auto imitates_timers = [this](const consensus::Approver& each) {
+        return each.name.starts_with(consensus::timers_prefix) && roster().approver(each.key) == nullptr;
+    };
+    if (next && writer_.rules() >= consensus::execution_rules_timers &&
+        std::any_of(next->approvers.begin(), next->approvers.end(), imitates_timers)) {
+        return Status::invalid;
+    }
     const consensus::Hlc now = writer_.meta().hlc;
     const auto was_dismissed = [this](const consensus::Approver& each) {
         return roster().approver(each.key) != nullptr && !operates(each.key);

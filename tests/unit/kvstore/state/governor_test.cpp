@@ -148,6 +148,15 @@ TEST(Governor, timers_are_checked_and_need_feature_version_6) {
     EXPECT_EQ(cluster.state().decision->roster, roster);
 }
 
+TEST(Governor, a_real_approver_cannot_pose_as_a_change_of_timers) {
+    Governed cluster;
+    Roster roster = cluster.next();
+    roster.approvers.insert(roster.approvers.begin(), {"timers.file", test::key_of('w')});
+    EXPECT_EQ(cluster.propose('x', roster), Status::invalid);
+    roster.approvers.front().name = "timers";
+    EXPECT_EQ(cluster.propose('x', roster), Status::ok);
+}
+
 TEST(Governor, each_approver_has_one_proposal_and_the_first_that_is_approved_ends_the_others) {
     Governed cluster;
     const Roster first = cluster.next(1'000), second = cluster.next(2'000), rival = cluster.next(3'000);
