@@ -44,8 +44,8 @@ struct ClientOptions {
     // it.
     std::shared_ptr<const crypto::Signer> identity;
     std::uint64_t timeout_ms = 5'000;  // Timeout of each operation, unless its CallOptions set another.
-    // Time in ms to wait for a response before resending a request to all replicas. 0 means twice the cluster's
-    // timers.order_latency_ms setting.
+    // The least time in ms to wait for a response before resending a request. The client adds what the measured
+    // distance and rate require. 0 means twice the cluster's timers.order_latency_ms setting.
     std::uint64_t retry_ms = 0;
     // Timeout of one attempt to connect to a replica. Two round trips are added once TCP has measured one.
     std::uint64_t connect_timeout_ms = 2'000;

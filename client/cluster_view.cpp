@@ -7,8 +7,12 @@ namespace loyal::client {
 
 using consensus::ReplicaId;
 
-ClusterView::ClusterView(const consensus::Membership& cluster)
-    : membership(cluster), quorum(cluster.quorum()), clock(quorum.n, quorum.w), views_(quorum.n) {}
+ClusterView::ClusterView(const consensus::Membership& cluster, std::uint64_t probe_every_ms)
+    : membership(cluster),
+      quorum(cluster.quorum()),
+      clock(quorum.n, quorum.w),
+      distances(quorum, probe_every_ms),
+      views_(quorum.n) {}
 
 void ClusterView::enter_epoch() {
     const auto believed = clock.believed_ms(now_ms_);
@@ -25,6 +29,7 @@ void ClusterView::remove(ReplicaId replica) {
     connected_ &= ~bit_of(replica);
     set_takes(replica, Takes::writes);
     views_[replica.value].reset();
+    distances.remove(replica);
     guess_primary();
 }
 
@@ -49,6 +54,7 @@ void ClusterView::guess_primary() {
             known.push_back(*each);
         }
     }
+    view_confirmed_ = known.size() >= quorum.w;
     if (known.empty()) {
         return;
     }

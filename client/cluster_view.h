@@ -4,14 +4,13 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "base/connection_estimate.h"
 #include "client/cluster_clock.h"
+#include "client/replica_distances.h"
 #include "client/replica_set.h"
 #include "consensus/quorum.h"
 #include "consensus/verifier.h"
@@ -24,12 +23,14 @@ inline constexpr const char* stale_members_advice =
 
 class ClusterView {
  public:
-    explicit ClusterView(const consensus::Membership& cluster);
+    ClusterView(const consensus::Membership& cluster, std::uint64_t probe_every_ms);
+    ClusterView(const ClusterView&) = delete;  // Not copyable, because `distances` refers to `quorum`.
+    ClusterView& operator=(const ClusterView&) = delete;
 
     const consensus::Membership& membership;
     consensus::Quorum quorum;
     ClusterClock clock;
-    std::array<ConnectionEstimate, limits::replicas_max> connections{};  // By replica index.
+    ReplicaDistances distances;
 
     // Resets the per-replica state after a membership change. All connections must be closed first.
     void enter_epoch();
@@ -48,6 +49,8 @@ class ClusterView {
     void reported(consensus::ReplicaId from, consensus::View view, consensus::Hlc hlc);
     [[nodiscard]] std::optional<consensus::ReplicaId> primary() const { return primary_; }
     [[nodiscard]] consensus::View view() const { return view_; }
+    // Returns true if f+1 replicas have reported view() or a later one.
+    [[nodiscard]] bool is_view_confirmed() const { return view_confirmed_; }
 
     // Records proof that a quorum was working at the time `at_ms` or later.
     void quorum_worked(std::uint64_t at_ms) { quorum_ms_ = std::max(quorum_ms_.value_or(0), at_ms); }
@@ -78,6 +81,7 @@ class ClusterView {
     ReplicaSet shut_ = 0;  // The replicas whose disk is so full that they reject even deletes.
     std::vector<std::optional<consensus::View>> views_;  // The view that each replica reported last, by replica index.
     consensus::View view_;
+    bool view_confirmed_ = false;
     std::optional<consensus::ReplicaId> primary_;
 };
 

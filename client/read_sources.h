@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "client/read_window.h"
+#include "client/replica_distances.h"
 #include "client/replica_set.h"
 
 namespace loyal::client {
@@ -25,10 +26,14 @@ class ReadSources {
             source.avoided_until_ms = std::max(source.avoided_until_ms, until_ms);
         }
     }
-    // Returns the first of the `candidates` that is not avoided, counting from replica `turn` mod `n`. If all are
-    // avoided, returns the one whose penalty ends first. Returns nullopt if there are no candidates.
+    // Returns one of the nearest `candidates` that are not avoided: the first when counting from replica `turn` mod
+    // `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if there are no candidates.
     [[nodiscard]] std::optional<consensus::ReplicaId> choose(ReplicaSet candidates, std::uint64_t turn, std::size_t n,
+                                                             const ReplicaDistances& distances,
                                                              std::uint64_t now_ms) const {
+        if (distances.has_distant_replica()) {
+            candidates = nearest(candidates, distances, now_ms);
+        }
         std::optional<consensus::ReplicaId> best;
         std::uint64_t best_ms = UINT64_MAX;
         for (std::size_t i = 0; i < n; ++i) {
@@ -83,6 +88,23 @@ class ReadSources {
     }
 
  private:
+    // Returns the candidates that are not avoided and about as near as the nearest of them, or all if all are avoided.
+    [[nodiscard]] ReplicaSet nearest(ReplicaSet candidates, const ReplicaDistances& distances,
+                                     std::uint64_t now_ms) const {
+        auto usable = members_of(candidates);
+        std::erase_if(usable,
+                      [&](consensus::ReplicaId each) { return sources_.at(each.value).avoided_until_ms > now_ms; });
+        std::uint64_t least_ms = UINT32_MAX;
+        for (const consensus::ReplicaId replica : usable) {
+            least_ms = std::min(least_ms, distances.response_ms(replica));
+        }
+        ReplicaSet near = 0;
+        for (const consensus::ReplicaId replica : usable) {
+            near |= distances.response_ms(replica) <= least_ms + least_ms / 8 + 2 ? bit_of(replica) : 0;
+        }
+        return near != 0 ? near : candidates;
+    }
+
     struct Progress {
         std::uint64_t sequence = 0;  // The newest round that the replica has responded to.
         std::uint64_t replied_ms = 0;

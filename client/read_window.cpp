@@ -7,6 +7,9 @@ namespace loyal::client {
 namespace {
 
 constexpr std::size_t small_reads_max = 512, large_reads_max = 64;
+// Over a distance, a read spends most of its time on the way. The limits grow by their own size for each step of the
+// round trip, up to a factor at which the reads that wait at a replica still fit its queue.
+constexpr std::uint64_t distance_step_ms = 20, distance_factor_max = 4;
 constexpr std::size_t remembered_queries_max = 1024;
 
 ReadLane small_lane_of(const kvstore::Query& query) {
@@ -32,20 +35,31 @@ ReadShare ReadWindow::share_for(const kvstore::Query& query) const {
 
 bool ReadWindow::has_room_for(const ReadShare& share) const {
     const std::size_t reads = reads_.at(static_cast<std::size_t>(share.lane));
+    const std::size_t factor = std::min(1 + distances_.distance_ms() / distance_step_ms, distance_factor_max);
     if (share.lane == ReadLane::large) {
-        return reads < large_reads_max && (bytes_ == 0 || bytes_ + share.allowance <= options_.read_bytes_max);
+        const bool fills_line = distances_.is_wide_area() && reads >= 2 && large_bytes_ >= line_.bytes();
+        return reads < factor * large_reads_max && !fills_line &&
+               (bytes_ == 0 || bytes_ + share.allowance <= options_.read_bytes_max);
     }
-    return reads < (share.lane == ReadLane::scan ? scans_max_ : small_reads_max);
+    return reads < factor * (share.lane == ReadLane::scan ? scans_max_ : small_reads_max);
+}
+
+void ReadWindow::delivered(std::size_t bytes_ahead, std::uint64_t took_ms) {
+    if (distances_.is_wide_area()) {
+        line_.completed(bytes_ahead, took_ms, 2 * distances_.distance_ms(), options_.retry_ms);
+    }
 }
 
 void ReadWindow::take(const ReadShare& share) {
     ++reads_.at(static_cast<std::size_t>(share.lane));
     bytes_ += share.allowance;
+    large_bytes_ += share.lane == ReadLane::large ? share.allowance : 0;
 }
 
 void ReadWindow::release(const ReadShare& share) {
     --reads_.at(static_cast<std::size_t>(share.lane));
     bytes_ -= share.allowance;
+    large_bytes_ -= share.lane == ReadLane::large ? share.allowance : 0;
 }
 
 void ReadWindow::remember(const kvstore::Query& query, std::size_t allowance) {

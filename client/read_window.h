@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "client/byte_window.h"
+#include "client/replica_distances.h"
 #include "client/session_types.h"
 
 namespace loyal::client {
@@ -29,8 +31,9 @@ struct ReadShare {
 
 class ReadWindow {
  public:
-    // `options` must outlive this object.
-    explicit ReadWindow(const SessionOptions& options) : options_(options) {}
+    // The referenced objects must outlive this one.
+    ReadWindow(const SessionOptions& options, const ReplicaDistances& distances)
+        : options_(options), distances_(distances), line_(options.read_bytes_max / 8, options.read_bytes_max) {}
 
     // Returns the share that `query` needs, judging by its kind and by the size of its last result.
     [[nodiscard]] ReadShare share_for(const kvstore::Query& query) const;
@@ -38,6 +41,10 @@ class ReadWindow {
     // Returns true if a read that is probably small can be given the largest allowance anyway. That saves a round trip
     // if its result turns out to be large.
     [[nodiscard]] bool has_spare_bytes() const { return bytes_ + read_allowance_max <= options_.read_bytes_max; }
+    // Returns the sum of the allowances of the reads that are known to be large.
+    [[nodiscard]] std::size_t large_bytes() const { return large_bytes_; }
+    // Records that a large result arrived after `took_ms`, with `bytes_ahead` allowed up to and including it.
+    void delivered(std::size_t bytes_ahead, std::uint64_t took_ms);
     void take(const ReadShare& share);
     void release(const ReadShare& share);
 
@@ -66,6 +73,9 @@ class ReadWindow {
     void release_abandoned(const Predicate& is_over);
 
     const SessionOptions& options_;
+    const ReplicaDistances& distances_;
+    ByteWindow line_;  // Over a distance, limits `large_bytes_` to what the line delivers without a long queue (W3).
+    std::size_t large_bytes_ = 0;
     std::array<std::size_t, read_lanes.size()> reads_{};  // The number of reads in flight, by lane.
     std::size_t bytes_ = 0;                               // The sum of their allowances.
     // The limit of the scan lane. Even the digest of a large scan is expensive, so the limit grows only while scans

@@ -84,6 +84,9 @@ struct SentOperation {
     bool expired = false;
 };
 
+// Why backup replicas got a copy of an envelope from the start (sample_copies.h).
+enum class SampleKind : std::uint8_t { none, requested, to_all };
+
 struct SentEnvelope {
     consensus::SessionId session;
     consensus::Seq seq0;
@@ -95,7 +98,22 @@ struct SentEnvelope {
     // copy.
     consensus::Envelope newest;
     std::uint64_t first_sent_ms = 0;  // The time at which the envelope was first sent, in ms.
+    consensus::Seq first_ack_low;     // The `ack_low` of the first signed copy.
+    std::uint64_t timeout_ms = 0;     // The shortest timeout of its operations.
+    std::size_t bytes_ahead = 0;      // The bytes in flight when the envelope was first sent, including its own.
+    std::optional<consensus::ReplicaId> primary;  // The last replica that got the envelope because it was primary.
+    std::optional<std::uint64_t> all_sent_ms;     // The time at which the envelope was first sent to all replicas.
+    SampleKind sample = SampleKind::none;
+    // True if a view change, a lost connection or a rejection has delayed the envelope, so its latency is not typical.
+    bool disturbed = false;
+    bool measured = false;  // True once the session has learned from the envelope's latency.
+
+    std::uint64_t waiting_since_ms = 0;  // The start of the current wait for the outcome.
     std::uint64_t next_resend_ms = 0;
+    // True if an event, and not an estimate, has set `next_resend_ms`. The resend is then not postponed.
+    bool resend_is_certain = false;
+    // The time at which probes were sent behind a large envelope, or 0. A response shows that the envelope arrived.
+    std::uint64_t arrival_checked_ms = 0;
     unsigned resends = 0;
     // True if the envelope is sent to all replicas, including those that connect later, rather than only to the
     // primary.
@@ -104,6 +122,8 @@ struct SentEnvelope {
     // True if the envelope was sent before a membership change, so former members may still hold a copy.
     bool of_earlier_epoch = false;
     ReplicaSet sent = 0;  // The replicas to which the envelope has been sent at least once.
+    // The replicas that got the latest signed copy on their current connection, and have not rejected it.
+    ReplicaSet holders = 0;
     // For each replica index, the number of times that the envelope was sent to that replica, minus the number of times
     // that the replica rejected it.
     std::vector<unsigned> unanswered;
@@ -114,6 +134,12 @@ struct SentEnvelope {
     std::string refusal;             // The error message from the replica that most recently rejected the envelope.
 
     [[nodiscard]] std::uint16_t count() const { return static_cast<std::uint16_t>(operations.size()); }
+    // Returns true if needless copies of the envelope would burden a slow line.
+    [[nodiscard]] bool is_large() const { return encoded.size() > 4'096; }
+    void resend_at(std::uint64_t at_ms) {
+        next_resend_ms = at_ms;
+        resend_is_certain = true;
+    }
     [[nodiscard]] bool contains(consensus::Seq seq) const {
         return seq >= seq0 && seq.value - seq0.value < operations.size();
     }

@@ -11,7 +11,7 @@ using consensus::ReplicaId;
 
 Session::Session(const consensus::Membership& membership, const crypto::Signer* signer, SessionOptions options)
     : options_(options),
-      cluster_(membership),
+      cluster_(membership, options_.probe_every_ms),
       writes_(options_, signer, cluster_, outbox_),
       reads_(options_, cluster_, writes_, outbox_),
       watches_(options_, cluster_, writes_, reads_) {
@@ -64,7 +64,7 @@ void Session::enter_epoch(std::uint64_t now_ms) {
 
 void Session::measured(ReplicaId replica, std::uint64_t round_trip_us) {
     if (replica.value < cluster_.quorum.n) {
-        cluster_.connections.at(replica.value).add_round_trip(round_trip_us);
+        cluster_.distances.add_handshake(replica, round_trip_us);
     }
 }
 
@@ -91,21 +91,40 @@ void Session::disconnected(ReplicaId replica, std::uint64_t now_ms) {
     tell_answers();
 }
 
+// A rejection shows the round trip as well as a result does.
+bool Session::take_probe_response(ReplicaId from, const wire::ReplicaMessage& message) {
+    std::uint64_t nonce = 0;
+    if (const auto* reply = std::get_if<wire::ReadReply>(&message)) {
+        nonce = reply->nonce;
+    } else if (const auto* refusal = std::get_if<wire::Refusal>(&message); refusal != nullptr && refusal->is_read) {
+        nonce = refusal->nonce;
+    }
+    if (nonce < ReplicaDistances::first_probe_nonce) {
+        return false;
+    }
+    cluster_.distances.add_response(from, nonce - ReplicaDistances::first_probe_nonce, cluster_.now_ms());
+    return true;
+}
+
 void Session::receive(ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms) {
     cluster_.now_is(now_ms);
     if (from.value >= cluster_.quorum.n || closed_) {
         return;
     }
     // The sender's identity comes from the connection, never from the message.
-    if (const auto* reply = std::get_if<wire::Reply>(&message)) {
+    if (take_probe_response(from, message)) {
+        writes_.resend_due();
+    } else if (const auto* reply = std::get_if<wire::Reply>(&message)) {
         cluster_.reported(from, reply->view, reply->hlc);
         writes_.on_reply(from, *reply);
+        writes_.follow_view();
     } else if (const auto* answer = std::get_if<wire::ReadReply>(&message)) {
         cluster_.clock.report(from, answer->hlc, now_ms);
         reads_.on_reply(from, *answer);
     } else if (const auto* welcome = std::get_if<wire::Welcome>(&message)) {
         cluster_.set_takes(from, ClusterView::Takes::writes);
         cluster_.reported(from, welcome->view, welcome->hlc);
+        writes_.follow_view();
     } else if (const auto* refusal = std::get_if<wire::Refusal>(&message)) {
         if (refusal->is_read) {
             reads_.on_refusal(from, *refusal);
@@ -131,6 +150,7 @@ void Session::tick(std::uint64_t now_ms) {
     if (!closed_) {
         writes_.tick();
         reads_.tick();
+        watches_.book().set_round_trip(cluster_.distances.distance_ms());
         watches_.book().tick(now_ms);
     }
     tell_answers();
@@ -160,6 +180,32 @@ void Session::launch() {
         watches_.start();
         writes_.launch();
         reads_.start();
+        send_probes();
+    }
+}
+
+// Probes follow the requests, so that a response also shows that those have arrived.
+void Session::send_probes() {
+    ReplicaDistances& distances = cluster_.distances;
+    distances.set_loaded(writes_.is_loaded() || reads_.is_loaded());
+    if (distances.has_distant_replica() && (writes_.busy() || reads_.busy())) {
+        distances.refresh(cluster_.now_ms());
+    }
+    const ReplicaSet due = distances.take_probes(cluster_.now_ms()) & cluster_.connected();
+    if (due == 0) {
+        return;
+    }
+    kvstore::Range key;
+    key.begin = {0};
+    key.keys_only = true;
+    wire::Read probe;
+    probe.nonce = ReplicaDistances::first_probe_nonce + cluster_.now_ms();
+    probe.query = std::move(key);
+    probe.want_result = false;
+    probe.stale = true;
+    probe.epochs = cluster_.membership.epoch().next().value;
+    for (const ReplicaId replica : members_of(due)) {
+        outbox_.send(replica, probe);
     }
 }
 

@@ -1,8 +1,8 @@
 // Session is the client side of the protocol without any I/O. Both the client library and the simulator use it. It
-// batches operations into signed envelopes (at most two in flight), sends each to the primary, and resends it to all
-// replicas after the retry interval (T_retry). It accepts an outcome when f+1 replicas agree on it; the code calls this
-// threshold `w`, and in the crash fault model it is 1. It also runs quorum reads and watches (protocol.md C1, C2, C4,
-// P2, R1 to R4; docs/develop/watch.md).
+// batches operations into signed envelopes, sends each to the primary, and resends it to the other replicas if the
+// outcome is overdue. It accepts an outcome when f+1 replicas agree on it; the code calls this threshold `w`, and in
+// the crash fault model it is 1. It also runs quorum reads and watches (protocol.md C1, C2, C4, P2, R1 to R4;
+// docs/develop/watch.md). Its timers and windows follow the measured distance to the replicas (W3).
 //
 // Session is single-threaded. Its owner feeds it events and sends the messages that it produces, and callbacks run
 // inside those calls. All times are the owner's monotonic clock in ms. The wall clock is never read: an envelope's
@@ -84,6 +84,9 @@ class Session {
 
  private:
     void tell_answers();
+    void send_probes();
+    // Returns false if the message is not the response to a probe.
+    [[nodiscard]] bool take_probe_response(consensus::ReplicaId from, const wire::ReplicaMessage& message);
 
     const SessionOptions options_;
     ClusterView cluster_;

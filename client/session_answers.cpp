@@ -43,6 +43,9 @@ SentEnvelope* SessionWrites::find(consensus::SessionId session, Seq seq, Stream*
 }
 
 void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
+    if (reply.wants_copy) {
+        samples_.requested_by(from);
+    }
     Stream* stream = nullptr;
     SentEnvelope* envelope = nullptr;
     for (const wire::OutcomeReply& each : reply.outcomes) {
@@ -82,6 +85,10 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
         case Status::no_client:
         case Status::exists:
         case Status::last_operator: {
+            measure(envelope);
+            if (stream.abandoned && *stream.abandoned < envelope.first_ack_low) {
+                stream.abandoned.reset();
+            }
             is_upgraded_ = is_upgraded_ || operation.asked.needs_upgrade;
             settle(envelope, operation,
                    {Certainty::done, outcome, members_of(agreed.replicas), limit_message(envelope, operation, outcome),
@@ -127,6 +134,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
 void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, SentOperation& operation,
                                     const kvstore::Outcome& outcome) {
     operation.ballot.clear();
+    envelope.disturbed = true;
     switch (outcome.status) {
         case Status::expired:
             cluster_.clock.at_least(outcome.hlc, cluster_.now_ms());
@@ -135,7 +143,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
             }
             // Much later, the replicas may have evicted the session, and with it the record of an earlier execution.
             operation.expired = cluster_.now_ms() - envelope.first_sent_ms < limits::session_horizon_ms * 9 / 10;
-            envelope.next_resend_ms = cluster_.now_ms();
+            envelope.resend_at(cluster_.now_ms());
             break;
         case Status::beyond_horizon: {
             const std::uint64_t limit_ms = outcome.hlc.wall_ms() + limits::session_horizon_ms;
@@ -186,6 +194,7 @@ void SessionWrites::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
     if (envelope->unanswered[from.value] > 0) {
         --envelope->unanswered[from.value];
     }
+    rejected_by(*envelope, from, refusal.code);
     envelope->refusal = std::string(wire::name_of(refusal.code)) + (refusal.why.empty() ? "" : ", " + refusal.why);
     switch (refusal.code) {
         case wire::RefusalCode::denied: envelope->refused_denied |= bit; break;
@@ -219,9 +228,13 @@ void SessionWrites::settle(SentEnvelope& envelope, SentOperation& operation, Wri
     LOYAL_ASSERT(operation.open, "an operation completes only once");
     operation.open = false;
     --envelope.open;
-    if (result.certainty == Certainty::done && envelope.resends == 0) {
-        const std::uint64_t sample = cluster_.now_ms() - envelope.first_sent_ms;
-        latency_ms_ = (7 * latency_ms_ + sample + 4) / 8;
+    if (result.certainty == Certainty::maybe_applied && !operation.asked.is_query) {
+        const Seq seq = envelope.seq0.plus(static_cast<std::uint64_t>(&operation - envelope.operations.data()));
+        for (Stream& stream : streams_) {
+            if (stream.id == envelope.session) {
+                stream.abandoned = std::max(stream.abandoned.value_or(seq), seq);
+            }
+        }
     }
     outbox_.answer(std::move(operation.asked.done), std::move(result));
 }

@@ -11,10 +11,11 @@ using consensus::ReplicaId;
 
 namespace {
 
-// The first wait for responses lasts this many retry intervals. Each timeout doubles the wait, up to three times.
+// The first wait for responses lasts at least this many retry intervals. Each timeout doubles the wait, up to three
+// times.
 constexpr std::uint64_t round_retries = 3;
 constexpr unsigned wait_doublings_max = 3;
-constexpr std::uint64_t rest_parts = 5;  // The remaining replicas are queried after 1/5 of the retry interval.
+constexpr std::uint64_t rest_parts = 5;  // The remaining replicas are queried after 1/5 of the retry interval at least.
 // The number of timeouts after which a read is ordered if too few replicas are connected, and if too few respond.
 constexpr unsigned timeouts_if_disconnected = 2, timeouts_if_silent = 3;
 
@@ -34,16 +35,38 @@ wire::ReadReply answer_of(const wire::Refusal& denial) {
 
 // ---- Requests
 
+// A replica that is executing a block responds up to two round trips later (R2).
+std::uint64_t SessionReads::first_wait_ms() const {
+    return round_retries * options_.retry_ms + 3 * cluster_.distances.distance_ms();
+}
+
 std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
-    const std::uint64_t least_ms = round_retries * options_.retry_ms;
+    const ReplicaDistances& distances = cluster_.distances;
+    const std::uint64_t least_ms = first_wait_ms() + (read.stale_from ? distances.distance_ms(*read.stale_from) : 0);
     const std::uint64_t backoff_ms = least_ms << std::min(read.round.timeouts, wait_doublings_max);
     if (!read.large) {
         return backoff_ms;
     }
     // In the other lanes, the allowance is not an estimate of the result's size.
     const std::size_t bytes = read.share.lane == ReadLane::large ? read.share.allowance : 0;
-    return std::max(backoff_ms,
-                    std::min(sources_.wait_ms(least_ms, bytes, cluster_.quorum.f), read.patience.timeout_ms / 2));
+    std::uint64_t delivery_ms = sources_.wait_ms(least_ms, bytes, cluster_.quorum.f);
+    if (const auto& source = read.round.source) {
+        delivery_ms = std::max(
+            delivery_ms, least_ms + distances.transfer_ms(source->replica, read.bytes_ahead + read.share.allowance));
+    }
+    return std::max(backoff_ms, std::min(delivery_ms, read.patience.timeout_ms / 2));
+}
+
+// Returns how long the quorum that is asked first may take before the remaining replicas are asked too.
+std::uint64_t SessionReads::rest_wait_ms(const PendingRead& read) const {
+    if (read.large) {
+        return wait_ms(read) / 2;
+    }
+    const ReplicaDistances& distances = cluster_.distances;
+    const std::uint64_t least_ms = std::max<std::uint64_t>(options_.retry_ms / rest_parts, 1);
+    const std::uint64_t usual_ms =
+        distances.overdue_ms() + (distances.is_wide_area() ? least_ms + distances.distance_ms() / 4 : 0);
+    return std::max(least_ms, std::min(usual_ms, first_wait_ms() * 3 / 4));
 }
 
 void SessionReads::wait(PendingRead& read, std::uint64_t ms) {
@@ -105,24 +128,35 @@ void SessionReads::begin_round(PendingRead& read) {
     round.nonce = nonce;
     round.sequence = ++rounds_begun_;
     round.began_ms = cluster_.now_ms();
-    wait(read, wait_ms(read));
     if (read.stale_from) {
-        return ask(read, *read.stale_from);
+        ask(read, *read.stale_from);
+        return wait(read, wait_ms(read));
     }
     const bool sparing = (read.number == 1 || read.pin) && of_all_ == 0;
     of_all_ -= read.number == 1 && !sparing ? 1 : 0;
-    if (sparing) {
-        const std::uint64_t rest_ms = read.large ? wait_ms(read) / 2 : options_.retry_ms / rest_parts;
-        round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_ms, 1);
-    }
     while (!sparing || count_of(round.asked) < cluster_.quorum.q) {
-        const auto next =
-            sources_.choose(cluster_.connected() & ~round.asked, nonce, cluster_.quorum.n, cluster_.now_ms());
+        const auto next = sources_.choose(cluster_.connected() & ~round.asked, nonce, cluster_.quorum.n,
+                                          cluster_.distances, cluster_.now_ms());
         if (!next) {
             break;
         }
         ask(read, *next);
     }
+    round.asked_first = round.asked;
+    wait(read, wait_ms(read));
+    if (sparing) {
+        round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_wait_ms(read), 1);
+    }
+}
+
+// A replica could otherwise keep its place in the nearest quorum by responding only to probes.
+void SessionReads::rest_is_due(PendingRead& read) {
+    const ReplicaSet missing = read.round.asked & ~read.round.finished;
+    if (cluster_.distances.has_distant_replica() && !read.large && count_of(missing) <= cluster_.quorum.f &&
+        !read.replies.agreement(cluster_.quorum, false)) {
+        sources_.avoid(missing, cluster_.now_ms() + ReadSources::differed_ms);
+    }
+    (void)ask_rest(read);
 }
 
 // Sends the request to the remaining connected replicas. Returns false if there are none.
@@ -133,6 +167,9 @@ bool SessionReads::ask_rest(PendingRead& read) {
         return false;
     }
     read.round.rest_asked = true;
+    if (read.share.lane != ReadLane::point) {
+        cluster_.distances.refresh(cluster_.now_ms());  // Only the responses to single-key reads are measured.
+    }
     of_all_ = options_.reads_before_sparing;
     for (const ReplicaId replica : members_of(rest)) {
         ask(read, replica);
@@ -165,6 +202,7 @@ void SessionReads::disconnected(ReplicaId replica) {
         const bool was_awaited = (round.asked & ~round.voted & bit) != 0;
         if (was_awaited) {
             round.asked &= ~bit;
+            round.asked_first &= ~bit;
             round.asked_in_full &= ~bit;
             round.finished &= ~bit;
         }
@@ -222,6 +260,10 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
     } else if (is_current ? (round.voted & bit) == 0 : (read->replies.voters() & bit) == 0) {
         read->replies.add_vote(from, reply, cluster_.now_ms());
         sources_.replied(from, read->share.lane, round.sequence, cluster_.now_ms());
+        const bool is_cheap = read->share.lane == ReadLane::point && read->number == 1 && !read->large;
+        if (is_current && is_cheap && round.timeouts == 0 && (round.asked_first & bit) != 0) {
+            cluster_.distances.add_response(from, round.began_ms, cluster_.now_ms());
+        }
         round.voted |= is_current ? bit : 0;
         round.withheld |= is_current && !reply.result ? round.asked_in_full & bit : 0;
     }
@@ -340,7 +382,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
 // Asks one more of the agreeing replicas for the result. Returns false if all of them have been asked.
 bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
     const auto next = sources_.choose(agreed.replicas & cluster_.connected() & ~read.round.sources, read.id,
-                                      cluster_.quorum.n, cluster_.now_ms());
+                                      cluster_.quorum.n, cluster_.distances, cluster_.now_ms());
     if (!next) {
         return false;
     }
@@ -357,6 +399,7 @@ void SessionReads::timed_out(PendingRead& read) {
     }
     Round& round = read.round;
     ++round.timeouts;
+    cluster_.distances.refresh(cluster_.now_ms());
     if (read.stale_from) {
         discard_replies(read);
         round.finished = round.voted = 0;
@@ -417,7 +460,7 @@ ReplicaSet SessionReads::serving(const PendingRead& read) const {
 void SessionReads::limit_wait_for_votes(PendingRead& read) {
     const std::uint64_t now_ms = cluster_.now_ms();
     const std::uint64_t left_ms = std::max(read.patience.deadline_ms, now_ms) - now_ms;
-    const std::uint64_t least_ms = std::min(round_retries * options_.retry_ms, read.patience.timeout_ms / 2);
+    const std::uint64_t least_ms = std::min(first_wait_ms(), read.patience.timeout_ms / 2);
     read.order_at_ms = now_ms + std::max(left_ms / 2, least_ms);
 }
 

@@ -16,7 +16,7 @@ SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, 
       cluster_(cluster),
       writes_(writes),
       outbox_(outbox),
-      window_(options),
+      window_(options, cluster.distances),
       of_all_(options.reads_before_sparing) {}
 
 // ---- Queueing
@@ -116,6 +116,7 @@ bool SessionReads::start_first(ReadLane lane) {
         window_.has_spare_bytes()) {
         read->share.allowance = read_allowance_max;
     }
+    read->bytes_ahead = window_.large_bytes();
     window_.take(read->share);
     read->queued = false;
     limit_wait_for_votes(*read);
@@ -205,7 +206,7 @@ void SessionReads::tick() {
         if (read.patience.is_over(cluster_.now_ms())) {
             late.push_back(id);
         } else if (read.is_direct() && read.round.rest_at_ms != 0 && read.round.rest_at_ms <= cluster_.now_ms()) {
-            (void)ask_rest(read);
+            rest_is_due(read);
         } else if ((read.is_direct() && read.round.wait_ends_ms <= cluster_.now_ms()) || is_overdue(read)) {
             over.push_back(id);
         }
@@ -326,7 +327,11 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
             continue;
         }
         sources_.delivered(each.replica, each.took_ms, bytes);
-        if (each.took_ms > sources_.wait_ms(options_.retry_ms, bytes, cluster_.quorum.f)) {  // Much slower than others.
+        cluster_.distances.add_transfer(each.replica, read.bytes_ahead + bytes, each.took_ms);
+        window_.delivered(read.bytes_ahead + bytes + bytes / 4, each.took_ms);
+        const std::uint64_t usual_ms =
+            sources_.wait_ms(options_.retry_ms + 2 * cluster_.distances.distance_ms(), bytes, cluster_.quorum.f);
+        if (each.took_ms > usual_ms) {  // Much slower than others.
             sources_.avoid(bit_of(each.replica), cluster_.now_ms() + ReadSources::differed_ms);
         }
     }

@@ -9,8 +9,9 @@
 // The first two rounds need no signature and change nothing, so they can be repeated freely. Slow responses do not end
 // a round, and a response to an earlier round still counts.
 //
-// In round 1, a rotating set of f+1 replicas, at least one of them honest, sends a small result in full. Only one
-// replica, the *source*, sends a large result. The others send its digest.
+// In round 1, f+1 replicas, at least one of them honest, send a small result in full. Only one replica, the *source*,
+// sends a large result. The others send its digest. The client prefers near replicas, and rotates among equally near
+// ones.
 //
 // session_reads.cpp queues and completes reads, and session_read_rounds.cpp runs the rounds.
 #pragma once
@@ -60,6 +61,8 @@ class SessionReads {
     // Returns the number of accepted results that were too large for more than one replica to send.
     [[nodiscard]] std::uint64_t large_results() const { return large_results_; }
     [[nodiscard]] bool busy() const { return !reads_.empty(); }
+    // Returns true if enough reads are pending to delay other requests.
+    [[nodiscard]] bool is_loaded() const { return reads_.size() > 16 || window_.large_bytes() != 0; }
 
  private:
     // The request that permits one replica to send a large result.
@@ -89,6 +92,7 @@ class SessionReads {
         std::uint64_t rest_at_ms = 0;
         bool rest_asked = false;
         ReplicaSet asked = 0;
+        ReplicaSet asked_first = 0;  // The replicas that were asked when the round began.
         ReplicaSet asked_in_full = 0;
         ReplicaSet finished = 0;  // The replicas that have responded to or rejected this round's request.
         ReplicaSet voted = 0;     // The replicas that have responded to it.
@@ -119,6 +123,7 @@ class SessionReads {
         std::optional<consensus::ReplicaId> stale_from;
 
         ReadShare share;
+        std::size_t bytes_ahead = 0;  // The allowances of the large reads that were in flight when this one began.
         bool queued = true;   // True while the read waits for its share of the window, and false while it holds it.
         bool large = false;   // True if the result seems to be large.
         unsigned number = 1;  // The number of the round: 1 or 2 for direct reads, and 3 for consensus.
@@ -160,6 +165,9 @@ class SessionReads {
     [[nodiscard]] ReadResult failure(const PendingRead& read) const;
 
     // ---- session_read_rounds.cpp
+    [[nodiscard]] std::uint64_t first_wait_ms() const;
+    [[nodiscard]] std::uint64_t rest_wait_ms(const PendingRead& read) const;
+    void rest_is_due(PendingRead& read);
     [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
     void wait(PendingRead& read, std::uint64_t ms);
     [[nodiscard]] wire::Read request_of(const PendingRead& read) const;

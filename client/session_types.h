@@ -20,7 +20,7 @@ namespace loyal::client {
 struct SessionOptions {
     crypto::PublicKey key;             // The client's public key.
     consensus::SessionId session;      // The session's ID, which is generated randomly for every Session.
-    std::uint64_t retry_ms = 100;      // Time to wait for a response before resending a request to all replicas.
+    std::uint64_t retry_ms = 100;      // The least time to wait for a response before resending a request (W3).
     std::uint64_t timeout_ms = 5'000;  // Default timeout of an operation.
     // One in this many request batches (envelopes) is sent to all replicas instead of only the primary. This lets
     // backup replicas measure how quickly the primary orders requests (protocol rule C2).
@@ -37,6 +37,9 @@ struct SessionOptions {
     // error is final only if it comes from executing the request. Without that rule, the client unsafely reports a
     // request as definitely denied as soon as f+1 replicas refuse to queue it.
     std::vector<std::string> rules_off = {};
+    // How often a busy session measures the round trips that its requests do not show (protocol rule W3). 0 turns these
+    // probes off.
+    std::uint64_t probe_every_ms = 1'000;
     [[nodiscard]] bool has_rule(std::string_view rule) const {
         return std::find(rules_off.begin(), rules_off.end(), rule) == rules_off.end();
     }

@@ -19,9 +19,8 @@ constexpr std::uint64_t horizon_slack_ms = 60'000;
 constexpr std::uint64_t horizon_max_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t sign_again_within_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t idle_stream_max_ms = limits::session_horizon_ms / 2;
-constexpr std::uint64_t resend_max_ms = 2'000;
 constexpr std::size_t queries_per_envelope_max = 16;
-constexpr std::size_t old_streams_max = 8;
+constexpr std::size_t streams_max = 9;
 
 constexpr std::size_t operations_bytes_max = limits::envelope_bytes_max - limits::envelope_overhead_bytes_max;
 
@@ -35,7 +34,12 @@ WriteResult refused_as_invalid(const std::string& why) {
 
 SessionWrites::SessionWrites(const SessionOptions& options, const crypto::Signer* signer, ClusterView& cluster,
                              SessionOutbox& outbox)
-    : options_(options), signer_(signer), cluster_(cluster), outbox_(outbox) {
+    : options_(options),
+      signer_(signer),
+      cluster_(cluster),
+      outbox_(outbox),
+      timing_(options, cluster),
+      samples_(options, cluster) {
     LOYAL_ASSERT(signer != nullptr || cluster.membership.fault_model == consensus::FaultModel::crash,
                  "envelopes are signed in the byzantine fault model");
     streams_.emplace_back().id = options.session;
@@ -77,8 +81,39 @@ bool SessionWrites::could_pass_earlier(const Asked& asked) const {
     return asked.order == Order::after_earlier_puts && in_flight() > 0;
 }
 
+consensus::Seq SessionWrites::Stream::ack_low() const {
+    for (const SentEnvelope& envelope : sent) {
+        const auto first_open = std::find_if(envelope.operations.begin(), envelope.operations.end(),
+                                             [](const SentOperation& operation) { return operation.open; });
+        if (first_open != envelope.operations.end()) {
+            return envelope.seq0.plus(static_cast<std::uint64_t>(first_open - envelope.operations.begin()));
+        }
+    }
+    return next;
+}
+
+// The envelopes of a stuck stream may wait until they time out, so they must not hold back new ones.
+WriteTiming::InFlight SessionWrites::flying() const {
+    WriteTiming::InFlight in_flight;
+    for (const Stream& stream : streams_) {
+        for (const SentEnvelope& envelope : stream.sent) {
+            in_flight.envelopes += stream.stuck ? 0 : 1;
+            in_flight.bytes += stream.stuck ? 0 : envelope.encoded.size();
+        }
+    }
+    return in_flight;
+}
+
+bool SessionWrites::fills_envelope() const {
+    const std::size_t bytes_target = timing_.envelope_bytes_target();
+    std::size_t bytes = 0;
+    return waiting_.size() >= limits::envelope_ops_max ||
+           std::any_of(waiting_.begin(), waiting_.end(),
+                       [&](const Asked& asked) { return (bytes += asked.encoded.size()) >= bytes_target; });
+}
+
 // Sending needs an estimate of the cluster's time, and f+1 connections on which to receive the outcome.
-bool SessionWrites::may_launch() {
+bool SessionWrites::may_launch() const {
     if (count_of(cluster_.connected()) < cluster_.quorum.w || !cluster_.clock.believed_ms(cluster_.now_ms())) {
         return false;
     }
@@ -87,26 +122,47 @@ bool SessionWrites::may_launch() {
         cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
         return false;
     }
-    Stream& stream = streams_.back();
-    if (stream.sent.empty() && stream.next.value > 1 && cluster_.now_ms() - stream.last_used_ms > idle_stream_max_ms) {
-        stream.stuck = true;  // The replicas may be about to evict this idle session.
+    return timing_.has_room(flying(), cluster_.now_ms() - launched_ms_,
+                            cluster_.distances.is_wide_area() && fills_envelope());
+}
+
+// A new envelope keeps only the abandoned writes of its own stream from executing after it.
+bool SessionWrites::may_overtake_abandoned() const {
+    return std::count_if(streams_.begin(), streams_.end(),
+                         [](const Stream& stream) { return !stream.stuck && stream.abandoned; }) > 1;
+}
+
+// Returns a stream whose window has room for the next envelope, or null. Streams are reused, because the replicas
+// remember only a limited number of sessions and outcomes per client. One with an abandoned write comes first.
+SessionWrites::Stream* SessionWrites::choose_stream() {
+    const std::size_t count = std::min(waiting_.size(), limits::envelope_ops_max);
+    Stream* chosen = nullptr;
+    for (Stream& stream : streams_) {
+        if (stream.sent.empty() && stream.next.value > 1 &&
+            cluster_.now_ms() - stream.last_used_ms > idle_stream_max_ms) {
+            stream.stuck = true;  // The replicas may be about to evict this idle session.
+        }
+        const bool has_room = stream.next.value - stream.ack_low().value + count <= limits::session_window;
+        if (!stream.stuck && has_room && (chosen == nullptr || (stream.abandoned && !chosen->abandoned))) {
+            chosen = &stream;
+        }
     }
-    if (stream.stuck && streams_.size() <= old_streams_max) {
-        renew_stream();
+    if (chosen != nullptr) {
+        return chosen;
     }
-    return !streams_.back().stuck && streams_.back().sent.size() < limits::session_envelopes_in_flight;
+    forget_settled();
+    return streams_.size() < streams_max ? &add_stream() : nullptr;
 }
 
 // Starts a new session ID, derived from the first one and therefore equally unpredictable.
-void SessionWrites::renew_stream() {
+SessionWrites::Stream& SessionWrites::add_stream() {
     crypto::CanonicalWriter content;
     content.raw(consensus::client_id_of(options_.key).bytes).number(options_.session.value).number(++stream_count_);
     const crypto::Digest digest = crypto::digest_of("session", content.view());
     Stream stream;
     stream.id = consensus::SessionId(crypto::CanonicalReader(digest.view()).number<std::uint64_t>());
     stream.last_used_ms = cluster_.now_ms();
-    streams_.push_back(std::move(stream));
-    forget_settled();
+    return streams_.emplace_back(std::move(stream));
 }
 
 void SessionWrites::launch() {
@@ -118,7 +174,17 @@ void SessionWrites::launch() {
                      deletes_too);
     }
     while (!waiting_.empty() && !could_pass_earlier(waiting_.front()) && may_launch()) {
-        launch(next_batch());
+        Stream* stream = choose_stream();
+        if (stream == nullptr) {
+            return;
+        }
+        if (waiting_.front().order == Order::after_earlier_puts && may_overtake_abandoned()) {
+            outbox_.answer(std::move(waiting_.front().done),
+                           not_applied("earlier writes timed out and may still be applied after this one"));
+            waiting_.pop_front();
+        } else {
+            launch(*stream, next_batch());
+        }
     }
 }
 
@@ -131,9 +197,8 @@ std::vector<Asked> SessionWrites::next_batch() {
     const bool takes_no_room = waiting_.front().takes_no_room;
     const std::size_t count_max = queries ? queries_per_envelope_max : limits::envelope_ops_max;
     batch.reserve(std::min(count_max, waiting_.size()));
-    const std::size_t bytes_target = cluster_.full() != 0 && takes_no_room
-                                         ? std::min(options_.envelope_bytes_target, limits::roomless_bytes_max)
-                                         : options_.envelope_bytes_target;
+    const std::size_t bytes_target = std::min(
+        timing_.envelope_bytes_target(), cluster_.full() != 0 && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
     while (!waiting_.empty() && batch.size() < count_max) {
         Asked& next = waiting_.front();
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
@@ -141,7 +206,9 @@ std::vector<Asked> SessionWrites::next_batch() {
             next.is_query == queries && (cluster_.full() == 0 || next.takes_no_room == takes_no_room);
         // An operation that the cluster does not support yet would invalidate its whole envelope.
         const bool alone = next.alone || (next.needs_upgrade && !is_upgraded_);
-        if (!same_kind || !fits || (alone && !batch.empty()) || could_pass_earlier(next)) {
+        const bool is_held =
+            could_pass_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
+        if (!same_kind || !fits || (alone && !batch.empty()) || is_held) {
             break;
         }
         bytes += next.encoded.size();
@@ -154,16 +221,18 @@ std::vector<Asked> SessionWrites::next_batch() {
     return batch;
 }
 
-void SessionWrites::launch(std::vector<Asked> batch) {
-    Stream& stream = streams_.back();
+void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
     SentEnvelope envelope;
     envelope.session = stream.id;
     envelope.seq0 = stream.next;
     envelope.unanswered.assign(cluster_.quorum.n, 0);
     std::size_t bytes = 0;
+    envelope.timeout_ms = UINT64_MAX;
     for (const Asked& asked : batch) {
         bytes += asked.encoded.size();
+        envelope.timeout_ms = std::min(envelope.timeout_ms, asked.patience.timeout_ms);
     }
+    envelope.bytes_ahead = flying().bytes + bytes;
     envelope.encoded.reserve(bytes);
     envelope.operations.reserve(batch.size());
     for (Asked& asked : batch) {
@@ -183,16 +252,13 @@ void SessionWrites::launch(std::vector<Asked> batch) {
     if (!sign(launched)) {
         return;
     }
-    ++launched_;
-    launched.first_sent_ms = cluster_.now_ms();
-    const bool probe = options_.replicas_probe_every != 0 && launched_ % options_.replicas_probe_every == 0;
-    const auto primary = cluster_.primary();
-    if (probe || !primary || !cluster_.is_connected(*primary)) {
-        send_to_all(launched);
-    } else {
-        send(launched, *primary);
-    }
-    schedule(launched, true);
+    launched.first_ack_low = launched.newest.ack_low;
+    launched_ms_ = cluster_.now_ms();
+    send_first(launched);
+}
+
+bool SessionWrites::may_sign_again(const SentEnvelope& envelope) const {
+    return cluster_.now_ms() - envelope.first_sent_ms <= sign_again_within_ms;
 }
 
 // Signs a version with a fresh not_after and ack_low. On failure, fails the operations and returns false.
@@ -204,12 +270,7 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
     const std::uint64_t not_after_ms = std::max(*believed + ahead_ms, envelope.newest.not_after.wall_ms());
     Seq ack_low = envelope.seq0;
     for (const Stream& stream : streams_) {
-        if (stream.id == envelope.session && !stream.sent.empty()) {
-            const SentEnvelope& oldest = stream.sent.front();
-            const auto first_open = std::find_if(oldest.operations.begin(), oldest.operations.end(),
-                                                 [](const SentOperation& operation) { return operation.open; });
-            ack_low = oldest.seq0.plus(static_cast<std::uint64_t>(first_open - oldest.operations.begin()));
-        }
+        ack_low = stream.id == envelope.session ? stream.ack_low() : ack_low;
     }
     consensus::EnvelopeContent content;
     content.key = options_.key;
@@ -229,90 +290,14 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
     }
     envelope.newest = std::move(*version);
     envelope.sign_again = false;
-    envelope.refused_expired = 0;
+    envelope.refused_expired = envelope.holders = 0;
     for (SentOperation& operation : envelope.operations) {
         operation.expired = false;
     }
     return true;
 }
 
-void SessionWrites::send(SentEnvelope& envelope, ReplicaId to) {
-    if (!cluster_.is_connected(to)) {
-        return;
-    }
-    envelope.sent |= bit_of(to);
-    ++envelope.unanswered[to.value];
-    outbox_.send(to, wire::Submit{envelope.newest});
-}
-
-void SessionWrites::send_to_all(SentEnvelope& envelope) {
-    envelope.to_all = true;
-    for (std::uint16_t id = 0; id < cluster_.quorum.n; ++id) {
-        send(envelope, ReplicaId(id));
-    }
-}
-
-// Schedules the next resend: after the retry interval, doubling each time. The interval adapts to the measured latency,
-// so that load alone does not send every envelope to all replicas. It is capped at four times the configured value, so
-// that a slow primary cannot stretch it. Large envelopes get extra time, because resending them to all replicas is
-// expensive.
-void SessionWrites::schedule(SentEnvelope& envelope, bool first) {
-    const std::uint64_t base = std::clamp(3 * latency_ms_, options_.retry_ms, 4 * options_.retry_ms) +
-                               envelope.newest.bytes.size() / limits::bytes_per_ms_min;
-    const unsigned doublings = first ? 0 : std::min(envelope.resends, 10U);
-    envelope.next_resend_ms =
-        cluster_.now_ms() + std::max<std::uint64_t>(base, std::min(base << doublings, resend_max_ms));
-}
-
-void SessionWrites::resend(SentEnvelope& envelope) {
-    if (envelope.sign_again && cluster_.now_ms() - envelope.first_sent_ms <= sign_again_within_ms && !sign(envelope)) {
-        return;
-    }
-    if (cluster_.connected() != 0) {
-        ++resends_;
-    }
-    ++envelope.resends;
-    envelope.refused_denied = envelope.refused_invalid = 0;
-    send_to_all(envelope);
-    schedule(envelope, false);
-}
-
-// ---- Events
-
-void SessionWrites::enter_epoch() {
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            envelope.of_earlier_epoch = envelope.to_all = true;
-            envelope.unanswered.assign(cluster_.quorum.n, 0);
-            envelope.refused_expired = envelope.refused_denied = envelope.refused_invalid = envelope.resends = 0;
-            for (SentOperation& operation : envelope.operations) {
-                operation.ballot = Ballot(cluster_.quorum.n);
-            }
-            schedule(envelope, true);
-        }
-    }
-}
-
-void SessionWrites::connected(ReplicaId replica) {
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            if (envelope.to_all) {
-                send(envelope, replica);
-            }
-        }
-    }
-}
-
-// Envelopes that were sent only to this replica go to the others at the next tick.
-void SessionWrites::disconnected(ReplicaId replica) {
-    for (Stream& stream : streams_) {
-        for (SentEnvelope& envelope : stream.sent) {
-            if ((envelope.sent & bit_of(replica)) != 0 && !envelope.to_all) {
-                envelope.next_resend_ms = cluster_.now_ms();
-            }
-        }
-    }
-}
+// ---- Time
 
 void SessionWrites::tick() {
     const auto is_over = [this](const Asked& asked) { return asked.patience.is_over(cluster_.now_ms()); };
@@ -331,27 +316,22 @@ void SessionWrites::tick() {
         for (SentEnvelope& envelope : stream.sent) {
             // An envelope that needs a new signature but is too old to get one would block its stream until its
             // deadline.
-            const bool is_dead =
-                envelope.sign_again && cluster_.now_ms() - envelope.first_sent_ms > sign_again_within_ms;
+            const bool is_dead = envelope.sign_again && !may_sign_again(envelope);
             for (SentOperation& operation : envelope.operations) {
                 if (operation.open && (is_dead || is_over(operation.asked))) {
                     settle(envelope, operation, timed_out(envelope, operation));
                 }
             }
-            if (envelope.open != 0 && envelope.next_resend_ms <= cluster_.now_ms()) {
-                resend(envelope);
-            }
         }
     }
-    forget_settled();
+    resend_due();
 }
 
-// Removes envelopes whose operations are all settled, and old streams that have no envelopes left.
+// Removes envelopes whose operations are all settled, and stuck streams that have no envelopes left.
 void SessionWrites::forget_settled() {
     for (auto stream = streams_.begin(); stream != streams_.end();) {
         stream->sent.remove_if([](const SentEnvelope& envelope) { return envelope.open == 0; });
-        const bool last = std::next(stream) == streams_.end();
-        stream = stream->sent.empty() && !last ? streams_.erase(stream) : std::next(stream);
+        stream = stream->sent.empty() && stream->stuck ? streams_.erase(stream) : std::next(stream);
     }
 }
 

@@ -16,13 +16,16 @@
 // Every other write that times out "may have been applied", and the session abandons it. An abandoned write does not
 // block the session, because each envelope carries the lowest sequence number that the client still waits for
 // (`ack_low`). Once a block contains an envelope whose `ack_low` is above the abandoned write's number, that write can
-// never execute. At most session_window sequence numbers are outstanding at any time.
+// never execute. At most session_window sequence numbers of one session ID are outstanding, so more operations in
+// flight use several IDs.
 //
 // The session may have to sign an envelope again, for example to extend its expiry time. The operations keep their
 // sequence numbers, so each executes at most once even if several copies are committed. That holds only while the
 // replicas remember the session, which they do for at least limits::session_horizon_ms after they last executed one of
 // its operations. An envelope is therefore signed again only within half that time after it was first sent; the margin
 // allows for clock differences.
+//
+// session_writes.cpp queues and signs, session_resends.cpp sends, and session_answers.cpp completes the writes.
 #pragma once
 
 #include <cstdint>
@@ -32,9 +35,11 @@
 #include <vector>
 
 #include "client/cluster_view.h"
+#include "client/sample_copies.h"
 #include "client/sent_envelope.h"
 #include "client/session_outbox.h"
 #include "client/session_types.h"
+#include "client/write_timing.h"
 #include "crypto/signature.h"
 
 namespace loyal::client {
@@ -55,6 +60,10 @@ class SessionWrites {
     void on_reply(consensus::ReplicaId from, const wire::Reply& reply);
     void on_refusal(consensus::ReplicaId from, const wire::Refusal& refusal);
     void tick();
+    // Resends the envelopes whose outcomes are overdue.
+    void resend_due();
+    // Sends the pending envelopes to the new primary if the view has changed.
+    void follow_view();
     // Fails the writes submitted at or before `asked_by_ms` that have not been sent to any replica.
     void fail_unsent(std::uint64_t asked_by_ms, const std::string& why, bool denied);
     void close(const std::string& why);
@@ -64,6 +73,8 @@ class SessionWrites {
     [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
     [[nodiscard]] std::uint64_t resends() const { return resends_; }
     [[nodiscard]] bool busy() const { return !waiting_.empty() || in_flight() > 0; }
+    // Returns true if enough bytes are in flight to delay other requests.
+    [[nodiscard]] bool is_loaded() const { return flying().bytes > ByteWindow::bytes_min / 2; }
 
  private:
     // The writes sent under one session ID: the next sequence number to assign, and the request batches (envelopes) in
@@ -76,18 +87,38 @@ class SessionWrites {
         std::uint64_t last_used_ms = 0;
         // True if this session ID cannot be used for new operations, so the client must switch to a new ID.
         bool stuck = false;
+        // The highest abandoned sequence number that may still execute, because no later `ack_low` has passed it.
+        std::optional<consensus::Seq> abandoned;
+
+        // Returns the lowest sequence number that the client still waits for, or `next` if there is none.
+        [[nodiscard]] consensus::Seq ack_low() const;
     };
 
     [[nodiscard]] bool could_pass_earlier(const Asked& asked) const;
-    [[nodiscard]] bool may_launch();
+    [[nodiscard]] WriteTiming::InFlight flying() const;
+    [[nodiscard]] bool fills_envelope() const;
+    [[nodiscard]] bool may_launch() const;
+    [[nodiscard]] bool may_overtake_abandoned() const;
+    [[nodiscard]] Stream* choose_stream();
     [[nodiscard]] std::vector<Asked> next_batch();
-    void launch(std::vector<Asked> batch);
-    void renew_stream();
+    void launch(Stream& stream, std::vector<Asked> batch);
+    [[nodiscard]] Stream& add_stream();
+    [[nodiscard]] bool may_sign_again(const SentEnvelope& envelope) const;
     [[nodiscard]] bool sign(SentEnvelope& envelope);
+
     void send(SentEnvelope& envelope, consensus::ReplicaId to);
+    void send_first(SentEnvelope& envelope);
+    void send_to_primary(SentEnvelope& envelope, consensus::ReplicaId primary);
+    void send_to_some(SentEnvelope& envelope);
     void send_to_all(SentEnvelope& envelope);
-    void schedule(SentEnvelope& envelope, bool first);
+    [[nodiscard]] bool is_costly(const SentEnvelope& envelope) const;
+    [[nodiscard]] std::uint64_t primary_expected_ms() const;
+    [[nodiscard]] std::uint64_t resend_wait_ms(const SentEnvelope& envelope) const;
+    void schedule(SentEnvelope& envelope);
+    [[nodiscard]] bool keeps_waiting(const SentEnvelope& envelope);
     void resend(SentEnvelope& envelope);
+    void rejected_by(SentEnvelope& envelope, consensus::ReplicaId replica, wire::RefusalCode code);
+    void measure(SentEnvelope& envelope);
 
     [[nodiscard]] SentEnvelope* find(consensus::SessionId session, consensus::Seq seq, Stream** stream);
     void on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed);
@@ -106,15 +137,18 @@ class SessionWrites {
     SessionOutbox& outbox_;
     bool closed_ = false;
     std::deque<Asked> waiting_;
-    // The state of each session ID that the client is using. New operations use the last entry. Older entries remain
-    // until their pending operations finish.
+    // The state of each session ID that the client is using. New operations use the first entry that has room. A stuck
+    // entry remains until its pending operations finish.
     std::list<Stream> streams_;
     std::uint64_t stream_count_ = 0;
-    std::uint64_t launched_ = 0;
+    WriteTiming timing_;
+    SampleCopies samples_;
+    consensus::View followed_view_;
+    std::uint64_t first_connected_ms_ = 0;  // When the first of the current connections was established.
+    std::uint64_t launched_ms_ = 0;         // When the last envelope was launched.
     std::uint64_t resends_ = 0;
-    std::uint64_t agreed_ms_ = 0;   // When the replicas last agreed on an outcome.
-    bool is_upgraded_ = false;      // True once the cluster has executed an operation with Asked::needs_upgrade.
-    std::uint64_t latency_ms_ = 0;  // Moving average of the time from sending an envelope to its outcome.
+    std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
+    bool is_upgraded_ = false;     // True once the cluster has executed an operation with Asked::needs_upgrade.
 };
 
 }  // namespace loyal::client

@@ -67,7 +67,7 @@ void WatchTable::receive(ReplicaId from, const wire::WatchEvents& events, std::u
         answered(events.id, stream, replica);
         stream.ended.reset();
         if (events.after > reach(stream, replica)) {
-            ask_later(events.id, stream, replica, bounds_.retry_ms);  // An earlier message was lost or is late.
+            ask_later(events.id, stream, replica, retry_ms());  // An earlier message was lost or is late.
         } else if (stream.ask_at_ms == 0) {
             append(events.id, stream, replica, events);
         }
@@ -273,7 +273,7 @@ void WatchTable::judge_endings(WatchId id, Watch& watch) {
     }
     // Byzantine replicas may report too low a revision. With a quorum of reports, the w-th highest is at least as high
     // as one honest report.
-    if (oldest.size() < quorum_.q && now_ms_ < watch.compacted_since_ms + 3 * bounds_.retry_ms) {
+    if (oldest.size() < quorum_.q && now_ms_ < watch.compacted_since_ms + 3 * retry_ms()) {
         return;
     }
     std::sort(oldest.begin(), oldest.end(), std::greater<>());

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/replica_distances.h"
 #include "client/watch_table_state.h"
 
 namespace loyal::client {
@@ -14,7 +15,8 @@ using kvstore::Revision;
 
 constexpr std::uint64_t scan_ms = 100, long_scan_ms = 500;
 constexpr std::size_t long_scan_watches = 1'000;
-constexpr std::size_t askings_max = 256;         // Outstanding watch requests per replica.
+// Outstanding watch requests per replica, on a local network and over a distance.
+constexpr std::size_t askings_max = 256, distant_askings_max = 1'024;
 constexpr std::uint64_t answer_wait_ms = 3'000;  // Timeout for the first response to a request; doubles on retry.
 
 }  // namespace
@@ -111,6 +113,16 @@ std::vector<WatchId> WatchTable::all() const {
 
 // ---- Requests to replicas
 
+// Returns how long a message may be on its way, beyond the time on a local network. Every replica sends each change, so
+// the largest value can arrive n times over the slowest line.
+std::uint64_t WatchTable::delivery_ms() const {
+    if (round_trip_ms_ == 0) {
+        return 0;
+    }
+    return round_trip_ms_ + slow_start_ms(limits::value_bytes_max, round_trip_ms_) +
+           quorum_.n * limits::value_bytes_max / ConnectionEstimate::uplink_bytes_per_ms_min;
+}
+
 void WatchTable::forget_ahead(Stream& stream, std::size_t replica) {
     for (const Change& change : stream.ahead) {
         links_[replica].ahead_bytes -= bytes_of_change(change);
@@ -138,7 +150,7 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     stream.nonce = next_nonce_++;
     stream.answered = stream.live = stream.full = false;
     answered(id, stream, replica);
-    stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries);
+    stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries) + delivery_ms();
     links_[replica].unanswered.emplace(stream.answer_by_ms, id);
     stream.upto = watch.at;
     wire::Watch request;
@@ -162,7 +174,8 @@ void WatchTable::ask_later(WatchId id, Stream& stream, std::size_t replica, std:
 
 void WatchTable::ask_due(std::size_t replica) {
     Link& link = links_[replica];
-    while (!link.to_ask.empty() && link.to_ask.begin()->first <= now_ms_ && link.unanswered.size() < askings_max) {
+    const std::size_t most = round_trip_ms_ == 0 ? askings_max : distant_askings_max;
+    while (!link.to_ask.empty() && link.to_ask.begin()->first <= now_ms_ && link.unanswered.size() < most) {
         const auto [at, id] = *link.to_ask.begin();
         link.to_ask.erase(link.to_ask.begin());
         const auto found = watches_.find(id);
@@ -269,7 +282,7 @@ void WatchTable::tick(std::uint64_t now_ms) {
 void WatchTable::tick_link(std::size_t replica) {
     give_up_on_answers(replica);
     Link& link = links_[replica];
-    const bool lost = (!link.due.empty() && now_ms_ >= link.due_since_ms + bounds_.retry_ms) ||
+    const bool lost = (!link.due.empty() && now_ms_ >= link.due_since_ms + retry_ms()) ||
                       link.early.size() >= watch_early_numbers_max;
     if (lost) {
         // Lost messages are not requested individually. All watches are requested again from their positions.
@@ -289,7 +302,7 @@ void WatchTable::look_for_losses(std::size_t replica) {
     Link& link = links_[replica];
     const bool some = std::any_of(watches_.begin(), watches_.end(),
                                   [replica](const auto& each) { return each.second.streams[replica].live; });
-    if (some && now_ms_ >= link.heard_ms + watch_backoff(watch_silence_ms, link.silences)) {
+    if (some && now_ms_ >= link.heard_ms + watch_backoff(watch_silence_ms, link.silences) + delivery_ms()) {
         ++link.silences;
         link.heard_ms = now_ms_;
         ask_all_again(replica, 0);

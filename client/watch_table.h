@@ -63,6 +63,8 @@ class WatchTable {
     void receive(consensus::ReplicaId from, const wire::WatchProgress& progress, std::uint64_t now_ms);
     void receive(consensus::ReplicaId from, const wire::WatchEnd& end, std::uint64_t now_ms);
     void tick(std::uint64_t now_ms);
+    // Sets the round trip to the nearest quorum, which is 0 on a local network. The timeouts grow with it (W3).
+    void set_round_trip(std::uint64_t round_trip_ms) { round_trip_ms_ = round_trip_ms; }
 
     // Returns the messages to send that were produced since the last call.
     [[nodiscard]] std::vector<Outgoing> take_outgoing() { return std::exchange(outgoing_, {}); }
@@ -79,6 +81,8 @@ class WatchTable {
     struct Link;
     struct Watch;
 
+    [[nodiscard]] std::uint64_t retry_ms() const { return bounds_.retry_ms + round_trip_ms_; }
+    [[nodiscard]] std::uint64_t delivery_ms() const;
     void ask(WatchId id, Watch& watch, std::size_t replica);
     void ask_later(WatchId id, Stream& stream, std::size_t replica, std::uint64_t delay_ms);
     void ask_due(std::size_t replica);
@@ -105,6 +109,7 @@ class WatchTable {
     consensus::Quorum quorum_;
     WatchBounds bounds_;
     std::uint64_t now_ms_ = 0, scanned_ms_ = 0;
+    std::uint64_t round_trip_ms_ = 0;
     std::uint64_t next_nonce_ = 1;
     std::vector<Link> links_;  // Per-connection state, by replica index.
     std::map<WatchId, Watch> watches_;

@@ -2,7 +2,8 @@
 // reads no clock.
 //
 // When a batch completes, its callers submit their next writes at slightly different times. Without a delay, the first
-// two writes would each be sent alone. All others would then have to wait, because only two batches may be in flight.
+// two writes would each be sent alone. All others would then have to wait, because a local network gets only two at a
+// time.
 //
 // After N writes complete, the client therefore holds new writes back until N of them have arrived, but for at most a
 // few milliseconds. A single caller never waits.

@@ -1,6 +1,6 @@
 loyal_waits_more_than_it_computes()
 
-add_library(client_test_support STATIC loopback_cluster.cpp scripted_cluster.cpp)
+add_library(client_test_support STATIC distant_cluster.cpp loopback_cluster.cpp scripted_cluster.cpp)
 target_link_libraries(client_test_support PUBLIC loyal_client loyal_crypto PRIVATE Boost::headers Threads::Threads loyal_flags)
 
 # This file is a separate library, so that it sees only the include paths that an application linking loyal_client sees.
@@ -10,7 +10,7 @@ target_link_libraries(released_application PRIVATE loyal_client)
 loyal_test(client_test
     SOURCES answer_rules_test.cpp session_write_test.cpp session_certainty_test.cpp session_read_test.cpp
             session_read_fallback_test.cpp session_large_read_test.cpp session_watch_test.cpp session_liars_test.cpp
-            client_links_test.cpp released_test.cpp
+            client_links_test.cpp session_distance_test.cpp released_test.cpp
     LINK client_test_support released_application loyal_client loyal_wire Boost::headers Threads::Threads rapidcheck rapidcheck_gtest
     LABELS unit memory
     LONG SessionLiars.up_to_f_of_them_change_nothing)

@@ -11,11 +11,12 @@ crypto::Identity key_pair_of(std::uint8_t number) {
     return crypto::Identity::from_seed(seed);
 }
 
-SessionOptions options_of(std::vector<std::string> rules_off) {
+SessionOptions options_of(std::vector<std::string> rules_off, std::uint64_t probe_every_ms) {
     SessionOptions options;
     options.key.bytes.fill(0xC1);
     options.session = consensus::SessionId(4711);
     options.rules_off = std::move(rules_off);
+    options.probe_every_ms = probe_every_ms;
     return options;
 }
 
@@ -41,10 +42,12 @@ kvstore::Range key_range(std::string_view key) {
     return range;
 }
 
-ScriptedCluster::ScriptedCluster(std::size_t n, FaultModel model, std::vector<std::string> rules_off)
+ScriptedCluster::ScriptedCluster(std::size_t n, FaultModel model, std::vector<std::string> rules_off,
+                                 std::uint64_t probe_every_ms)
     : membership(membership_of(n, model)),
       identity(key_pair_of(99)),
-      session(membership, model == FaultModel::crash ? nullptr : &identity, options_of(std::move(rules_off))) {}
+      session(membership, model == FaultModel::crash ? nullptr : &identity,
+              options_of(std::move(rules_off), probe_every_ms)) {}
 
 std::size_t ScriptedCluster::write(kvstore::Operation operation) {
     const std::size_t index = writes.size();

@@ -1,0 +1,113 @@
+#include "client/sample_copies.h"
+
+#include <algorithm>
+
+namespace loyal::client {
+
+using consensus::ReplicaId;
+
+namespace {
+
+// Copies of tiny envelopes are free. Small ones are exempt from the budget for as long as backup replicas need to judge
+// a primary, and again if the primary becomes much slower or stays for long.
+constexpr std::size_t tiny_copy_bytes = 1U << 10U, small_copy_bytes = 32U << 10U;
+constexpr std::uint64_t exempt_ms = 3'000, exempt_again_ms = 30'000;
+constexpr std::size_t budget_parts = 10, budget_bytes_max = 8U << 20U;
+constexpr std::uint64_t copy_interval_ms = 50;
+constexpr unsigned slow_envelopes_max = 4;
+// If this many envelopes with a copy were all this much faster than as many without, all replicas get every small
+// envelope for a while.
+constexpr std::size_t compared_envelopes = 3;
+constexpr std::uint64_t copy_speedup = 3, to_all_ms = 5'000;
+
+}  // namespace
+
+void SampleCopies::new_primary() {
+    slow_envelopes_ = 0;
+    exempt_until_ms_ = exempt_latency_ms_ = to_all_until_ms_ = 0;
+    plain_ms_.clear();
+    copied_ms_.clear();
+}
+
+// Over a distance, a single lost packet makes an envelope slow.
+bool SampleCopies::is_slow() const {
+    return slow_envelopes_ >= (cluster_.distances.is_wide_area() ? 2U : 1U);
+}
+
+void SampleCopies::completed(const SentEnvelope& envelope, std::uint64_t latency_ms, bool slow) {
+    if (slow) {
+        slow_envelopes_ = std::min(slow_envelopes_ + 1, slow_envelopes_max);
+    } else if (envelope.sample == SampleKind::none) {
+        slow_envelopes_ = 0;
+    } else if (slow_envelopes_ > 0) {
+        --slow_envelopes_;
+    }
+    const std::uint64_t now_ms = cluster_.now_ms();
+    if (slow && is_slow() && (latency_ms > 2 * exempt_latency_ms_ || now_ms > exempt_until_ms_ + exempt_again_ms)) {
+        exempt_until_ms_ = now_ms + exempt_ms;
+        exempt_latency_ms_ = latency_ms;
+    }
+    if (envelope.encoded.size() <= small_copy_bytes) {
+        compare(envelope, latency_ms, slow);
+    }
+}
+
+// Detects a primary that serves only relayed envelopes promptly.
+void SampleCopies::compare(const SentEnvelope& envelope, std::uint64_t latency_ms, bool slow) {
+    if (envelope.sample == SampleKind::to_all) {
+        return;
+    }
+    if (envelope.sample == SampleKind::none && !slow) {
+        plain_ms_.clear();
+        copied_ms_.clear();
+        return;
+    }
+    auto& latencies = envelope.sample == SampleKind::none ? plain_ms_ : copied_ms_;
+    latencies.push_back(latency_ms);
+    if (latencies.size() > compared_envelopes) {
+        latencies.pop_front();
+    }
+    if (plain_ms_.size() == compared_envelopes && copied_ms_.size() == compared_envelopes &&
+        copy_speedup * *std::max_element(copied_ms_.begin(), copied_ms_.end()) <=
+            *std::min_element(plain_ms_.begin(), plain_ms_.end())) {
+        to_all_until_ms_ = cluster_.now_ms() + to_all_ms;
+    }
+}
+
+bool SampleCopies::pay(std::size_t bytes, ReplicaSet replicas) {
+    const std::size_t cost = bytes <= tiny_copy_bytes ? 0 : bytes * count_of(replicas);
+    if (cost > budget_bytes_) {
+        return false;
+    }
+    budget_bytes_ -= cost;
+    return true;
+}
+
+SampleCopies::Choice SampleCopies::choose(std::size_t bytes, ReplicaSet backups) {
+    const std::uint64_t now_ms = cluster_.now_ms();
+    const bool is_small = bytes <= small_copy_bytes;
+    budget_bytes_ = std::min(budget_bytes_ + bytes / budget_parts, budget_bytes_max);
+    ++envelopes_;
+    const bool is_turn = options_.replicas_probe_every != 0 && envelopes_ % options_.replicas_probe_every == 0;
+    if ((is_small && now_ms < to_all_until_ms_) || (is_turn && pay(bytes, backups))) {
+        return {backups, SampleKind::to_all};
+    }
+    if (!is_slow()) {
+        return {};
+    }
+    ReplicaSet due = 0;
+    for (const ReplicaId replica : members_of(requests_ & backups)) {
+        due |= next_copy_ms_.at(replica.value) <= now_ms ? bit_of(replica) : 0;
+    }
+    // All or none, so that one replica that keeps asking cannot take the whole budget from the others.
+    if (due == 0 || !((is_small && now_ms < exempt_until_ms_) || pay(bytes, due))) {
+        return {};
+    }
+    for (const ReplicaId replica : members_of(due)) {
+        next_copy_ms_.at(replica.value) = now_ms + copy_interval_ms;
+    }
+    requests_ &= ~due;
+    return {due, SampleKind::requested};
+}
+
+}  // namespace loyal::client

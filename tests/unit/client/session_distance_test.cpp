@@ -1,0 +1,271 @@
+// Timers and windows follow the distance (W3), and backup replicas get samples of a slow primary (C2).
+#include <gtest/gtest.h>
+
+#include "tests/unit/client/distant_cluster.h"
+
+namespace loyal::client {
+namespace {
+
+using namespace test;
+using Handshake = DistantCluster::Handshake;
+
+constexpr DistantCluster::RoundTrips continents{0, 66, 90, 220};
+constexpr std::uint64_t ten_mbit = 1'150, fifty_mbit = 5'800;
+
+DistantCluster::RoundTrips all_at(std::uint64_t ms) {
+    return {ms, ms, ms, ms};
+}
+double sent_per_value(const DistantCluster& cluster) {
+    return static_cast<double>(cluster.counts.sent_bytes) / static_cast<double>(cluster.counts.value_bytes);
+}
+std::uint64_t mean_latency_ms(const DistantCluster& cluster) {
+    return cluster.counts.latency_ms / std::max<std::size_t>(cluster.counts.completed, 1);
+}
+void measure_after(DistantCluster& cluster, std::uint64_t warm_up_ms, std::uint64_t ms) {
+    cluster.run(warm_up_ms);
+    cluster.counts = {};
+    cluster.run(ms);
+}
+
+// ---- Resends
+
+TEST(DistantWrites, go_out_once_whatever_the_handshake_showed) {
+    for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
+        for (const std::uint64_t ms : {80U, 300U, 1'000U}) {
+            DistantCluster cluster(all_at(ms), handshake);
+            cluster.write_loops(1, 16'384);
+            cluster.run(20 * ms);
+            EXPECT_GE(cluster.counts.completed, 9U);
+            EXPECT_LT(sent_per_value(cluster), 1.05) << ms << " ms, handshake " << static_cast<int>(handshake);
+        }
+    }
+}
+
+TEST(DistantWrites, a_megabyte_on_a_slow_line_goes_out_once) {
+    for (const std::uint64_t ms : {0U, 20U, 1'000U}) {
+        DistantCluster cluster(all_at(ms));
+        cluster.bytes_per_ms = ten_mbit;
+        cluster.write_loops(2, 1'000'000);
+        cluster.run(12'000);
+        EXPECT_GE(cluster.counts.completed, 3U);
+        EXPECT_LT(sent_per_value(cluster), 1.05) << ms;
+    }
+}
+
+TEST(DistantWrites, follow_a_distance_that_grows) {
+    DistantCluster cluster(all_at(0));
+    cluster.write_loops(1, 16'384);
+    cluster.run(20);
+    cluster.round_trips_ms = all_at(cluster.commit_ms = 300);
+    measure_after(cluster, 6'000, 10'000);
+    EXPECT_LT(sent_per_value(cluster), 1.3);
+}
+
+TEST(DistantWrites, a_slow_cluster_next_to_the_client_causes_no_lasting_resends) {
+    DistantCluster cluster(all_at(0));
+    cluster.commit_ms = 900;
+    cluster.write_loops(1, 100);
+    cluster.run(5'000);
+    const std::uint64_t resends = cluster.scripted.session.status().resends;
+    cluster.run(10'000);
+    EXPECT_EQ(cluster.scripted.session.status().resends, resends);
+}
+
+TEST(DistantWrites, one_replica_cannot_change_the_wait_much) {
+    for (const DistantCluster::RoundTrips& trips : {DistantCluster::RoundTrips{0, 0, 0, 2'000}, {2'000, 0, 0, 0}}) {
+        DistantCluster cluster(trips);
+        cluster.primary_delay_ms = 60'000;
+        cluster.write_loops(1, 100);
+        cluster.run(trips[0] == 0 ? 101 : 401);
+        EXPECT_EQ(cluster.counts.envelopes[1], 1U);
+    }
+    DistantCluster far({300, 300, 300, 0});
+    far.write_loops(1, 100);
+    far.run(5'000);
+    EXPECT_EQ(far.scripted.session.status().resends, 0U);
+}
+
+TEST(DistantWrites, an_ignored_large_envelope_goes_to_some_replicas_and_then_to_all) {
+    DistantCluster cluster(all_at(80));
+    cluster.primary_delay_ms = 60'000;
+    cluster.write_loops(1, 16'384);
+    cluster.run(1'000);
+    EXPECT_EQ(cluster.counts.envelopes, (std::array<std::size_t, 4>{1, 1, 1, 0}));
+    cluster.run(1'500);
+    EXPECT_EQ(cluster.counts.envelopes[3], 1U);
+}
+
+TEST(DistantWrites, go_to_a_new_primary_immediately_and_once) {
+    DistantCluster cluster(all_at(300));
+    cluster.primary_delay_ms = 60'000;
+    cluster.write_loops(1, 100'000);
+    cluster.run(10);
+    for (const std::uint64_t view : {1U, 0U, 1U}) {
+        cluster.enter_view(view);
+        EXPECT_EQ(cluster.counts.envelopes, (std::array<std::size_t, 4>{1, 1, 0, 0}));
+    }
+}
+
+TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
+    ScriptedCluster cluster;
+    for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
+        cluster.session.measured(ReplicaId(id), 60'000);
+        cluster.connect(id);
+    }
+    cluster.write(put("k", std::string(100'000, 'v')));
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.advance(300);
+    cluster.connect(0);
+    const auto sent = cluster.take_envelopes();
+    ASSERT_EQ(sent.size(), 1U);
+    EXPECT_EQ(sent[0].first, 0U);
+}
+
+// ---- Windows
+
+TEST(DistantWrites, hardly_wait_in_the_client) {
+    for (const std::size_t callers : {64U, 2'048U}) {
+        DistantCluster cluster(all_at(124));
+        cluster.write_loops(callers, 100);
+        measure_after(cluster, 500, 750);
+        EXPECT_LE(mean_latency_ms(cluster), 249U * 100 / 95) << callers;
+        EXPECT_GE(cluster.counts.completed, callers * 3 * 90 / 100) << callers;
+        EXPECT_LE(cluster.sessions.size(), callers / 512 + 1) << "sessions are reused";
+    }
+}
+
+TEST(DistantWrites, fill_the_line_without_a_long_queue) {
+    for (const std::uint64_t rate : {ten_mbit, fifty_mbit}) {
+        DistantCluster cluster(continents);
+        cluster.bytes_per_ms = rate;
+        cluster.write_loops(256, 16'384);
+        measure_after(cluster, 3'000, 4'000);
+        const std::size_t line_per_s = rate * 1'000 / 3 / 16'384;
+        EXPECT_GE(cluster.counts.completed, 4 * line_per_s * 90 / 100) << rate;
+        EXPECT_LT(sent_per_value(cluster), 1.3) << rate;
+        EXPECT_LE(cluster.scripted.session.status().in_flight, line_per_s * 3 / 2) << rate;
+    }
+}
+
+TEST(DistantWrites, an_ordered_write_never_overtakes_one_that_timed_out) {
+    for (const std::size_t abandoned : {1'024U, 1'025U}) {
+        ScriptedCluster cluster;
+        for (std::uint16_t id = 0; id < 4; ++id) {
+            cluster.session.measured(ReplicaId(id), 1'000'000);
+        }
+        cluster.connect_all();
+        for (std::size_t i = 0; i < abandoned; ++i) {
+            cluster.session.write(put("k"), cluster.now_ms, [](const WriteResult&) {}, {.timeout_ms = 10});
+        }
+        const auto first = cluster.take_envelopes();
+        cluster.advance(10);
+        std::optional<Verdict> verdict;
+        cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& result) { verdict = result.verdict(); },
+                              {.order = Order::after_earlier_puts});
+        const auto sent = cluster.take_envelopes();
+        cluster.advance(10);
+        if (first.front().second.session == first.back().second.session) {
+            EXPECT_EQ(sent.at(0).second.ack_low, Seq(1'025));
+        } else {
+            EXPECT_TRUE(sent.empty());
+            EXPECT_EQ(verdict, Verdict::not_applied);
+        }
+    }
+}
+
+// ---- Samples
+
+TEST(PrimarySamples, each_backup_replica_gets_copies_while_the_primary_is_slow) {
+    for (const std::uint64_t delay_ms : {20U, 60U, 400U}) {
+        DistantCluster cluster(all_at(0));
+        cluster.primary_delay_ms = delay_ms;
+        cluster.write_loops(1, 16'384);
+        measure_after(cluster, 3 * delay_ms, 1'000);
+        for (std::size_t backup = 1; backup < 4; ++backup) {
+            EXPECT_GE(cluster.counts.envelopes.at(backup), std::min<std::size_t>(10, cluster.counts.completed));
+            EXPECT_LE(cluster.counts.envelopes.at(backup), 21U);
+        }
+        measure_after(cluster, 3'000, 40 * delay_ms);
+        EXPECT_LT(sent_per_value(cluster), 1.3) << "the backup replicas have had time to judge";
+    }
+}
+
+TEST(PrimarySamples, large_copies_stay_within_the_budget) {
+    DistantCluster cluster(all_at(0));
+    cluster.primary_delay_ms = 30;
+    cluster.write_loops(1, 40'000);
+    cluster.run(3'000);
+    EXPECT_GT(cluster.counts.envelopes[1], 0U);
+    EXPECT_LT(sent_per_value(cluster), 1.11);
+}
+
+TEST(PrimarySamples, a_healthy_primary_costs_one_broadcast_in_64) {
+    DistantCluster cluster(all_at(0));
+    cluster.write_loops(1, 100);
+    cluster.run(130);
+    EXPECT_EQ(cluster.counts.envelopes[1], 2U);
+}
+
+TEST(PrimarySamples, a_primary_that_serves_only_relays_gains_nothing) {
+    DistantCluster cluster(all_at(0));
+    cluster.commit_ms = 4;
+    cluster.primary_delay_ms = 60'000;
+    cluster.primary_delays_relays = false;
+    cluster.write_loops(1, 100);
+    measure_after(cluster, 1'000, 6'000);
+    EXPECT_GE(cluster.counts.completed, 1'500U * 95 / 100);
+}
+
+// ---- Reads
+
+TEST(DistantReads, take_one_round_trip_and_rotate_over_a_quorum) {
+    for (const Handshake handshake : {Handshake::unknown, Handshake::real, Handshake::near}) {
+        for (const std::uint64_t ms : {40U, 320U, 1'000U}) {
+            DistantCluster cluster(all_at(ms), handshake);
+            cluster.read_loops(40);
+            measure_after(cluster, 4 * ms, 4 * ms);
+            EXPECT_EQ(mean_latency_ms(cluster), ms);
+            EXPECT_EQ(cluster.counts.failed, 0U);
+            EXPECT_EQ(cluster.counts.reads, (std::array<std::size_t, 4>{120, 120, 120, 120})) << ms;
+        }
+    }
+}
+
+TEST(DistantReads, go_to_the_nearest_quorum) {
+    for (const Handshake handshake : {Handshake::unknown, Handshake::real}) {
+        DistantCluster cluster(continents, handshake);
+        cluster.read_loops(8);
+        measure_after(cluster, 3'000, 1'000);
+        EXPECT_EQ(mean_latency_ms(cluster), 90U);
+        EXPECT_EQ(cluster.counts.reads[3], 0U);
+    }
+}
+
+TEST(DistantReads, a_near_replica_that_ignores_them_loses_its_place) {
+    DistantCluster cluster(continents);
+    cluster.ignores_reads = 0;
+    cluster.read_loops(8);
+    measure_after(cluster, 3'000, 10'000);
+    EXPECT_LT(mean_latency_ms(cluster), 230U);
+    EXPECT_EQ(cluster.counts.failed, 0U);
+}
+
+TEST(DistantReads, the_window_grows_with_the_distance) {
+    DistantCluster cluster(all_at(300));
+    cluster.read_loops(1'000);
+    cluster.run(320);
+    EXPECT_EQ(cluster.counts.completed, 1'000U);
+}
+
+TEST(DistantReads, a_large_result_crosses_a_slow_line_once) {
+    DistantCluster cluster(all_at(80));
+    cluster.bytes_per_ms = ten_mbit;
+    cluster.result_bytes = 1'000'000;
+    cluster.read_loops(1);
+    cluster.run(4'000);
+    EXPECT_EQ(cluster.counts.completed, 4U);
+    EXPECT_EQ(cluster.counts.result_bytes, 5'000'000U);
+}
+
+}  // namespace
+}  // namespace loyal::client
