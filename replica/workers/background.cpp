@@ -1,9 +1,7 @@
 #include "replica/workers/background.h"
 
 #include <spdlog/spdlog.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <system_error>
@@ -19,8 +17,6 @@ namespace {
 constexpr std::chrono::milliseconds look_every{1000};
 constexpr std::chrono::milliseconds look_for_room_every{100};
 constexpr std::chrono::milliseconds time_to_take_room{10};
-// Below the threads that serve clients; what those leave is plenty.
-constexpr int nice_level = 5;
 constexpr std::size_t chunk_bytes_max = std::size_t{48} << 20;
 constexpr int requests_per_peer_max = 64;
 constexpr int client_requests_max = 512;
@@ -56,6 +52,7 @@ Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, 
     }
     room_.on_wanted([this] { queue_.push(LookForRoom{}); });
     thread_ = std::thread([this] { run(); });
+    block_thread_ = std::thread([this] { serve_blocks(); });
 }
 
 Background::~Background() {
@@ -65,8 +62,11 @@ Background::~Background() {
 void Background::stop() {
     room_.on_wanted({});
     queue_.stop();
-    if (thread_.joinable()) {
-        thread_.join();
+    block_requests_.stop();
+    for (std::thread* thread : {&thread_, &block_thread_}) {
+        if (thread->joinable()) {
+            thread->join();
+        }
     }
 }
 
@@ -89,7 +89,6 @@ void Background::submit(BackgroundTask task) {
 
 void Background::run() {
     name_this_thread("background");
-    (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), nice_level);  // of this thread alone, on Linux
     auto next_look = std::chrono::steady_clock::now();
     auto next_step = next_look;
     Time next_room = Time::max();
@@ -106,8 +105,13 @@ void Background::run() {
     }
 }
 
-void Background::handle(const consensus::ServeCommitted& request) {
-    served_.push({request.to, read_committed(log_, request)});
+void Background::serve_blocks() {
+    name_this_thread("blocks");
+    while (!block_requests_.stopped()) {
+        for (const consensus::ServeCommitted& request : block_requests_.take()) {
+            served_.push({request.to, read_committed(log_, request)});
+        }
+    }
 }
 
 bool Background::submit_client(ServeClient task) {

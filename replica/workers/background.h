@@ -1,5 +1,6 @@
-// Background is the replica's low-priority thread. It has these jobs:
-// - It serves committed blocks to lagging peers, so that catch-up traffic does not compete with consensus.
+// Background runs the work that is not on the path of a request, on two threads. Both have normal priority, because a
+// lagging peer must catch up on a busy machine too. One thread only serves committed blocks to such peers, so that they
+// never wait for a checkpoint or a disk sync. The other, the background thread, has these jobs:
 // - It takes checkpoints and runs state transfers, through StateKeeper.
 // - It scrubs the log, which means rereading it to detect corruption.
 // - It measures disk usage once per second, or more often when the disk could fill up soon.
@@ -62,8 +63,8 @@ struct TakeChunk {
     consensus::StateChunk chunk;
 };
 struct LookForRoom {};  // Wakes the thread because another thread has started waiting for disk space.
-using BackgroundTask = std::variant<consensus::ServeCommitted, KeepState, LoseState, ReleaseBelow,
-                                    consensus::FetchState, ServeState, ServeClient, TakeChunk, LookForRoom>;
+using BackgroundTask = std::variant<KeepState, LoseState, ReleaseBelow, consensus::FetchState, ServeState, ServeClient,
+                                    TakeChunk, LookForRoom>;
 
 class Background {
  public:
@@ -78,6 +79,8 @@ class Background {
     // messages are dropped if too many are already queued. The replica that is waiting for the data then retries or
     // uses another peer.
     void submit(BackgroundTask task);
+    // Queues a peer's request for blocks. The caller limits their number (AnswersUnderWay).
+    void submit(const consensus::ServeCommitted& request) { block_requests_.push(request); }
     // Queues a client's request. Returns false, without queuing it, if too many client requests are already waiting.
     [[nodiscard]] bool submit_client(ServeClient task);
     void stop();
@@ -92,7 +95,7 @@ class Background {
 
  private:
     void run();
-    void handle(const consensus::ServeCommitted& request);
+    void serve_blocks();
     void handle(KeepState& task) { keeper_.keep(task.generation, std::move(task.checkpoints)); }
     void handle(const LoseState& task) { keeper_.lost(task.kind); }
     void handle(const ReleaseBelow& task) { keeper_.stable(task.height); }
@@ -118,6 +121,7 @@ class Background {
     ClockRecordFile clock_record_;
     StateKeeper keeper_;
     WorkQueue<BackgroundTask> queue_;
+    WorkQueue<consensus::ServeCommitted> block_requests_;
     std::atomic<std::size_t> chunk_bytes_{0};  // Total size of the state transfer chunks in the queue.
     // Number of queued state requests per peer. The set of keys never changes after construction.
     std::map<consensus::ReplicaId, std::atomic<int>> requests_;
@@ -129,7 +133,7 @@ class Background {
     std::atomic<std::uint64_t> log_scrubbed_{0};
     // Number of completed passes of the background check for corruption (the scrub) over the whole log.
     std::atomic<std::uint64_t> log_scrubs_{0};
-    std::thread thread_;
+    std::thread thread_, block_thread_;
 };
 
 // Returns the disk space that the files under `path` occupy. Holes in sparse files do not count.
