@@ -10,5 +10,6 @@ loyal_library(loyal_consensus
         core/journal.cpp core/known_rules.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
         core/voting_start.cpp core/conductor_epochs.cpp core/distances.cpp core/ranking.cpp
-        core/turnaround.cpp any_epoch.cpp
+        core/turnaround.cpp core/range_scheduler.cpp core/fetch/block_source.cpp core/fetch/fetched_blocks.cpp
+        any_epoch.cpp
     PUBLIC loyal_base loyal_crypto)

@@ -179,6 +179,11 @@ struct ServeCommitted {
     // The current view's uncommitted blocks. The response to the peer's FETCH includes them only if there is space left
     // after all the requested committed blocks.
     Blocks tail;
+    // The limits that the FETCH set on the block bodies in the response. Neither applies if `bytes_max` is 0.
+    std::uint32_t blocks_max = 0;
+    std::uint32_t bytes_max = 0;
+    // The most requests for committed blocks that a correct replica has outstanding at one peer.
+    static constexpr std::size_t pipelined_max = 16;
 };
 // Announces a new stable checkpoint. The log below it may then be truncated and older checkpoints dropped (protocol
 // rules S4, S5).

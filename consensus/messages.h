@@ -243,8 +243,8 @@ struct Fetch {
     What what = What::committed;
     Height from;                      // For What::committed: the first height requested.
     std::vector<crypto::Digest> ids;  // For What::by_id: the block IDs, at most limits::fetch_ids_max.
-    // For What::committed: limits on the number and the total size of the block bodies in the response, or 0 for the
-    // largest response. Releases up to 0.2.0 ignore both.
+    // For What::committed: limits on the number and the total size of the block bodies in the response. The first body
+    // may exceed `bytes_max`. If `bytes_max` is 0, neither limit applies. Releases up to 0.2.0 ignore both.
     std::uint32_t blocks_max = 0;
     std::uint32_t bytes_max = 0;
 };

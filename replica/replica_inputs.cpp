@@ -270,7 +270,9 @@ void Replica::on_executor_result(ExecutorResult result) {
 }
 
 void Replica::on_served(ServedRange range) {
-    answers_.read(range.to);
+    if (!answers_.read(range.to)) {
+        return;
+    }
     if (!range.blocks && range.blocks.error().code == Errc::corrupted) {
         return;  // The log is being repaired, and the peer retries with another replica.
     }

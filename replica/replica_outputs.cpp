@@ -131,7 +131,7 @@ std::size_t Replica::client_backlog(LinkId link) {
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {
-    if (answers_.begin(request.to)) {
+    if (answers_.begin(request)) {
         workers_.background.submit(request);
     }
 }

@@ -492,12 +492,9 @@ void SimReplica::serve_committed(const consensus::ServeCommitted& request) {
     if (!answer) {
         return log_unreadable(answer.error());
     }
-    consensus::Blocks blocks = std::move(*answer);
-    if (!blocks.headers.empty() || !blocks.blocks.empty() || blocks.checkpoint) {
-        after(context_.scenario.execute_us, [this, to = request.to, blocks = std::move(blocks)] {
-            post([this, to, blocks] { node_->served(to, blocks); });
-        });
-    }
+    after(context_.scenario.execute_us, [this, to = request.to, blocks = std::move(*answer)] {
+        post([this, to, blocks] { node_->served(to, blocks); });
+    });
 }
 
 // ---- NodePort: the executor

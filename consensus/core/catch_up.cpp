@@ -1,7 +1,6 @@
 #include "consensus/core/catch_up.h"
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "base/limits.h"
@@ -10,138 +9,255 @@ namespace loyal::consensus {
 namespace {
 
 constexpr std::uint64_t lost_heartbeats = 4;  // Heartbeat intervals between requests during a state transfer.
-// Requests per heartbeat interval while there is a gap in the proposals. They are more frequent because a peer that has
-// no newer blocks does not respond.
+// Requests per heartbeat interval to a peer that does not have the blocks yet, while there is a gap in the proposals.
 constexpr std::uint64_t gaps_per_heartbeat = 4;
 constexpr std::uint64_t repair_heartbeats = 4;  // Heartbeat intervals between requests for corrupt log blocks.
 constexpr std::size_t unsynced_max = 16;        // Maximum pending log writes, each of which holds at most one response.
 
-constexpr auto anybody = [](const Heartbeat&) { return true; };
+constexpr auto anybody = [](const auto&) { return true; };
+
+// Returns the height of the highest block that the sender of `report` can supply.
+Height supplied_by(const Heartbeat& report, const CatchUp::Position& position) {
+    const bool same_view = position.in_view && report.entered == position.entered;
+    return same_view ? std::max(report.committed, report.prepared) : report.committed;
+}
+
+// Returns the highest of the members' heights that w of them reach. At least one of those members is correct.
+Height reached_by_w(const Setup& setup, std::vector<std::uint64_t> heights) {
+    heights.resize(setup.quorum.n);
+    return Height(nth_smallest(std::move(heights), setup.quorum.n + 1 - setup.quorum.w));
+}
 
 }  // namespace
 
+CatchUp::CatchUp(const Setup& setup, const Distances& distances)
+    : setup_(setup),
+      distances_(distances),
+      peers_(setup.sources()),
+      ranges_(setup, distances, buffer_),
+      last_new_view_served_(setup.quorum.n, 0) {}
+
+// ---- Tracking the progress of peers
+
 void CatchUp::heard(ReplicaId from, const Propose& message) {
-    Heartbeat& beat = peers_[from.value];
-    beat.entered = beat.promised = message.block->header.view;
-    beat.prepared = message.block->header.height;
+    const Header& header = message.block->header;
+    Heartbeat& beat = peers_[from.value].latest;
+    beat.entered = beat.promised = header.view;
+    beat.prepared = header.height;
     // In crash mode a proposal can report less than is committed (rule 8c).
     beat.committed = std::max(beat.committed, message.committed);
+    flow_.proposed(header.height, now_ms_);
+    if (setup_.rules.has("N10-gap")) {
+        const BlockPtr other = buffer_.proposal(header.height);
+        buffer_.add_proposal(message.block, other != nullptr && other->header.view != header.view);
+    }
 }
 
 // A backup replica sends only a few heartbeats per second but votes for every block, so its votes show its progress
 // sooner. A replica that votes for a block has executed the block one window below it (N3).
 void CatchUp::heard(ReplicaId from, const Vote& vote) {
-    Heartbeat& beat = peers_[from.value];
+    Heartbeat& beat = peers_[from.value].latest;
     beat.prepared = std::max(beat.prepared, vote.prep.height);
     beat.committed = std::max(beat.committed, vote.com.height.minus(setup_.window));
 }
 
-std::size_t CatchUp::peers_beyond(Height committed) const {
-    return static_cast<std::size_t>(std::count_if(peers_.begin(),
-                                                  peers_.begin() + static_cast<std::ptrdiff_t>(setup_.quorum.n),
-                                                  [&](const Heartbeat& beat) { return beat.committed > committed; }));
+void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
+    if (setup_.rules.has("N10-transit")) {
+        flow_.receives(bytes, distances_.expected_bytes_per_ms(primary),
+                       setup_.options.heartbeat_ms + distances_.reach_ms(primary), now_ms_);
+    }
 }
 
-// Returns the highest height that w peers report as committed. At least one of them is correct.
-Height CatchUp::reported() const {
-    std::vector<Height> heights;
-    for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
-        if (i != setup_.options.self.value) {
-            heights.push_back(peers_[i].committed);
+void CatchUp::receives_response(ReplicaId from, std::uint64_t bytes) {
+    if (!setup_.rules.has("N10-arrives")) {
+        return;
+    }
+    ranges_.receives(from, bytes, now_ms_);
+    for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
+        if (rotation->asked == from) {
+            rotation->arrived_bytes = std::min<std::uint64_t>(rotation->arrived_bytes + bytes, limits::fetch_bytes_max);
+            rotation->chunk_ms = now_ms_;
         }
     }
-    std::sort(heights.begin(), heights.end(), std::greater<>());
-    return heights[setup_.quorum.w - 1];
 }
 
-// Sets falls_behind_ if this replica has not reached the height that its peers reported one interval ago. It then sends
-// a request to the next peer even though blocks are arriving, so that a slow or unsolicited trickle of blocks cannot
-// stall it.
-void CatchUp::look_back(const Position& position, std::uint64_t patience) {
-    if (position.now.tick - looked_back_ >= patience) {
-        falls_behind_ = position.now.committed < goal_ && setup_.rules.has("N10-behind");
-        goal_ = reported();
-        looked_back_ = position.now.tick;
+std::size_t CatchUp::peers_beyond(Height committed) const {
+    return static_cast<std::size_t>(
+        std::count_if(peers_.begin(), peers_.begin() + static_cast<std::ptrdiff_t>(setup_.quorum.n),
+                      [&](const Reports& peer) { return peer.latest.committed > committed; }));
+}
+
+// ---- Deciding what is overdue
+
+// Polling is slower during a state transfer, when responses only bring checkpoints, or blocks that go straight to the
+// log.
+std::uint64_t CatchUp::patience_ms(const Position& position) const {
+    return (position.state_lost ? lost_heartbeats : 1) * setup_.options.heartbeat_ms;
+}
+
+// Returns true if this replica commits blocks that it received as proposals, or proposed itself.
+bool CatchUp::is_fed(const Position& position) const {
+    return now_ms_ - setup_.ms_of(position.last_commit) < patience_ms(position) &&
+           (setup_.leads(position.entered) || flow_.proposed_within(patience_ms(position), now_ms_));
+}
+
+// Returns the time by which a peer's report may be ahead of the proposals and votes that it describes. It is 0 if
+// nothing can be in transit: for a non-voter, and on a local network on which the primary has fallen silent.
+std::uint64_t CatchUp::transit_ms(const Position& position) const {
+    if (setup_.is_guest() || !setup_.rules.has("N10-transit")) {
+        return 0;
+    }
+    const std::uint64_t heartbeat_ms = setup_.options.heartbeat_ms;
+    if (distances_.is_wide_area()) {
+        return heartbeat_ms + distances_.reach_ms(setup_.leader_of(position.entered));
+    }
+    return is_fed(position) || flow_.proposed_within(heartbeat_ms, now_ms_) ? heartbeat_ms : 0;
+}
+
+// Returns true if this replica has missed proposals, or is too far behind them to accept them.
+bool CatchUp::has_gap(const Position& position) const {
+    const Height reach = std::max(position.prepared, position.now.committed).plus(2 * setup_.window);
+    return position.gap || (position.in_view && flow_.newest() > reach && setup_.rules.has("N10-gap"));
+}
+
+void CatchUp::age_reports(const Position& position) {
+    const std::uint64_t transit = transit_ms(position);
+    if (now_ms_ - aged_ms_ < transit) {
+        return;
+    }
+    aged_ms_ = now_ms_;
+    for (Reports& peer : peers_) {
+        peer.aged = transit == 0 ? peer.latest : peer.waiting;
+        peer.waiting = peer.latest;
     }
 }
 
-// Returns true if a large response is arriving or is being verified and stored. Requesting the same blocks from another
-// peer would only slow it down. The wait is limited by a per-peer credit, measured in bytes at the minimum assumed
-// bandwidth. The credit starts at the size of one full response, drains while this replica waits, and is refilled by
-// useful blocks. A peer that only trickles data soon runs out of credit.
-bool CatchUp::waits_for_answer(std::uint64_t tick) {
-    const std::uint64_t longest = setup_.ticks_of(limits::fetch_bytes_max / limits::bytes_per_ms_min);
-    const std::size_t cost = setup_.options.tick_ms * limits::bytes_per_ms_min;
-    const auto feeds = [&](const Feeder& feeder) {
-        return feeder.asked && feeder.last_piece && tick - *feeder.last_piece < longest && feeder.credit >= cost;
-    };
-    const auto feeder = std::find_if(feeders_.begin(), feeders_.end(), feeds);
-    if (feeder == feeders_.end() || !setup_.rules.has("N10-arrives")) {
-        return false;
+// Determines what may be requested from each peer. A body below the newest proposal is lost, and is requested
+// immediately. A higher one is requested when a report of it has aged, unless a large proposal is arriving. While this
+// replica makes progress by itself, w aged reports are needed, so a primary that feeds it slowly cannot hold it back.
+RangeScheduler::Demand CatchUp::demand(const Position& position) const {
+    const Height committed = position.now.committed;
+    const std::uint64_t transit = transit_ms(position);
+    const auto aged_of = [&](const Reports& peer) { return transit == 0 ? peer.latest : peer.aged; };
+    std::vector<std::uint64_t> latest_heights, aged_heights;
+    for (const Reports& peer : peers_) {
+        latest_heights.push_back(supplied_by(peer.latest, position).value);
+        aged_heights.push_back(aged_of(peer).committed.value);
     }
-    feeder->credit -= cost;
-    return true;
+    const Height reported = reached_by_w(setup_, std::move(latest_heights));
+    const Height newest = position.in_view && setup_.rules.has("N10-gap") ? flow_.newest() : Height();
+    const bool gap = has_gap(position);
+    const std::uint64_t idle_ms = now_ms_ - setup_.ms_of(position.last_commit);
+    Height overdue_max = is_fed(position) ? reached_by_w(setup_, std::move(aged_heights)) : Height(limits::height_max);
+    if (idle_ms < patience_ms(position) && !setup_.rules.has("N10-behind")) {
+        overdue_max = Height();
+    }
+    const bool awaits_proposal =
+        flow_.is_arriving(now_ms_) && reported <= std::max(flow_.newest(), committed).plus(4 * setup_.window);
+    // A block that is held but not accepted may be waiting for a prepare certificate, which comes with the headers.
+    const bool lacks_votes =
+        idle_ms >= patience_ms(position) + transit && buffer_.proposal(position.prepared.next()) != nullptr;
+
+    RangeScheduler::Demand wanted;
+    wanted.now_ms = now_ms_;
+    wanted.committed = committed;
+    wanted.accepted = position.base_ready ? position.prepared : committed;
+    wanted.horizon = std::max({reported, buffer_.top(), newest});
+    wanted.primary = setup_.is_guest() ? std::nullopt : std::optional(setup_.leader_of(position.entered));
+    wanted.pause_ms = patience_ms(position) / (position.gap ? gaps_per_heartbeat : 1);
+    for (const Reports& peer : peers_) {
+        const Heartbeat aged = aged_of(peer);
+        const Height overdue = std::min(supplied_by(aged, position), overdue_max);
+        const Height lost = std::min(supplied_by(peer.latest, position), newest);
+        const Height proven = gap ? peer.latest.committed : std::min(aged.committed, overdue_max);
+        wanted.offers.push_back({awaits_proposal ? lost : std::max(lost, overdue),
+                                 lacks_votes && overdue > position.prepared ? std::max(proven, overdue) : proven});
+    }
+    return wanted;
 }
 
-void CatchUp::answered(ReplicaId from, std::size_t bytes) {
-    has_answer_ = has_answer_ || asked_ == from;
-    Feeder& feeder = feeders_[from.value];
-    feeder.asked = false;
-    feeder.credit = std::min(feeder.credit + bytes, limits::fetch_bytes_max);
-}
+// ---- Sending requests
 
-// Returns the next peer in round-robin order whose last report satisfies `ahead`.
+// Returns the next peer in round-robin order whose reports satisfy `ahead`.
 template <class Ahead>
-std::optional<ReplicaId> CatchUp::next_peer(std::size_t& turn, const Ahead& ahead) const {
+std::optional<ReplicaId> CatchUp::next_peer(Rotation& rotation, const Ahead& ahead) const {
     for (std::size_t i = 1; i <= peers_.size(); ++i) {
-        const std::size_t candidate = (turn + i) % peers_.size();
-        const bool is_there = candidate < setup_.quorum.n || peers_[candidate].committed.value != 0;
+        const std::size_t candidate = (rotation.turn + i) % peers_.size();
+        const bool is_there = candidate < setup_.quorum.n || peers_[candidate].latest.committed.value != 0;
         if (is_there && candidate != setup_.options.self.value && ahead(peers_[candidate])) {
-            turn = candidate;
+            rotation.turn = candidate;
             return ReplicaId(static_cast<std::uint16_t>(candidate));
         }
     }
     return std::nullopt;
 }
 
-std::vector<CatchUp::Question> CatchUp::questions(const Position& position) {
-    std::vector<Question> questions;
-    const std::uint64_t tick = position.now.tick;
-    // Poll less often during a state transfer, when responses only bring checkpoints, or blocks that go straight to the
-    // log.
-    const std::uint64_t patience =
-        setup_.ticks_of((position.state_lost ? lost_heartbeats : 1) * setup_.options.heartbeat_ms);
-    look_back(position, patience);
-    // Send at most one round of requests per interval, and none while the executor is too far behind.
-    const std::uint64_t since = tick - last_fetch_;
-    const bool takes = takes_more(position), due = since >= patience;
-    if (due && takes) {
-        const auto in_later_view = [&](const Heartbeat& beat) { return beat.entered > position.entered; };
-        if (const auto peer = next_peer(new_view_turn_, in_later_view)) {
-            last_fetch_ = tick;
-            questions.push_back({*peer, {Fetch::What::new_view, Height(), {}}});
-        }
-        if (const auto peer = position.missing.empty() ? std::nullopt : next_body_source()) {
-            last_fetch_ = tick;
-            questions.push_back(ask_for_bodies(*peer, position.missing));
+// Returns true if the next peer may be asked, because the last one has had `interval_ms`, a round trip, and the time
+// for the data that it has sent. The connections to the other peers bound that round trip and rate.
+bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms) const {
+    if (!rotation.asked) {
+        return now_ms_ >= interval_ms;
+    }
+    const ReplicaId peer = *rotation.asked;
+    const std::uint64_t round_trip_ms =
+        std::min(distances_.of(peer).overdue_us() / 1'000, 2 * distances_.reach_ms(peer));
+    const std::uint64_t rate = std::max(distances_.expected_bytes_per_ms(peer),
+                                        distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
+    const std::uint64_t earned_ms = rotation.asked_ms + rotation.arrived_bytes / rate;
+    const std::uint64_t verified_ms = rotation.chunk_ms + rotation.arrived_bytes / limits::bytes_per_ms_min;
+    return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
+}
+
+FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const {
+    rotation = {rotation.turn, peer, now_ms_, now_ms_, 0};
+    return {peer, std::move(what)};
+}
+
+std::vector<FetchRequest> CatchUp::questions(const Position& position) {
+    now_ms_ = setup_.ms_of(position.now.tick);
+    committed(position.now.committed);
+    age_reports(position);
+    std::vector<FetchRequest> questions;
+    const auto in_later_view = [&](const Reports& peer) {
+        return std::min(peer.aged.entered, peer.latest.entered) > position.entered;
+    };
+    if (std::any_of(peers_.begin(), peers_.end(), in_later_view) && takes_more(position) &&
+        is_due(new_view_rotation_, patience_ms(position))) {
+        if (const auto peer = next_peer(new_view_rotation_, in_later_view)) {
+            questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
-    const std::uint64_t last_move = std::max(position.last_commit, last_transfer_);
-    const bool moves = !falls_behind_ && !position.gap && tick - last_move < patience;  // Progressing without a fetch.
-    const bool gap_due = position.gap && since >= std::max<std::uint64_t>(1, patience / gaps_per_heartbeat);
-    if ((due || gap_due) && takes && !moves && !waits_for_answer(tick)) {
-        if (auto question = ask_for_committed(position)) {
-            questions.push_back(std::move(*question));
+    if (!position.missing.empty() && takes_more(position) && is_due(body_rotation_, patience_ms(position))) {
+        if (const auto peer = next_body_source()) {
+            questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
         }
     }
-    if (auto question = ask_for_damaged(tick)) {
+    for (FetchRequest& request : ranges_.plan(demand(position))) {
+        questions.push_back(std::move(request));
+    }
+    if (auto question = ask_for_damaged()) {
         questions.push_back(std::move(*question));
+    }
+    return questions;
+}
+
+// A peer that has just delivered a block by its ID is asked for the blocks that are still missing. That does not
+// postpone the next peer's turn, so that one peer cannot monopolize this replica with small responses.
+std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
+    committed(position.now.committed);
+    has_news_ = false;
+    std::vector<FetchRequest> questions = ranges_.plan(demand(position));
+    const auto source = std::exchange(body_source_, std::nullopt);
+    if (source && !position.missing.empty() && setup_.rules.has("N10-bodies")) {
+        questions.push_back({*source, want_bodies(position.missing)});
     }
     return questions;
 }
 
 void CatchUp::entered(const NewView& message) {
     wanted_.clear();
+    flow_ = {};
+    buffer_.drop_proposals_above(message.base.block.height);
     base_reporters_.clear();
     for (const ViewChange& change : message.view_changes) {
         if (!setup_.is_self(change.voter) && change.last_prep.block.height >= message.base.block.height) {
@@ -152,7 +268,7 @@ void CatchUp::entered(const NewView& message) {
 
 std::optional<ReplicaId> CatchUp::next_body_source() {
     if (base_reporters_.empty()) {
-        return next_peer(body_turn_, anybody);
+        return next_peer(body_rotation_, anybody);
     }
     const ReplicaId reporter = base_reporters_.back();
     base_reporters_.pop_back();
@@ -161,80 +277,14 @@ std::optional<ReplicaId> CatchUp::next_body_source() {
 
 // Requests many bodies in one FETCH. A base above the highest lock can need up to two windows of blocks that only one
 // correct replica holds, and the view's timer is already running.
-CatchUp::Question CatchUp::ask_for_bodies(ReplicaId peer, const std::vector<BlockRef>& missing) {
+Fetch CatchUp::want_bodies(const std::vector<BlockRef>& missing) {
     const std::size_t most = setup_.rules.has("N10-bodies") ? limits::fetch_ids_max : 1;
     Fetch fetch{Fetch::What::by_id, Height(), {}};
     for (std::size_t i = 0; i < std::min(missing.size(), most); ++i) {
         wanted_.emplace(missing[i].id, Wanted{missing[i].height, std::nullopt});
         fetch.ids.push_back(missing[i].id);
     }
-    return {peer, std::move(fetch)};
-}
-
-std::optional<CatchUp::Question> CatchUp::follow_up_bodies(const Position& position) {
-    const auto source = std::exchange(body_source_, std::nullopt);
-    if (!source || position.missing.empty() || !setup_.rules.has("N10-bodies")) {
-        return std::nullopt;
-    }
-    return ask_for_bodies(*source, position.missing);
-}
-
-// Requests committed blocks from the next peer that is ahead. The response also includes the peer's uncommitted blocks
-// of the current view.
-std::optional<CatchUp::Question> CatchUp::ask_for_committed(const Position& position) {
-    const auto peer = next_peer(fetch_turn_, [&](const Heartbeat& beat) {
-        const bool same_view = beat.entered == position.entered && position.in_view;
-        return beat.committed > position.now.committed || (same_view && beat.prepared > position.prepared) ||
-               (same_view && (position.gap || !position.base_ready));
-    });
-    if (!peer) {
-        return std::nullopt;
-    }
-    last_fetch_ = position.now.tick;
-    return ask(*peer, position);
-}
-
-CatchUp::Question CatchUp::ask(ReplicaId peer, const Position& position) {
-    asked_ = peer;
-    feeders_[peer.value].asked = true;
-    has_answer_ = false;
-    asked_from_ = position.now.committed.next();
-    asked_prepared_ = position.prepared;
-    return {peer, {Fetch::What::committed, asked_from_, {}}};
-}
-
-bool CatchUp::takes_more(const Position& position) const {
-    return position.state_lost
-               ? position.unsynced <= unsynced_max
-               : position.now.committed <= position.now.executed.plus(4 * setup_.window + limits::fetch_blocks_max);
-}
-
-// Sends the next request to the same peer immediately if its last response helped. This does not affect the round-robin
-// order: the next peer is still tried every heartbeat interval, so that one peer cannot monopolize this replica with
-// small responses.
-//
-// While a response is in transit, the primary may propose blocks too far ahead to be held. That gap is also requested
-// immediately, or it would reappear after every response.
-std::optional<CatchUp::Question> CatchUp::follow_up(const Position& position) {
-    if (!has_answer_ || !asked_) {
-        return std::nullopt;
-    }
-    has_answer_ = false;
-    const bool helped = position.now.committed >= asked_from_ || (position.gap && position.prepared > asked_prepared_);
-    if (!helped || !takes_more(position)) {
-        return std::nullopt;
-    }
-    if (peers_[asked_->value].committed <= position.now.committed && !position.gap) {
-        asked_.reset();
-        return std::nullopt;
-    }
-    return ask(*asked_, position);
-}
-
-void CatchUp::answered_by_checkpoint(ReplicaId from) {
-    if (asked_ == from) {
-        asked_.reset();
-    }
+    return fetch;
 }
 
 std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) {
@@ -244,6 +294,41 @@ std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) 
     sibling_asked_ = view;
     wanted_.emplace(block.id, Wanted{block.height, view});
     return Fetch{Fetch::What::by_id, Height(), {block.id}};
+}
+
+// ---- Using responses
+
+// A block without a certificate is buffered only if it can matter: any replica can sign blocks for a view that it would
+// lead, and a buffered block keeps its height from being fetched until a certified header contradicts it.
+void CatchUp::answered(ReplicaId from, const Blocks& message, const Position& position,
+                       const FetchedBlocks::Lookup& known) {
+    committed(position.now.committed);
+    buffer_.add_certified(setup_.context, message, known);
+    bool may_be_by_id = false;
+    for (const BlockPtr& block : message.blocks) {
+        const Header& header = block->header;
+        const bool is_wanted = wanted_.contains(block->id);
+        may_be_by_id = may_be_by_id || is_wanted;
+        const bool of_view = position.in_view && header.view == position.entered;
+        const bool is_near = header.height <= std::max(buffer_.top(), position.prepared).plus(4 * setup_.window);
+        const bool below_base = !position.missing.empty() && header.height <= position.missing.front().height;
+        if (is_near && (of_view || below_base || setup_.is_guest()) && (!is_wanted || below_base)) {
+            buffer_.add_proposal(block, false);
+        }
+    }
+    ranges_.answered(from, message, may_be_by_id, demand(position));
+    has_news_ = true;
+}
+
+void CatchUp::committed(Height height) {
+    has_news_ = has_news_ || buffer_.certified(height) != nullptr;
+    buffer_.committed(height);
+}
+
+bool CatchUp::takes_more(const Position& position) const {
+    return position.state_lost
+               ? position.unsynced <= unsynced_max
+               : position.now.committed <= position.now.executed.plus(4 * setup_.window + limits::fetch_blocks_max);
 }
 
 // A vote can name any block ID, so the fetched block must have the view and height that the vote claimed. A block with
@@ -277,15 +362,18 @@ void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {
 
 // Requests the lowest corrupt block from each peer in turn, because a peer may have truncated the block or may have a
 // corrupt copy too.
-std::optional<CatchUp::Question> CatchUp::ask_for_damaged(std::uint64_t tick) {
-    if (damaged_.empty() || tick - last_repair_ < setup_.ticks_of(repair_heartbeats * setup_.options.heartbeat_ms)) {
+std::optional<FetchRequest> CatchUp::ask_for_damaged() {
+    if (damaged_.empty() || !is_due(repair_rotation_, repair_heartbeats * setup_.options.heartbeat_ms)) {
         return std::nullopt;
     }
-    last_repair_ = tick;
-    const auto lowest = std::min_element(damaged_.begin(), damaged_.end(),
-                                         [](const auto& a, const auto& b) { return a.second < b.second; });
-    const auto peer = next_peer(repair_turn_, anybody);
-    return peer ? std::optional(Question{*peer, {Fetch::What::committed, lowest->second, {}}}) : std::nullopt;
+    const auto [lowest, highest] = std::minmax_element(
+        damaged_.begin(), damaged_.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
+    const auto count =
+        std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max);
+    const Fetch fetch{
+        Fetch::What::committed, lowest->second, {}, static_cast<std::uint32_t>(count), limits::fetch_bytes_max};
+    const auto peer = next_peer(repair_rotation_, anybody);
+    return peer ? std::optional(ask(repair_rotation_, *peer, fetch)) : std::nullopt;
 }
 
 bool CatchUp::may_send_new_view(ReplicaId to, std::uint64_t tick) {

@@ -20,7 +20,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       pacemaker_(setup_, distances_),
       turnaround_(setup_, distances_),
       ranking_(setup_, distances_),
-      catch_up_(setup_),
+      catch_up_(setup_, distances_),
       known_rules_(setup_),
       unanimity_(setup_),
       amnesia_(setup_),
@@ -150,6 +150,7 @@ void Core::Conductor::end_batch() {
         return;
     }
     commit_handover();
+    take_buffered();
     if (setup_.is_guest()) {
         return end_batch_as_guest();
     }
@@ -293,7 +294,7 @@ const char* Core::Conductor::beyond_bounds() const {
     }
     return catch_up_.within_bounds() && proposals_.within_bounds()
                ? nullptr
-               : "too many fetches, held proposals or envelopes are pending";
+               : "too many fetches, fetched blocks, held proposals or envelopes are pending";
 }
 
 }  // namespace loyal::consensus

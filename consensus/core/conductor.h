@@ -149,9 +149,11 @@ class Core::Conductor {
     // ---- conductor_catch_up.cpp: fetching blocks, log repair, and recovery after lost votes (protocol rules N10, A1
     // to A6)
     void on_fetch(ReplicaId from, const Fetch& message);
-    [[nodiscard]] Blocks own_tail() const;
+    [[nodiscard]] Blocks own_tail(const Fetch& request) const;
+    [[nodiscard]] BlockPtr block_in_memory(const crypto::Digest& id) const;
     void on_blocks(ReplicaId from, const Blocks& message);
-    void take_committed(const Blocks& message);
+    void take_buffered();
+    [[nodiscard]] bool take_committed();
     void take_tail(ReplicaId from, const Blocks& message);
     void follow_up();
     void follow_commit();

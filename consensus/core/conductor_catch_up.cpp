@@ -1,7 +1,6 @@
 // Recovery of missing data: blocks and views that this replica missed (protocol.md §5, N10), blocks that are corrupt in
 // its log, and votes that it may have lost (§14).
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "base/limits.h"
@@ -64,14 +63,14 @@ bool Core::Conductor::is_near(Height height) const {
 void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
     switch (message.what) {
         case Fetch::What::committed:
-            out_.emit(ServeCommitted{from, message.from, chain_.certified().height, own_tail()});
+            out_.emit(ServeCommitted{from, message.from, chain_.certified().height, own_tail(message),
+                                     message.blocks_max, message.bytes_max});
             return;
         case Fetch::What::by_id: {
             Blocks answer;
             std::size_t bytes = 0;
             for (const crypto::Digest& id : message.ids) {
-                const BlockTree::Node* node = chain_.tree().find(id);
-                BlockPtr block = node != nullptr && node->block != nullptr ? node->block : proposals_.held(id);
+                BlockPtr block = block_in_memory(id);
                 if (can_serve_uncertified(setup_, block) && bytes + block->body->size() <= limits::fetch_bytes_max) {
                     bytes += block->body->size();
                     answer.blocks.push_back(std::move(block));
@@ -92,15 +91,19 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
     }
 }
 
-// Returns the blocks of the current view that are above the last commit certificate, and the certificate for this
-// replica's lock.
-Blocks Core::Conductor::own_tail() const {
+// Returns the blocks of the current view that are above the last commit certificate, as far as `request` asks for
+// them, and the certificate for this replica's lock.
+Blocks Core::Conductor::own_tail(const Fetch& request) const {
     Blocks tail;
     if (!voter_.in_view() || !voter_.base_ready()) {
         return tail;
     }
     std::size_t bytes = 0;
     for (const Header& header : chain_.tree().path(chain_.certified(), voter_.head())) {
+        const bool is_beyond = request.bytes_max != 0 && header.height.minus(request.blocks_max) >= request.from;
+        if (header.height < request.from || is_beyond) {
+            continue;
+        }
         const BlockTree::Node* node = chain_.tree().find(header_id(setup_.context, header));
         if (node == nullptr || !can_serve_uncertified(setup_, node->block) ||
             bytes + node->block->body->size() > limits::fetch_bytes_max) {
@@ -124,16 +127,13 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
         store_again(block);
     }
-    // Drop the response if the executor is too far behind, so that unsolicited blocks cannot accumulate.
-    if (!catch_up_.takes_more(position())) {
-        return;
-    }
+    const CatchUp::Position here = position();
+    catch_up_.answered(from, message, here, [this](const crypto::Digest& id) { return block_in_memory(id); });
     if (message.checkpoint) {
         if (message.checkpoint->commit && message.checkpoint->commit->view >= setup_.first_view) {
             examine(*message.checkpoint->commit);
         }
-        catch_up_.answered_by_checkpoint(from);
-        if (checkpoints_.offered(from, *message.checkpoint, now())) {
+        if (catch_up_.takes_more(here) && checkpoints_.offered(from, *message.checkpoint, now())) {
             forget_old_blocks();
         }
         return;
@@ -146,70 +146,99 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
             examine(*certificate);
         }
     }
-    const Height before = chain_.committed().height;
-    take_committed(message);
-    std::size_t useful_bytes = 0;
-    for (const BlockPtr& block : message.blocks) {
-        const Height height = block->header.height;
-        useful_bytes += height > before && height <= chain_.committed().height ? block->body->size() : 0;
+    take_buffered();
+    if (!setup_.is_guest() && !chain_.halted()) {
+        take_tail(from, message);
     }
-    if (setup_.is_guest()) {
-        return catch_up_.answered(from, useful_bytes);
-    }
-    if (setup_.rules.has("N10-gap")) {
-        // Advances the prepare head, so that the uncommitted blocks that follow are close enough to be held.
-        follow_commit();
-        accept_held();
-    }
-    take_tail(from, message);
-    catch_up_.answered(from, useful_bytes);
+}
+
+BlockPtr Core::Conductor::block_in_memory(const crypto::Digest& id) const {
+    const BlockTree::Node* node = chain_.tree().find(id);
+    return node != nullptr && node->block != nullptr ? node->block : proposals_.held(id);
 }
 
 // Sends follow-up requests. It runs at the end of a batch, after the fetched blocks have been accepted.
 void Core::Conductor::follow_up() {
-    if (!catch_up_.has_answer()) {
+    if (!catch_up_.has_news()) {
         return;
     }
-    const CatchUp::Position here = position();
-    if (auto next = catch_up_.follow_up(here)) {
-        out_.send(next->to, std::move(next->what));
-    }
-    if (auto next = catch_up_.follow_up_bodies(here)) {
-        out_.send(next->to, std::move(next->what));
+    for (FetchRequest& request : catch_up_.follow_up(position())) {
+        out_.send(request.to, std::move(request.what));
     }
 }
 
-// Commits the fetched blocks that extend the local committed chain. The verifier has checked that the headers form a
-// chain that ends in the commit certificate. In crash mode the peer is trusted without a certificate.
-void Core::Conductor::take_committed(const Blocks& message) {
-    std::map<crypto::Digest, BlockPtr> bodies;
-    for (const BlockPtr& block : message.blocks) {
-        bodies.emplace(block->id, block);
-    }
-    BlockRef reached = chain_.committed();
-    for (const Header& header : message.headers) {
-        if (header.height != reached.height.next()) {
-            continue;
-        }
-        const crypto::Digest id = header_id(setup_.context, header);
-        const auto body = bodies.find(id);
-        if (header.parent != reached.id) {
-            halt("certified blocks conflict with this replica's committed chain");
-            return;
-        }
-        if (body == bodies.end() && !chain_.tree().has_body(id)) {
-            break;
-        }
-        if (body != bodies.end()) {
-            chain_.add(body->second);
-        }
-        reached = {header.height, id};
-    }
-    if (reached == chain_.committed()) {
+// Uses the buffered blocks that have become usable: certified blocks that extend the committed chain, ancestors of the
+// view's base, and proposals that are close enough to be held.
+void Core::Conductor::take_buffered() {
+    const FetchedBlocks& buffer = catch_up_.buffer();
+    catch_up_.committed(chain_.committed().height);
+    const bool has_committed = take_committed();
+    if (setup_.is_guest() || chain_.halted()) {
         return;
     }
-    const bool whole = message.commit && message.commit->target.height == reached.height;
-    commit(reached, whole ? message.commit : std::nullopt);
+    for (bool found = setup_.rules.has("N10-bodies"); found;) {
+        found = false;
+        for (const BlockRef& missing : missing_bodies()) {
+            const FetchedBlocks::Certified* certified = buffer.certified(missing.height);
+            const BlockPtr block = certified != nullptr ? certified->block : buffer.proposal(missing.height);
+            if (block != nullptr && block->id == missing.id) {
+                chain_.add(block);
+                found = true;
+            }
+        }
+    }
+    if (!setup_.rules.has("N10-gap")) {
+        return;
+    }
+    if (has_committed) {
+        follow_commit();  // Advances the prepare head, so that the blocks that follow are close enough to be held.
+        accept_held();
+    }
+    if (!voter_.in_view() || !voter_.base_ready() || voter_.head().height < chain_.committed().height) {
+        return;
+    }
+    const Height head = voter_.head().height;
+    for (Height at = head.next(); at <= head.plus(2 * setup_.window); at = at.next()) {
+        const BlockPtr block = buffer.proposal(at);
+        if (block != nullptr && block->header.view == voter_.entered() && proposals_.held_at(at) == nullptr) {
+            hold_proposal(block);
+        }
+    }
+}
+
+// Commits the next buffered blocks that extend the committed chain, and returns true if there were any. The verifier
+// has checked that their headers lead to a commit certificate. In crash mode the peer is trusted without one. One call
+// commits about as much as the largest response holds, and the resulting log write triggers the next call.
+bool Core::Conductor::take_committed() {
+    const FetchedBlocks& buffer = catch_up_.buffer();
+    const Height before = chain_.committed().height;
+    if (buffer.certified(before.next()) == nullptr || !catch_up_.takes_more(position())) {
+        return false;
+    }
+    BlockRef reached = chain_.committed();
+    for (std::size_t bytes = 0;
+         bytes < limits::fetch_bytes_max && reached.height < before.plus(limits::fetch_blocks_max);) {
+        const FetchedBlocks::Certified* next = buffer.certified(reached.height.next());
+        if (next != nullptr && next->header.parent != reached.id) {
+            halt("certified blocks conflict with this replica's committed chain");
+            return false;
+        }
+        if (next == nullptr || next->block == nullptr) {
+            break;
+        }
+        chain_.add(next->block);
+        bytes += next->block->body->size();
+        reached = {next->header.height, next->id};
+        // Every certificate goes into the log, because this replica needs them to serve these blocks in turn.
+        if (next->certificate) {
+            commit(reached, next->certificate);
+        }
+    }
+    if (reached.height > chain_.committed().height) {
+        commit(reached, std::nullopt);
+    }
+    catch_up_.committed(chain_.committed().height);
+    return chain_.committed().height > before;
 }
 
 void Core::Conductor::take_tail(ReplicaId from, const Blocks& message) {

@@ -29,7 +29,7 @@ void Core::Conductor::on_tick() {
         resend();
         heartbeat();
     }
-    for (CatchUp::Question& question : catch_up_.questions(position())) {
+    for (FetchRequest& question : catch_up_.questions(position())) {
         out_.send(question.to, std::move(question.what));
     }
     checkpoints_.remind(tick_);
@@ -211,6 +211,9 @@ Heartbeat Core::Conductor::make_heartbeat() {
 
 void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     catch_up_.heard(from, message);
+    if (from == voter_.leader() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
+        catch_up_.receives_proposal(from, 0);
+    }
     known_rules_.told(from, message, tick_);
     const ReplicaId leader = voter_.leader();
     if (from != leader) {  // The primary's heartbeats are handled below, and count only for its current view.
@@ -235,10 +238,13 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
         return;
     }
     distances_.add_transfer(from, transfer.bytes, transfer.elapsed_us);
-    catch_up_.receives_from(from, tick_);
+    if (transfer.is_proposal && voter_.in_view() && from == voter_.leader() && !setup_.is_guest()) {
+        catch_up_.receives_proposal(from, transfer.bytes);
+    } else {
+        catch_up_.receives_response(from, transfer.bytes);
+    }
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_, transfer.is_proposal ? transfer.bytes : 0);
-        catch_up_.receives(tick_);
     }
 }
 

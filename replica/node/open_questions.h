@@ -8,13 +8,14 @@
 #include <cstddef>
 #include <vector>
 
-#include "consensus/messages.h"
+#include "consensus/input_effect.h"
 
 namespace loyal::replica {
 
 class OpenQuestions {
  public:
-    static constexpr std::size_t open_max = 8;  // Maximum number of unanswered requests counted per peer.
+    // Maximum number of unanswered requests counted per peer.
+    static constexpr std::size_t open_max = consensus::ServeCommitted::pipelined_max + 8;
 
     explicit OpenQuestions(std::size_t replicas) : open_(replicas, 0) {}
 

@@ -27,28 +27,74 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     if (std::max(request.from, consensus::Height(1)) < log.first_height()) {
         return newest_proof(log);
     }
-    auto range = TRY(log.committed_range(request.from, request.top, limits::fetch_bytes_max));
+    const bool is_limited = request.bytes_max != 0;
+    const std::size_t bytes_max =
+        is_limited ? std::min<std::size_t>(request.bytes_max, limits::fetch_bytes_max) : limits::fetch_bytes_max;
+    auto range = TRY(log.committed_range(request.from, request.top, bytes_max));
+    if (is_limited && range.blocks.size() > request.blocks_max) {
+        range.blocks.resize(request.blocks_max);
+    }
     consensus::Blocks blocks;
     blocks.headers = std::move(range.headers);
     blocks.commit = std::move(range.certificate);
     blocks.blocks = std::move(range.blocks);
     const consensus::Height reached = blocks.headers.empty() ? request.from.minus(1) : blocks.headers.back().height;
-    if (blocks.blocks.size() < blocks.headers.size() || reached < request.top) {
+    if (reached < request.top) {
         return blocks;  // more committed blocks are to come before the tail is of use
+    }
+    blocks.prepare = request.tail.prepare;
+    if (blocks.blocks.size() < blocks.headers.size()) {
+        return blocks;
     }
     std::size_t bytes = 0;
     for (const consensus::BlockPtr& block : blocks.blocks) {
         bytes += weight(*block);
     }
     for (const consensus::BlockPtr& block : request.tail.blocks) {
+        if (block->header.height <= reached) {
+            continue;
+        }
         bytes += weight(*block);
-        if (bytes > limits::fetch_bytes_max) {
+        if (bytes > bytes_max && !blocks.blocks.empty()) {
             break;
         }
         blocks.blocks.push_back(block);
     }
-    blocks.prepare = request.tail.prepare;
     return blocks;
+}
+
+bool AnswersUnderWay::begin(const consensus::ServeCommitted& request) {
+    Peer& peer = peers_[request.to];
+    const std::size_t bytes = peer.queued_bytes();
+    const std::size_t count_max = request.bytes_max == 0 ? 1 : responses_max;
+    if (peer.being_read + peer.frames.size() >= count_max || bytes >= queued_bytes_max) {
+        return false;
+    }
+    ++peer.being_read;
+    return true;
+}
+
+bool AnswersUnderWay::read(consensus::ReplicaId to) {
+    Peer& peer = peers_[to];
+    peer.being_read -= std::min<std::size_t>(peer.being_read, 1);
+    return peer.queued_bytes() < queued_bytes_max;
+}
+
+void AnswersUnderWay::queued(consensus::ReplicaId to, const SharedBytes& frame) {
+    Peer& peer = peers_[to];
+    if (peer.queued_bytes() < queued_bytes_max && peer.frames.size() < responses_max) {
+        peer.frames.emplace_back(frame);
+    }
+}
+
+std::size_t AnswersUnderWay::Peer::queued_bytes() {
+    std::size_t bytes = 0;
+    std::erase_if(frames, [&](const std::weak_ptr<const Bytes>& each) {
+        const SharedBytes frame = each.lock();
+        bytes += frame == nullptr ? 0 : frame->size();
+        return frame == nullptr;
+    });
+    return bytes;
 }
 
 }  // namespace loyal::replica

@@ -1,6 +1,7 @@
 // Serves a lagging peer's request (FETCH) for committed blocks. The response depends on what the log holds:
 // - Normally it is a range of blocks with their commit certificate. If the whole range fits, the uncommitted blocks of
-//   the current view follow.
+//   the current view follow. The request can limit the bodies, but not the headers, from which the peer learns the
+//   sizes of the next blocks.
 // - If the requested blocks have been truncated from the log, it is only the proof of the newest checkpoint, or is
 //   empty if there is no checkpoint.
 //
@@ -9,7 +10,7 @@
 
 #include <map>
 #include <memory>
-#include <set>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -21,28 +22,32 @@ namespace loyal::replica {
 [[nodiscard]] Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log,
                                                        const consensus::ServeCommitted& request);
 
-// Ensures that at most one response with committed blocks is in flight to each lagging peer. A peer repeats its request
-// quickly, often before the first response has been sent, and duplicate responses would delay the proposals and votes
-// queued behind them. A response counts as in flight from the arrival of the request until it has left the connection's
-// send queue.
+// Limits the responses with committed blocks that are in flight to each lagging peer. A response counts as in flight
+// from the arrival of the request until it has left the connection's send queue. A request without limits comes from
+// release 0.2.0 or older, which repeats it before the response can have arrived, so such a peer gets one at a time.
 class AnswersUnderWay {
  public:
-    // Starts a response to this peer. Returns false if one is already in flight, in which case the request must be
+    static constexpr std::size_t responses_max = consensus::ServeCommitted::pipelined_max + 8;
+    static constexpr std::size_t queued_bytes_max = std::size_t{12} << 20U;
+
+    // Starts a response. Returns false if too many are in flight to that peer, in which case the request must be
     // dropped.
-    [[nodiscard]] bool begin(consensus::ReplicaId to) {
-        const auto last = frames_.find(to);
-        const bool waits = last != frames_.end() && !last->second.expired();
-        return !waits && being_read_.insert(to).second;
-    }
-    // Records that the log read for the blocks that peer `to` requested has ended, successfully or not.
-    void read(consensus::ReplicaId to) { being_read_.erase(to); }
-    // Records the frame that carries the response. The response counts as in flight for as long as the connection's
-    // send queue holds a reference to `frame`.
-    void queued(consensus::ReplicaId to, const SharedBytes& frame) { frames_[to] = frame; }
+    [[nodiscard]] bool begin(const consensus::ServeCommitted& request);
+    // Records that a log read for peer `to` has ended, successfully or not. Returns false if too many bytes are queued
+    // for that peer, in which case the response must be dropped.
+    [[nodiscard]] bool read(consensus::ReplicaId to);
+    // Records the frame that carries a response. The response counts as in flight for as long as the connection's send
+    // queue holds a reference to `frame`.
+    void queued(consensus::ReplicaId to, const SharedBytes& frame);
 
  private:
-    std::set<consensus::ReplicaId> being_read_;
-    std::map<consensus::ReplicaId, std::weak_ptr<const Bytes>> frames_;
+    struct Peer {
+        std::size_t being_read = 0;
+        std::vector<std::weak_ptr<const Bytes>> frames;
+        // Returns the size of the frames that are still queued, and removes the others from `frames`.
+        std::size_t queued_bytes();
+    };
+    std::map<consensus::ReplicaId, Peer> peers_;
 };
 
 }  // namespace loyal::replica

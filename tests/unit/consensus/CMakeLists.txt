@@ -6,6 +6,7 @@ loyal_test(consensus_test
     SOURCES
         core/accountability_test.cpp
         core/amnesia_test.cpp
+        core/catch_up_test.cpp
         core/checkpoint_test.cpp
         core/due_test.cpp
         core/fast_commit_test.cpp

@@ -160,7 +160,20 @@ Blocks TestCluster::serve(std::size_t replica, const ServeCommitted& request) co
         std::erase_if(answer.headers, [&](const Header& header) { return header.height > top; });
         std::erase_if(answer.blocks, [&](const BlockPtr& block) { return block->header.height > top; });
     }
-    answer.blocks.insert(answer.blocks.end(), request.tail.blocks.begin(), request.tail.blocks.end());
+    const Height reached = answer.headers.empty() ? Height() : answer.headers.back().height;
+    std::copy_if(request.tail.blocks.begin(), request.tail.blocks.end(), std::back_inserter(answer.blocks),
+                 [&](const BlockPtr& block) { return block->header.height > reached; });
+    const bool is_limited = request.bytes_max != 0;
+    std::size_t count = 0, bytes = 0;
+    for (const BlockPtr& block : answer.blocks) {
+        bytes += block->body->size() + header_bytes;
+        if ((is_limited && count == request.blocks_max) ||
+            (count > 0 && bytes > (is_limited ? request.bytes_max : limits::fetch_bytes_max))) {
+            break;
+        }
+        ++count;
+    }
+    answer.blocks.resize(count);
     answer.prepare = request.tail.prepare;
     if (answer.headers.empty()) {
         answer.commit.reset();

@@ -306,80 +306,38 @@ class CatchUpAlone : public PartAlone {
     void hear(std::uint16_t peer, std::uint64_t committed) {
         catch_up.heard(ReplicaId(peer), {View(0), View(0), Height(committed), Height(committed)});
     }
-    CatchUp catch_up{setup};
+    Distances distances{setup};
+    CatchUp catch_up{setup, distances};
 };
 
-TEST_F(CatchUpAlone, asks_one_peer_after_the_other_that_is_ahead) {
+TEST_F(CatchUpAlone, peers_at_an_unknown_distance_are_first_asked_for_headers) {
     hear(1, 9);
     hear(2, 5);
     hear(3, 9);
     std::vector<ReplicaId> asked;
-    for (std::uint64_t tick = 100; tick < 115; ++tick) {
-        for (const CatchUp::Question& question : catch_up.questions(at(5, 5, tick))) {
-            EXPECT_EQ(question.what.from, Height(6));
-            asked.push_back(question.to);
-        }
+    for (const FetchRequest& request : catch_up.questions(at(5, 5, 100))) {
+        EXPECT_EQ(request.what.from, Height(6));
+        EXPECT_EQ(request.what.blocks_max, 0U);
+        asked.push_back(request.to);
     }
-    EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(3), ReplicaId(1)}));
+    EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(3)}));
 }
 
-TEST_F(CatchUpAlone, goes_on_at_once_while_answers_help_and_the_executor_keeps_up) {
-    hear(1, 5'000);
-    ASSERT_EQ(catch_up.questions(at(5, 5, 100)).size(), 1U);
-    EXPECT_FALSE(catch_up.follow_up(at(20, 5, 100)));
-    catch_up.answered(ReplicaId(1), 0);
-    EXPECT_TRUE(catch_up.follow_up(at(20, 5, 100)));
-    catch_up.answered(ReplicaId(1), 0);
-    EXPECT_FALSE(catch_up.follow_up(at(4'000, 5, 100)));
-    EXPECT_TRUE(catch_up.questions(at(4'000, 5, 200)).empty());
-}
-
-// Replica 3 gives a block at a time, asked or not; replica 1 has thousands.
-TEST_F(CatchUpAlone, who_is_behind_asks_everybody_in_turn_whatever_arrives) {
-    hear(1, 5'000);
-    hear(2, 5'000);
-    hear(3, 5'000);
-    std::vector<ReplicaId> asked;
-    std::uint64_t committed = 5;
-    for (std::uint64_t tick = 100; tick < 130; ++tick) {
-        ++committed;
-        CatchUp::Position position = at(committed, committed, tick);
-        position.last_commit = tick;
-        catch_up.answered(ReplicaId(3), 0);
-        (void)catch_up.follow_up(position);
-        for (const CatchUp::Question& question : catch_up.questions(position)) {
-            asked.push_back(question.to);
+TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_trip) {
+    for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+        distances.add_round_trip(ReplicaId(peer), 300'000, 100);
+        catch_up.heard(ReplicaId(peer), Heartbeat{View(1), View(1), Height(5), Height(5)});
+    }
+    std::map<Fetch::What, std::size_t> asked;
+    for (std::uint64_t tick = 100; tick < 300; ++tick) {
+        CatchUp::Position position = at(5, 5, tick);
+        position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
+        for (const FetchRequest& request : catch_up.questions(position)) {
+            ++asked[request.what.what];
         }
     }
-    EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(2), ReplicaId(3), ReplicaId(1), ReplicaId(2)}));
-}
-
-// Parts of replica 1's answer arrive. Nobody else is asked for as long as an answer may take, and then everybody.
-TEST_F(CatchUpAlone, an_answer_on_its_way_is_asked_for_once) {
-    const auto asked = [&](CatchUp& one, std::uint64_t from, std::uint64_t to) {
-        std::size_t questions = 0;
-        for (std::uint64_t tick = from; tick < to; ++tick) {
-            questions += one.questions(at(5, 5, tick)).size();
-            one.receives_from(ReplicaId(1), tick);
-        }
-        return questions;
-    };
-    Options options;
-    options.rules_off = {"N10-arrives"};
-    const consensus::Setup without{options, *keys.verifier, *keys.signers[0]};
-    CatchUp hasty(without);
-    for (CatchUp* one : {&catch_up, &hasty}) {
-        for (std::uint16_t peer = 1; peer <= 3; ++peer) {
-            one->heard(ReplicaId(peer), Heartbeat{View(0), View(0), Height(5'000), Height(5'000)});
-        }
-    }
-    EXPECT_EQ(asked(catch_up, 100, 170), 1U);
-    EXPECT_EQ(asked(hasty, 100, 170), 14U);
-    EXPECT_GE(asked(catch_up, 170, 300), 20U) << "one that trickles in keeps nobody waiting";
-    catch_up.answered(ReplicaId(1), 0);
-    EXPECT_GE(asked(catch_up, 300, 400), 20U) << "nor does the next one, after an answer that was worth nothing";
-    catch_up.answered(ReplicaId(1), limits::fetch_bytes_max);
-    EXPECT_LE(asked(catch_up, 400, 470), 4U) << "but whoever gives is waited for";
+    EXPECT_EQ(asked[Fetch::What::new_view], 3U);
+    EXPECT_EQ(asked[Fetch::What::by_id], 4U);
 }
 
 TEST_F(CatchUpAlone, who_keeps_up_asks_nobody) {

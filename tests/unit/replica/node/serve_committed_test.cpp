@@ -7,19 +7,38 @@ namespace {
 
 using consensus::ReplicaId;
 
-TEST(AnswersUnderWay, a_peer_has_one_until_it_left_the_link) {
+consensus::ServeCommitted request_of(std::uint16_t peer, std::uint32_t bytes_max) {
+    return {ReplicaId(peer), consensus::Height(1), consensus::Height(9), {}, 1, bytes_max};
+}
+
+TEST(AnswersUnderWay, a_peer_of_an_old_release_has_one_until_it_left_the_link) {
     AnswersUnderWay answers;
-    EXPECT_TRUE(answers.begin(ReplicaId(1)));
-    EXPECT_FALSE(answers.begin(ReplicaId(1))) << "it is being read";
-    EXPECT_TRUE(answers.begin(ReplicaId(2)));
-    answers.read(ReplicaId(1));
+    EXPECT_TRUE(answers.begin(request_of(1, 0)));
+    EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it is being read";
+    EXPECT_TRUE(answers.begin(request_of(2, 0)));
+    EXPECT_TRUE(answers.read(ReplicaId(1)));
     SharedBytes frame = std::make_shared<const Bytes>(100);
     answers.queued(ReplicaId(1), frame);
-    EXPECT_FALSE(answers.begin(ReplicaId(1))) << "it waits in the link's queue";
+    EXPECT_FALSE(answers.begin(request_of(1, 0))) << "it waits in the link's queue";
     frame.reset();
-    EXPECT_TRUE(answers.begin(ReplicaId(1)));
-    answers.read(ReplicaId(1));
-    EXPECT_TRUE(answers.begin(ReplicaId(1))) << "there was no answer";
+    EXPECT_TRUE(answers.begin(request_of(1, 0)));
+    EXPECT_TRUE(answers.read(ReplicaId(1)));
+    EXPECT_TRUE(answers.begin(request_of(1, 0))) << "there was no answer";
+}
+
+TEST(AnswersUnderWay, pipelined_requests_are_limited_by_number_and_by_queued_bytes) {
+    AnswersUnderWay answers;
+    for (std::size_t i = 0; i < AnswersUnderWay::responses_max; ++i) {
+        EXPECT_TRUE(answers.begin(request_of(1, 1'000)));
+    }
+    EXPECT_FALSE(answers.begin(request_of(1, 1'000)));
+    EXPECT_TRUE(answers.read(ReplicaId(1)));
+    SharedBytes frame = std::make_shared<const Bytes>(AnswersUnderWay::queued_bytes_max);
+    answers.queued(ReplicaId(1), frame);
+    EXPECT_FALSE(answers.read(ReplicaId(1)));
+    EXPECT_FALSE(answers.begin(request_of(1, 1'000)));
+    frame.reset();
+    EXPECT_TRUE(answers.begin(request_of(1, 1'000)));
 }
 
 }  // namespace

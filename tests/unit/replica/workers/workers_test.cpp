@@ -60,6 +60,23 @@ TEST(BackgroundTest, a_range_with_bodies_still_to_come_has_no_tail) {
     EXPECT_EQ(blocks->blocks.size(), 3U);
 }
 
+TEST(BackgroundTest, the_limits_of_a_request_apply_to_bodies_and_not_to_headers) {
+    TestLog log;
+    log.commit_blocks(10);
+    const auto bodies = [&](std::uint32_t blocks_max, std::uint32_t bytes_max) {
+        consensus::ServeCommitted request = ask(3, 10, 0);
+        request.blocks_max = blocks_max;
+        request.bytes_max = bytes_max;
+        const auto blocks = read_committed(*log, request).value();
+        EXPECT_EQ(blocks.headers.size(), 8U);
+        return blocks.blocks.size();
+    };
+    EXPECT_EQ(bodies(3, 1U << 20U), 3U);
+    EXPECT_EQ(bodies(3, 1), 1U);
+    EXPECT_EQ(bodies(0, 1), 0U);
+    EXPECT_EQ(bodies(0, 0), 8U);
+}
+
 TEST(BackgroundTest, nothing_committed_above_gives_the_tail_alone) {
     TestLog log;
     log.commit_blocks(10);

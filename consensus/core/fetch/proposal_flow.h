@@ -1,0 +1,57 @@
+// ProposalFlow tracks the proposals that arrive from the primary of the current view, so that a backup replica does not
+// fetch a block that is already in transit (protocol rule N10). Times are in milliseconds since the core started.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include "base/limits.h"
+#include "consensus/types.h"
+
+namespace loyal::consensus {
+
+class ProposalFlow {
+ public:
+    // Records a complete proposal.
+    void proposed(Height height, std::uint64_t now_ms) {
+        proposed_ms_ = now_ms;
+        if (height > newest_) {
+            newest_ = height;
+            arrived_bytes_.reset();
+        }
+    }
+    // Records a chunk of a large proposal, or with `bytes` 0 its announcement. The first one earns the primary
+    // `slack_ms`, and each chunk earns the time that it takes at `bytes_per_ms`, so a trickle soon earns nothing.
+    void receives(std::uint64_t bytes, std::uint64_t bytes_per_ms, std::uint64_t slack_ms, std::uint64_t now_ms) {
+        if (!arrived_bytes_ || now_ms > chunk_ms_ + slack_ms + pause_ms_max) {
+            arrived_bytes_ = 0;
+            due_us_ = std::max(due_us_, (now_ms + slack_ms) * 1'000);
+        }
+        chunk_ms_ = now_ms;
+        *arrived_bytes_ += std::min<std::uint64_t>(bytes, limits::frame_bytes_max);
+        if (*arrived_bytes_ <= limits::frame_bytes_max) {
+            due_us_ = std::min(due_us_ + bytes * 1'000 / bytes_per_ms, (now_ms + slack_ms + pause_ms_max) * 1'000);
+        }
+    }
+
+    // Returns the height of the newest proposal. Proposals arrive in order, so a lower one that is missing is lost.
+    [[nodiscard]] Height newest() const { return newest_; }
+    [[nodiscard]] bool proposed_within(std::uint64_t span_ms, std::uint64_t now_ms) const {
+        return proposed_ms_ && now_ms - *proposed_ms_ < span_ms;
+    }
+    // Returns true if a large proposal is arriving as fast as can be expected, or is being verified.
+    [[nodiscard]] bool is_arriving(std::uint64_t now_ms) const { return now_ms * 1'000 < due_us_; }
+
+ private:
+    // The time that verifying the largest block may take.
+    static constexpr std::uint64_t pause_ms_max = limits::body_bytes_max / limits::bytes_per_ms_min;
+
+    Height newest_;
+    std::optional<std::uint64_t> proposed_ms_;
+    std::optional<std::uint64_t> arrived_bytes_;  // The size of the chunks since the newest proposal, if any.
+    std::uint64_t chunk_ms_ = 0;
+    std::uint64_t due_us_ = 0;
+};
+
+}  // namespace loyal::consensus
