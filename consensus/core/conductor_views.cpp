@@ -343,6 +343,10 @@ void Core::Conductor::enter_view(const NewView& message) {
     for (const ReplicaId deposed : pacemaker_.entered(message, voter_.entered(), tick_)) {
         ranking_.failed(deposed, message.view);
     }
+    if (const Header* base = header_of_base(setup_.context, message);
+        base != nullptr && (base->flags & flag_end) != 0) {
+        ranking_.ended_by_plan(base->view);
+    }
     turnaround_.begin_turn(setup_.leader_of(message.view));
     end_amnesia_if_proven(message.view);
     voter_.enter(message);

@@ -32,6 +32,12 @@ void Ranking::cut_short(View view) {
     }
 }
 
+void Ranking::ended_by_plan(View view) {
+    if (short_below_ == view.plus(setup_.quorum.n)) {
+        short_below_ = View();
+    }
+}
+
 void Ranking::forfeit(ReplicaId peer, View view) {
     if (setup_.rules.has("L4")) {
         Record& record = records_.at(peer.value);

@@ -23,7 +23,9 @@ class Ranking {
     void proved(ReplicaId primary) { records_.at(primary.value) = {}; }
     // Records that `view` ends early although its primary works, as it does when a peer recovers (protocol rule A4).
     void cut_short(View view);
-    // Records that `peer` caused that in `view`, by reporting that it has lost its votes.
+    // Records that `view` ended with an END block. A view change can overtake that block, and then looks like a cut.
+    void ended_by_plan(View view);
+    // Records that `peer` cut `view` short, by reporting that it has lost its votes.
     void forfeit(ReplicaId peer, View view);
 
     // ---- Skipping a view (protocol rule L3)
