@@ -220,39 +220,38 @@ TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
 // silent. Two reports raise the base of view 1 to the last of them.
 TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
-    expect_rule_matters(
-        [](const std::vector<std::string>& off) {
-            TestCluster cluster(shape_of(off, {0}));
-            const Members correct{1, 2, 3};
-            BlockPtr top = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
-            for (const std::size_t i : correct) {
-                cluster.inject(0, i, Propose{top, Height()});
-            }
-            cluster.run(1, correct);
-            std::vector<Header> headers;
-            for (std::uint64_t i = 0; i < cluster.shape.window; ++i) {
-                const Height executed = top->header.height.next().minus(cluster.shape.window);
-                top = cluster.block(0, View(0), top->ref(), top->header.hlc, std::string(i < 2 ? 1'700'000 : 1, 'x'),
-                                    cluster.replicas[2].digests.at(executed.value));
-                headers.insert(headers.begin(), top->header);
-                cluster.inject(0, 2, Propose{top, Height()});
-            }
-            ViewChange report = cluster.view_change(0, View(1), genesis_lock_of(cluster), {View(0), top->ref()});
-            report.headers = headers;
-            for (const std::size_t i : correct) {
-                cluster.inject(0, i, report);
-                cluster.submit(i, "next", 1, 2);
-            }
-            cluster.tick(2, 60);  // R2 times out first, so that its report is in the quorum.
-            cluster.run(200, correct);
-            const bool is_raised =
-                std::any_of(cluster.history.begin(), cluster.history.end(), [&](const Packet& packet) {
-                    return is<NewView>(packet) && std::get<NewView>(packet.message).base.block == top->ref();
-                });
-            EXPECT_TRUE(is_raised);
-            return !cluster.executed_text(1, "next") || cluster.status(1).entered > View(1);
-        },
-        {"N10-bodies"});
+    const auto costs_a_view = [](const std::vector<std::string>& off) {
+        TestCluster cluster(shape_of(off, {0}));
+        const Members correct{1, 2, 3};
+        BlockPtr top = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
+        for (const std::size_t i : correct) {
+            cluster.inject(0, i, Propose{top, Height()});
+        }
+        cluster.run(1, correct);
+        std::vector<Header> headers;
+        for (std::uint64_t i = 0; i < cluster.shape.window; ++i) {
+            const Height executed = top->header.height.next().minus(cluster.shape.window);
+            top = cluster.block(0, View(0), top->ref(), top->header.hlc, std::string(i < 2 ? 1'700'000 : 1, 'x'),
+                                cluster.replicas[2].digests.at(executed.value));
+            headers.insert(headers.begin(), top->header);
+            cluster.inject(0, 2, Propose{top, Height()});
+        }
+        ViewChange report = cluster.view_change(0, View(1), genesis_lock_of(cluster), {View(0), top->ref()});
+        report.headers = headers;
+        for (const std::size_t i : correct) {
+            cluster.inject(0, i, report);
+            cluster.submit(i, "next", 1, 2);
+        }
+        cluster.tick(2, 60);  // R2 times out first, so that its report is in the quorum.
+        cluster.run(200, correct);
+        const bool is_raised = std::any_of(cluster.history.begin(), cluster.history.end(), [&](const Packet& packet) {
+            return is<NewView>(packet) && std::get<NewView>(packet.message).base.block == top->ref();
+        });
+        EXPECT_TRUE(is_raised);
+        return !cluster.executed_text(1, "next") || cluster.status(1).entered > View(1);
+    };
+    EXPECT_FALSE(costs_a_view({}));
+    EXPECT_FALSE(costs_a_view({"N10-bodies"})) << "requests for ranges of blocks bring them too";
 }
 
 // R3's data directory was initialized by an earlier release, so it accepts a first block by any rules.

@@ -115,16 +115,18 @@ TEST(SendQueue, a_response_counts_as_waiting_until_its_last_fragment_is_taken) {
     const consensus::ReplicaId peer(1);
     SendQueue queue;
     AnswersUnderWay answers;
+    consensus::ServeCommitted request;
+    request.to = peer;
     {
         const SharedBytes response = sample_frame(Tag::blocks, 100'000);
         answers.queued(peer, response);
         enqueue(queue, response);
     }
     while (!queue.empty()) {
-        EXPECT_FALSE(answers.begin(peer));
+        EXPECT_FALSE(answers.begin(request));
         (void)queue.pop(true);
     }
-    EXPECT_TRUE(answers.begin(peer));
+    EXPECT_TRUE(answers.begin(request));
 }
 
 // Random pushes, pops and drops, with the peer's offer arriving at a random moment.
