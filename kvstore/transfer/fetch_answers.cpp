@@ -30,9 +30,7 @@ void StateFetch::on_chunk(ReplicaId from, const StateChunk& chunk) {
         return;
     }
     if (!chunk.available) {
-        peers_.forgotten(retire(found, from).ticket);
-        (void)peers_.unasked(from);  // This chunk is the response that the peer owed.
-        peers_.has_no_checkpoint(from, now_ms_);
+        peers_.refused(retire(found, from).ticket, now_ms_);
         return;
     }
     const std::string wrong = use(chunk, found->second);

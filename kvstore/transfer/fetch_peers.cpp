@@ -12,8 +12,9 @@ using consensus::ReplicaId;
 
 namespace {
 
-constexpr unsigned lateness_max = 8;
-constexpr unsigned backoff_max = 4;
+// At this lateness a peer is paused, and does not count as a source of the checkpoint.
+constexpr unsigned lateness_paused = 3;
+constexpr unsigned lateness_max = 4;  // Limits how often a timeout is doubled.
 constexpr std::size_t first_requests_per_peer = 16;
 constexpr std::size_t window_bytes_min = 128U << 10U;
 constexpr std::size_t requests_per_window = 4;
@@ -116,7 +117,7 @@ FetchPeers::Ticket FetchPeers::asked(ReplicaId id, ResponseSize size, std::uint6
     if (peer.lateness > 0 && another_responds(id)) {
         flight.surprise_bytes = 0;
     } else {
-        flight.backoff = std::min(peer.lateness, backoff_max);
+        flight.backoff = peer.lateness;
     }
     peer.flights.emplace(ticket.number, flight);
     peer.flight_bytes += size.expected;
@@ -141,7 +142,11 @@ bool FetchPeers::land(const Ticket& ticket) {
 void FetchPeers::answered(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms) {
     Peer& peer = peers_[ticket.peer.value];
     const bool in_time = land(ticket);
-    measure(ticket, bytes, now_ms);
+    // A response that cannot be timed gives no sample (Karn's rule).
+    if (!ticket.is_repeat && ticket.number > last_before_stall_) {
+        measure(ticket, bytes, now_ms);
+    }
+    peer.answered_ms = now_ms;
     for (auto later = peer.flights.upper_bound(ticket.number); later != peer.flights.end(); ++later) {
         later->second.ahead_bytes += bytes;
         later->second.advanced_ms = now_ms;
@@ -155,8 +160,9 @@ void FetchPeers::answered(const Ticket& ticket, std::size_t bytes, std::uint64_t
         return;
     }
     peer.owes -= std::min<std::size_t>(peer.owes, 1);
-    // A peer that has caught up with its requests was only delayed, for example by its disk.
-    if (peer.owes == 0) {
+    // A peer that has caught up with its requests was only delayed, for example by its disk. Peers respond in
+    // order, so any earlier responses that are still missing were lost.
+    if (ticket.number >= peer.newest_late) {
         peer.rest_until_ms = std::min(peer.rest_until_ms, now_ms);
         peer.spare_until_ms = std::min(peer.spare_until_ms, now_ms + limits_.ask_again_ms);
     }
@@ -176,7 +182,6 @@ void FetchPeers::measure(const Ticket& ticket, std::size_t bytes, std::uint64_t 
         const std::uint64_t began_ms = std::min(std::max(earliest_ms, peer.answered_ms), now_ms);
         connection.add_transfer(bytes, (now_ms - began_ms) * 1'000);
     }
-    peer.answered_ms = now_ms;
     compare_peers();
 }
 
@@ -204,10 +209,15 @@ std::uint64_t FetchPeers::silence_ms(const Peer& peer) const {
 // Returns how long the response and the earlier ones may take to arrive: at half of the peer's rate, but at no less
 // than a quarter of the usual one. The allowance for an unexpectedly large response is further limited to what the
 // slowest supported line needs when all peers share it.
-std::uint64_t FetchPeers::transfer_ms(const Peer& peer, const Flight& flight) const {
+std::uint64_t FetchPeers::transfer_ms(ReplicaId id, const Flight& flight) const {
+    const Peer& peer = peers_[id.value];
     const std::uint64_t sources = peers_.size() - (self_.value < peers_.size() ? 1U : 0U);
     const std::uint64_t share = ConnectionEstimate::uplink_bytes_per_ms_min / sources;
-    const std::uint64_t rate = std::max(peer.connection.bytes_per_ms().value_or(share), usual_bytes_per_ms_ / 2) / 2;
+    std::uint64_t rate = std::max(peer.connection.bytes_per_ms().value_or(share), usual_bytes_per_ms_ / 2) / 2;
+    // If at most f correct peers have been measured, the usual rate can be that of a Byzantine peer.
+    if (rate < share / 2 && another_responds(id)) {
+        rate = share / 2;
+    }
     return (flight.ahead_bytes + flight.expected_bytes) / rate + flight.surprise_bytes / std::max(rate, share);
 }
 
@@ -217,7 +227,7 @@ bool FetchPeers::is_overdue(const Ticket& ticket, std::uint64_t now_ms) const {
     const std::uint64_t silence = std::min(silence_ms(peer) << flight.backoff, limits_.timeout_max_ms);
     const bool is_silent = now_ms >= std::max(flight.advanced_ms, peer.arriving_ms) + silence;
     return (is_silent && limits_.reports_arrivals) ||
-           now_ms >= ticket.asked_ms + silence + (transfer_ms(peer, flight) << flight.backoff);
+           now_ms >= ticket.asked_ms + silence + (transfer_ms(ticket.peer, flight) << flight.backoff);
 }
 
 void FetchPeers::late(const Ticket& ticket, std::uint64_t now_ms) {
@@ -225,10 +235,16 @@ void FetchPeers::late(const Ticket& ticket, std::uint64_t now_ms) {
     Peer& peer = peers_[ticket.peer.value];
     peer.requests_max = std::max<std::size_t>(1, peer.requests_max / 2);
     peer.earned_bytes /= 2;
+    peer.newest_late = std::max(peer.newest_late, ticket.number);
+    // One lost connection makes all outstanding requests time out, so they count as one round.
+    if (ticket.number <= peer.round_end && peer.lateness > 0) {
+        return;
+    }
+    peer.round_end = tickets_;
     peer.lateness = std::min(peer.lateness + 1, lateness_max);
     // A peer that keeps timing out gets requests less and less often, but is never dropped: it may be slow but correct.
     // While other peers respond, the pause must be long enough for the transfer to finish without waiting for this one.
-    if (peer.lateness > 2) {
+    if (peer.lateness >= lateness_paused) {
         peer.rest_until_ms = now_ms + limits_.ask_again_ms;
         peer.spare_until_ms = peer.rest_until_ms + 2 * limits_.timeout_max_ms;
     }
@@ -238,6 +254,18 @@ void FetchPeers::forgotten(const Ticket& ticket) {
     const bool was_outstanding = land(ticket);
     LOYAL_ASSERT(was_outstanding, "a request must be completed only once");
     ++peers_[ticket.peer.value].owes;
+}
+
+// Without the penalty, a Byzantine peer could hold requests until just before their deadline in every pass.
+void FetchPeers::refused(const Ticket& ticket, std::uint64_t now_ms) {
+    Peer& peer = peers_[ticket.peer.value];
+    if (now_ms > ticket.asked_ms + silence_ms(peer)) {
+        late(ticket, now_ms);
+    } else {
+        forgotten(ticket);
+    }
+    --peer.owes;  // The refusal is the response that the peer owed.
+    has_no_checkpoint(ticket.peer, now_ms);
 }
 
 // ---- Which peers take part
@@ -263,7 +291,7 @@ void FetchPeers::has_no_checkpoint(ReplicaId id, std::uint64_t now_ms) {
 
 void FetchPeers::retarget() {
     for (Peer& peer : peers_) {
-        if (std::exchange(peer.without, false)) {
+        if (std::exchange(peer.without, false) && peer.lateness == 0) {
             peer.rest_until_ms = 0;
         }
     }
@@ -288,7 +316,7 @@ bool FetchPeers::dropped(ReplicaId id) const {
 bool FetchPeers::too_few_serve() const {
     std::size_t count = 0;
     for (std::size_t i = 0; i < peers_.size(); ++i) {
-        const bool serves = !peers_[i].without && peers_[i].lateness < lateness_max;
+        const bool serves = !peers_[i].without && peers_[i].lateness < lateness_paused;
         count += usable(ReplicaId(static_cast<std::uint16_t>(i))) && serves ? 1U : 0U;
     }
     return count <= faults();

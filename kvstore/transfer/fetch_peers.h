@@ -50,6 +50,8 @@ class FetchPeers {
         std::uint64_t number = 0;  // Increases with each request.
         std::uint64_t asked_ms = 0;
         bool is_first = false;  // True if no other request to the peer was outstanding.
+        // Set by the caller if the response could also belong to an earlier request that timed out.
+        bool is_repeat = false;
     };
 
     // Returns the peer with the emptiest window, or nullopt if no peer can take a request now. The peer `avoid` is
@@ -72,6 +74,10 @@ class FetchPeers {
     void late(const Ticket& ticket, std::uint64_t now_ms);
     // Abandons a request without penalizing the peer. Its response may still arrive.
     void forgotten(const Ticket& ticket);
+    // Records the response that the peer lacks the checkpoint. A slow refusal also counts as a timeout.
+    void refused(const Ticket& ticket, std::uint64_t now_ms);
+    // Records a stall of this process, which makes the durations of all earlier requests unknown.
+    void stalled() { last_before_stall_ = tickets_; }
     // Records that a peer sent a state chunk that was not requested. Returns true if the peer has sent too many such
     // chunks.
     [[nodiscard]] bool unasked(consensus::ReplicaId id);
@@ -79,7 +85,7 @@ class FetchPeers {
     void drop(consensus::ReplicaId id);
     void has_no_checkpoint(consensus::ReplicaId id, std::uint64_t now_ms);
     // Call this when the transfer switches to another checkpoint. Peers that lacked the old checkpoint may have the new
-    // one.
+    // one, and are asked immediately unless they have timed out.
     void retarget();
     // If every connected peer has been dropped for sending invalid responses, readmits all dropped peers. Without this,
     // the state transfer could never finish.
@@ -117,7 +123,9 @@ class FetchPeers {
         std::uint64_t answered_ms = 0, arriving_ms = 0;
         std::uint64_t rest_until_ms = 0;   // The peer gets no requests before this time.
         std::uint64_t spare_until_ms = 0;  // Before this time it gets requests only if no other peer responds.
-        unsigned lateness = 0;             // The number of consecutive requests to this peer that timed out.
+        unsigned lateness = 0;             // The number of consecutive rounds of requests that timed out.
+        std::uint64_t round_end = 0;       // Timeouts of tickets up to this number belong to a counted round.
+        std::uint64_t newest_late = 0;     // The highest number of a ticket that timed out.
         std::size_t owes = 0;              // The number of abandoned requests whose responses may still arrive.
         std::size_t unasked = 0;
     };
@@ -130,7 +138,7 @@ class FetchPeers {
     [[nodiscard]] std::uint64_t round_trip_ms(std::uint64_t own_us) const;
     [[nodiscard]] std::size_t window_bytes(const Peer& peer) const;
     [[nodiscard]] std::uint64_t silence_ms(const Peer& peer) const;
-    [[nodiscard]] std::uint64_t transfer_ms(const Peer& peer, const Flight& flight) const;
+    [[nodiscard]] std::uint64_t transfer_ms(consensus::ReplicaId id, const Flight& flight) const;
     void measure(const Ticket& ticket, std::size_t bytes, std::uint64_t now_ms);
     void compare_peers();
     // Removes a request from the outstanding ones. Returns false if it was not outstanding.
@@ -147,6 +155,7 @@ class FetchPeers {
     std::size_t outstanding_ = 0;
     std::size_t outstanding_bytes_ = 0;
     std::uint64_t tickets_ = 0;
+    std::uint64_t last_before_stall_ = 0;  // The number of the last ticket before the latest stall.
     std::size_t turn_ = 0;
     std::uint64_t unasked_ = 0;
 };

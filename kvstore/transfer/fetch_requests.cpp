@@ -59,12 +59,14 @@ StateFetch::PeerChoice StateFetch::choose(StatePart part, std::uint32_t index, P
 }
 
 void StateFetch::send(ReplicaId peer, StateRequest request, Outstanding one, FetchPeers::ResponseSize size) {
+    const RequestKey key{peer, request.part, request.index};
     one.ticket = peers_.asked(peer, size, now_ms_);
+    one.ticket.is_repeat = given_up_.contains(key) || late_.contains(key);
     ++counts_.requests;
     subtrees_asked_ += request.part == StatePart::subtree ? 1U : 0U;
     buckets_asked_ += one.filled;
     upper_requests_ = request.part == StatePart::records ? 0 : upper_requests_ + 1;
-    outstanding_[{peer, request.part, request.index}] = std::move(one);
+    outstanding_[key] = std::move(one);
     requests_.emplace_back(peer, std::move(request));
 }
 

@@ -58,6 +58,9 @@ void StateFetch::want(const StateRoot& newer) {
 }
 
 void StateFetch::tick(std::uint64_t now_ms) {
+    if (now_ms > ticked_ms_ + tick_ms_max) {
+        peers_.stalled();
+    }
     if (now_ms > ticked_ms_) {
         now_ms_ += std::min(now_ms - std::exchange(ticked_ms_, now_ms), tick_ms_max);
     }

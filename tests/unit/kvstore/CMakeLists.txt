@@ -29,7 +29,7 @@ endif()
 # Tests of state transfer.
 loyal_test(state_transfer_test
     SOURCES transfer/log_release_test.cpp transfer/serve_queue_test.cpp transfer/state_fetch_test.cpp
-        transfer/wide_area_fetch_test.cpp
+        transfer/fetch_timeouts_test.cpp transfer/wide_area_fetch_test.cpp
     LINK loyal_state_transfer
     LABELS unit
     LONG StateFetchTest.a_newer_state_at_any_moment_is_what_it_ends_with)
