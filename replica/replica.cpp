@@ -131,7 +131,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                StorageHooks{[this] { begin_input(); }, [this] { hand_over_writes(); },
                             [this](consensus::ReplicaId peer) {
                                 const Link* link = peers_.entry_of(peer) == nullptr ? nullptr : peers_.link_of(peer);
-                                return link == nullptr ? 0 : link->outbound_bytes();
+                                return link == nullptr ? 0 : link->outbound_bulk_bytes();
                             }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,

@@ -27,7 +27,7 @@ struct StorageHooks {
     // Callback that hands pending log writes over to the log thread. These are the records that the event loop had
     // planned to write itself.
     std::function<void()> hand_over_writes;
-    // Returns the number of bytes that wait to be sent to a peer.
+    // Returns the number of bytes of bulk data that wait to be sent to a peer.
     std::function<std::size_t(consensus::ReplicaId)> peer_backlog;
 };
 

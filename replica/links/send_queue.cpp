@@ -39,6 +39,7 @@ void SendQueue::push(SharedBytes frame, wire::PeerFrameKind kind) {
         lane.due = std::max(lane.due, virtual_time_);  // An idle class does not save up its share.
     }
     bytes_ += frame->size();
+    lane.bytes += frame->size();
     lane.entries.push_back({std::move(frame), pushed_++, is_unique});
 }
 
@@ -69,6 +70,7 @@ SendQueue::Piece SendQueue::pop(bool may_fragment) {
         lane.due += piece.size * cost_per_byte[index];
     }
     bytes_ -= piece.size;
+    lane.bytes -= piece.size;
     lane.taken += piece.size;
     if (piece.ends_frame()) {
         lane.taken = 0;
@@ -91,7 +93,9 @@ bool SendQueue::drop_oldest() {
     if (lane.entries.empty()) {
         return false;
     }
-    bytes_ -= lane.entries[first_whole(lane)].frame->size();
+    const std::size_t size = lane.entries[first_whole(lane)].frame->size();
+    bytes_ -= size;
+    lane.bytes -= size;
     remove(lane, first_whole(lane));
     return true;
 }

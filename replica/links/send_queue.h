@@ -42,6 +42,9 @@ class SendQueue {
 
     [[nodiscard]] bool empty() const { return bytes_ == 0; }
     [[nodiscard]] std::size_t bytes() const { return bytes_; }  // Returns the bytes that have not been taken yet.
+    [[nodiscard]] std::size_t bytes(wire::SendClass send_class) const {
+        return lanes_[static_cast<std::size_t>(send_class)].bytes;
+    }
     [[nodiscard]] std::size_t frames(wire::SendClass send_class) const {
         return lanes_[static_cast<std::size_t>(send_class)].entries.size();
     }
@@ -54,6 +57,7 @@ class SendQueue {
     };
     struct Lane {
         std::deque<Entry> entries;
+        std::size_t bytes = 0;  // Number of bytes that have not been taken yet.
         std::size_t taken = 0;  // Number of bytes of the first frame that were already taken.
         // The virtual time at which the next piece is due (start-time fair queueing). The earliest lane goes next.
         std::uint64_t due = 0;

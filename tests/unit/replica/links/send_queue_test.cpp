@@ -104,10 +104,13 @@ TEST(SendQueue, drops_the_oldest_data_then_control_frames_and_never_a_partly_sen
     enqueue(queue, sample_frame(Tag::new_view, 10));
     enqueue(queue, sample_frame(Tag::blocks, 1'000));
     enqueue(queue, sample_frame(Tag::proposal, 100));
+    EXPECT_EQ(queue.bytes(wire::SendClass::bulk), 1'000U);
     for (const std::size_t left : {111U, 11U, 1U}) {
         ASSERT_TRUE(queue.drop_oldest());
         EXPECT_EQ(queue.bytes(), left);
     }
+    EXPECT_EQ(queue.bytes(wire::SendClass::bulk), 0U);
+    EXPECT_EQ(queue.bytes(wire::SendClass::proposal), 1U);
     EXPECT_FALSE(queue.drop_oldest());
 }
 
