@@ -4,7 +4,6 @@
 #include <system_error>
 
 #include "base/assert.h"
-#include "base/connection_estimate.h"
 #include "base/limits.h"
 #include "base/thread_name.h"
 #include "client/client_loop.h"
@@ -197,12 +196,9 @@ void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height 
 void Client::state_part(ReplicaId replica, consensus::StateRequest request, OnStatePart done) {
     auto shared = std::make_shared<OnStatePart>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, request = std::move(request)]() mutable {
-            // On a slow line, the response can wait behind many other chunks from this and the other replicas.
-            constexpr std::uint64_t queued_ms =
-                2 * limits::client_outbound_bytes_max / ConnectionEstimate::uplink_bytes_per_ms_min;
             state->ask_for<wire::StateAnswer>(
                 from_public_id(replica), wire::StateAsk{0, std::move(request)},
-                {.ms = state->options.timeout_ms + queued_ms, .excludes_network = true},
+                {.ms = state->options.timeout_ms, .excludes_network = true},
                 [shared](const Result<wire::StateAnswer>& answered) {
                     (*shared)(answered.map([](const wire::StateAnswer& answer) { return answer.chunk; }));
                 });
