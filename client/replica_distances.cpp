@@ -44,18 +44,35 @@ void ReplicaDistances::add_response(ReplicaId replica, std::uint64_t sent_ms, st
     if (sent_ms > now_ms) {
         return;
     }
-    peer.received_ms = std::max(peer.received_ms, sent_ms);
-    if (peer.responded_ms == now_ms) {
-        return;  // Responses that arrive together are one sample.
-    }
     const std::uint64_t elapsed_us = std::min(now_ms - sent_ms, ConnectionEstimate::round_trip_us_max / 1'000) * 1'000;
-    if (elapsed_us >= 2 * peer.least_us + distant_again_us) {
+    const bool is_slow = elapsed_us >= 2 * peer.least_us + distant_again_us;
+    if (is_slow && peer.received_ms == 0 && peer.estimate.has_round_trip() && probe_every_ms_ != 0) {
+        // The first probe took much longer than the handshake. Either the replica paused, or a proxy completed the
+        // handshake. Only a probe that is sent after this response can tell.
         if (!peer.responded_ms) {
-            // Requests take longer than the handshake did, for example because a proxy completed it.
-            peer.estimate = {};
-        } else if (!loaded_ && peer.probed_ms == sent_ms) {
-            want_probe(replica);  // Find out quickly whether the distance has changed.
+            peer.responded_ms = now_ms;
+            want_probe(replica);
         }
+        if (sent_ms < *peer.responded_ms) {
+            return;
+        }
+        peer.estimate = {};
+    }
+    const bool is_first = peer.received_ms == 0;
+    peer.received_ms = std::max(peer.received_ms, sent_ms);
+    if (!loaded_ && is_slow && !is_first && peer.probed_ms == sent_ms) {
+        want_probe(replica);  // Find out quickly whether the distance has changed.
+    } else if (loaded_ && elapsed_us >= peer.least_us + peer.least_us / 8 + distant_again_us &&
+               (!peer.probed_ms || now_ms >= *peer.probed_ms + probe_every_ms_)) {
+        want_probe(replica);  // This response cannot raise the distance, but that to a probe may.
+    }
+    if (peer.responded_ms == now_ms && !is_first) {
+        // Responses that arrive together are one sample.
+        if (!loaded_) {
+            peer.least_us = std::min(peer.estimate.least_us(), elapsed_us);
+            combine();
+        }
+        return;
     }
     peer.responded_ms = now_ms;
     add_round_trip(peer, elapsed_us, !loaded_);
@@ -112,7 +129,8 @@ ReplicaSet ReplicaDistances::take_probes(std::uint64_t now_ms) {
 
 bool ReplicaDistances::is_fresh(std::uint64_t now_ms) const {
     const auto fresh = std::count_if(peers_.begin(), peers_.end(), [&](const Peer& peer) {
-        return peer.responded_ms && now_ms < *peer.responded_ms + fresh_probe_intervals * probe_every_ms_;
+        return peer.received_ms != 0 && peer.responded_ms &&
+               now_ms < *peer.responded_ms + fresh_probe_intervals * probe_every_ms_;
     });
     return probe_every_ms_ == 0 || static_cast<std::size_t>(fresh) >= quorum_.w;
 }

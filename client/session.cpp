@@ -102,6 +102,7 @@ bool Session::take_probe_response(ReplicaId from, const wire::ReplicaMessage& me
     if (nonce < ReplicaDistances::first_probe_nonce) {
         return false;
     }
+    cluster_.distances.set_loaded(writes_.is_loaded() || reads_.is_loaded());
     cluster_.distances.add_response(from, nonce - ReplicaDistances::first_probe_nonce, cluster_.now_ms());
     return true;
 }
@@ -187,7 +188,6 @@ void Session::launch() {
 // Probes follow the requests, so that a response also shows that those have arrived.
 void Session::send_probes() {
     ReplicaDistances& distances = cluster_.distances;
-    distances.set_loaded(writes_.is_loaded() || reads_.is_loaded());
     if (distances.has_distant_replica() && (writes_.busy() || reads_.busy())) {
         distances.refresh(cluster_.now_ms());
     }
@@ -202,8 +202,8 @@ void Session::send_probes() {
     probe.nonce = ReplicaDistances::first_probe_nonce + cluster_.now_ms();
     probe.query = std::move(key);
     probe.want_result = false;
-    probe.stale = true;
-    probe.epochs = cluster_.membership.epoch().next().value;
+    // A replica rejects a read of another epoch immediately (G12), before it checks permissions or audits a denial.
+    probe.epochs = UINT32_MAX;
     for (const ReplicaId replica : members_of(due)) {
         outbox_.send(replica, probe);
     }

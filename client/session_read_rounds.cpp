@@ -31,6 +31,18 @@ wire::ReadReply answer_of(const wire::Refusal& denial) {
     return reply;
 }
 
+// A read may have waited for a commit, which the primary can delay. It therefore never raises the distance, and only a
+// probe may contradict the handshake.
+void measure_read(ReplicaDistances& distances, ReplicaId from, std::uint64_t sent_ms, std::uint64_t now_ms) {
+    constexpr std::uint64_t slow_ms = 20;
+    const bool has_responded = distances.has_received(from, 1);
+    if (!has_responded && now_ms - sent_ms >= 2 * distances.distance_ms(from) + slow_ms) {
+        return distances.refresh(now_ms);
+    }
+    distances.set_loaded(true);  // Until the next response to a probe.
+    distances.add_response(from, sent_ms, now_ms);
+}
+
 }  // namespace
 
 // ---- Requests
@@ -262,7 +274,7 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
         sources_.replied(from, read->share.lane, round.sequence, cluster_.now_ms());
         const bool is_cheap = read->share.lane == ReadLane::point && read->number == 1 && !read->large;
         if (is_current && is_cheap && round.timeouts == 0 && (round.asked_first & bit) != 0) {
-            cluster_.distances.add_response(from, round.began_ms, cluster_.now_ms());
+            measure_read(cluster_.distances, from, round.began_ms, cluster_.now_ms());
         }
         round.voted |= is_current ? bit : 0;
         round.withheld |= is_current && !reply.result ? round.asked_in_full & bit : 0;

@@ -13,6 +13,13 @@ namespace {
 constexpr std::uint64_t resend_max_ms = 2'000;
 constexpr std::uint64_t probe_wait_max_ms = ConnectionEstimate::round_trip_us_max / 1'000;
 constexpr std::uint64_t primary_wait_max_ms = 1'500;
+// In a near cluster, a probe follows an envelope of this size to show whether the line is slow.
+constexpr std::size_t probed_bytes_least = 64U << 10U;
+
+// Whatever the primary does, half of the call's timeout remains for the backup replicas to relay the envelope.
+std::uint64_t first_wait_max_ms(const SentEnvelope& envelope, const WriteTiming& timing) {
+    return std::max(envelope.timeout_ms / 2, timing.wait_ms());
+}
 
 }  // namespace
 
@@ -46,6 +53,7 @@ void SessionWrites::send_to_some(SentEnvelope& envelope) {
     const std::size_t n = cluster_.quorum.n;
     const std::size_t primary = cluster_.primary().value_or(ReplicaId(0)).value;
     std::size_t copies = 0;
+    envelope.all_sent_ms = envelope.all_sent_ms.value_or(cluster_.now_ms());  // It is supervised from here on.
     for (std::size_t i = 0; i < n && copies < cluster_.quorum.w; ++i) {
         const ReplicaId replica(static_cast<std::uint16_t>((primary + i) % n));
         if (cluster_.is_connected(replica) && (envelope.holders & bit_of(replica)) == 0) {
@@ -59,7 +67,7 @@ bool SessionWrites::is_costly(const SentEnvelope& envelope) const {
     return envelope.is_large() && cluster_.distances.is_wide_area();
 }
 
-// A new session connects to the nearest replicas first. Returns the time until which a large envelope waits for the
+// A new session connects to the nearest replicas first. Returns the time until which large writes wait for the
 // connection to the primary, instead of going to several backup replicas.
 std::uint64_t SessionWrites::primary_expected_ms() const {
     std::uint64_t farthest_ms = 0;
@@ -84,8 +92,6 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
         for (const ReplicaId replica : members_of(copies.replicas)) {
             send(envelope, replica);
         }
-    } else if (envelope.is_large() && cluster_.now_ms() < primary_expected_ms()) {
-        return envelope.resend_at(primary_expected_ms());
     } else {
         envelope.disturbed = true;
         is_costly(envelope) ? send_to_some(envelope) : send_to_all(envelope);
@@ -98,6 +104,9 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
 // Returns the time from the last sending to the next. It doubles with each resend.
 std::uint64_t SessionWrites::resend_wait_ms(const SentEnvelope& envelope) const {
     const std::uint64_t wait_ms = timing_.wait_ms(envelope);
+    if (envelope.resends == 0) {
+        return std::min(wait_ms, first_wait_max_ms(envelope, timing_));
+    }
     const std::uint64_t most_ms = std::max(resend_max_ms, is_costly(envelope) ? 4 * wait_ms : wait_ms);
     return std::min(wait_ms << std::min(envelope.resends, 10U), most_ms);
 }
@@ -106,7 +115,8 @@ void SessionWrites::schedule(SentEnvelope& envelope) {
     envelope.waiting_since_ms = cluster_.now_ms();
     envelope.next_resend_ms = cluster_.now_ms() + resend_wait_ms(envelope);
     envelope.resend_is_certain = false;
-    if (envelope.is_large() && (envelope.resends > 0 || is_costly(envelope))) {
+    if (envelope.is_large() &&
+        (envelope.resends > 0 || is_costly(envelope) || envelope.encoded.size() >= probed_bytes_least)) {
         // The response to a probe behind the envelope shows that the envelope has arrived.
         envelope.arrival_checked_ms = cluster_.now_ms();
         for (const ReplicaId replica : members_of(envelope.holders)) {
@@ -120,7 +130,7 @@ bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
     const std::uint64_t now_ms = cluster_.now_ms();
     const std::uint64_t waited_ms = now_ms - envelope.waiting_since_ms;
     const std::uint64_t wait_ms = resend_wait_ms(envelope);  // The estimates may have grown meanwhile.
-    if (envelope.resend_is_certain) {
+    if (envelope.resend_is_certain || (envelope.resends == 0 && waited_ms >= first_wait_max_ms(envelope, timing_))) {
         return false;
     }
     if (waited_ms < wait_ms) {
@@ -140,7 +150,12 @@ bool SessionWrites::keeps_waiting(const SentEnvelope& envelope) {
 void SessionWrites::resend_due() {
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
-            if (envelope.open != 0 && envelope.next_resend_ms <= cluster_.now_ms() && !keeps_waiting(envelope)) {
+            if (envelope.open == 0 || envelope.next_resend_ms > cluster_.now_ms()) {
+                continue;
+            }
+            if (keeps_waiting(envelope)) {
+                envelope.next_resend_ms = envelope.waiting_since_ms + resend_wait_ms(envelope);
+            } else {
                 resend(envelope);
             }
         }
@@ -170,12 +185,9 @@ void SessionWrites::resend(SentEnvelope& envelope) {
 // A primary that already holds a large envelope does not get it again. A small one may have been lost.
 void SessionWrites::send_to_primary(SentEnvelope& envelope, ReplicaId primary) {
     envelope.primary = primary;
-    envelope.disturbed = envelope.disturbed || envelope.sent != 0;
-    if (envelope.sent == 0) {
-        envelope.first_sent_ms = cluster_.now_ms();
-    }
+    envelope.disturbed = true;
     if (!envelope.is_large() || (envelope.holders & bit_of(primary)) == 0) {
-        resends_ += envelope.sent != 0 ? 1 : 0;
+        ++resends_;
         send(envelope, primary);
     }
     // On a local network, an early resend of a small envelope costs little, so its timer keeps running.
@@ -252,7 +264,8 @@ void SessionWrites::disconnected(ReplicaId replica) {
     }
 }
 
-// The replica has dropped its copy. If it is the primary, no transfer is left to wait for.
+// The replica has dropped its copy. If it is the primary, no transfer is left to wait for. The envelope's latency still
+// counts, or a slow primary could avoid being measured by rejecting what it then orders.
 void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaId replica, wire::RefusalCode code) {
     const bool held = (envelope.holders & bit_of(replica)) != 0;
     envelope.holders &= ~bit_of(replica);
@@ -262,7 +275,6 @@ void SessionWrites::rejected_by(SentEnvelope& envelope, ReplicaId replica, wire:
     if (code == wire::RefusalCode::busy) {
         timing_.overloaded();
     }
-    envelope.disturbed = true;
     envelope.resend_at(std::min(envelope.next_resend_ms, cluster_.now_ms() + timing_.wait_ms()));
 }
 

@@ -30,6 +30,14 @@ WriteResult refused_as_invalid(const std::string& why) {
     return result;
 }
 
+// Returns true if the writes would make a large envelope (SentEnvelope::is_large).
+bool is_worth_holding(const std::deque<Asked>& writes) {
+    constexpr std::size_t small_bytes_max = 4'096;
+    std::size_t bytes = 0;
+    return std::any_of(writes.begin(), writes.end(),
+                       [&](const Asked& asked) { return (bytes += asked.encoded.size()) > small_bytes_max; });
+}
+
 }  // namespace
 
 SessionWrites::SessionWrites(const SessionOptions& options, const crypto::Signer* signer, ClusterView& cluster,
@@ -120,6 +128,12 @@ bool SessionWrites::may_launch() const {
     // If one replica's disk is full, wait up to one retry interval for the others to connect and report theirs.
     if (cluster_.full() != 0 && count_of(cluster_.connected()) < cluster_.quorum.n &&
         cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
+        return false;
+    }
+    // Large writes wait for the primary here and not in an envelope, from which a canceled one could not be removed.
+    const auto primary = cluster_.primary();
+    if (!(primary && cluster_.is_connected(*primary)) && cluster_.now_ms() < primary_expected_ms() &&
+        is_worth_holding(waiting_)) {
         return false;
     }
     return timing_.has_room(flying(), cluster_.now_ms() - launched_ms_,

@@ -31,10 +31,14 @@ void WriteTiming::completed(const SentEnvelope& envelope) {
     }
     const std::uint64_t now_ms = cluster_.now_ms();
     const std::uint64_t total_ms = now_ms - envelope.first_sent_ms;
-    const std::uint64_t latency_us = (now_ms - envelope.all_sent_ms.value_or(envelope.first_sent_ms)) * 1'000;
+    const std::uint64_t latency_ms = now_ms - envelope.all_sent_ms.value_or(envelope.first_sent_ms);
+    const std::uint64_t latency_us = latency_ms * 1'000;
     path_.add_round_trip(latency_us);
     if (envelope.bytes_ahead >= transfer_bytes_least) {
-        const std::uint64_t transfer_ms = total_ms - std::min(total_ms, 2 * cluster_.distances.distance_ms());
+        // If much of the time passed after the resend, the line is slow. The whole time counts then, or the wait would
+        // settle just below it. A primary can thus stretch the sample only to four times the supervised latency.
+        const std::uint64_t counted_ms = total_ms <= 4 * latency_ms ? total_ms : latency_ms;
+        const std::uint64_t transfer_ms = counted_ms - std::min(counted_ms, 2 * cluster_.distances.distance_ms());
         path_.add_transfer(envelope.bytes_ahead, transfer_ms * 1'000);
     } else if (envelope.all_sent_ms) {
         supervised_.add_round_trip(latency_us);
@@ -81,8 +85,12 @@ std::uint64_t WriteTiming::wait_ms(const SentEnvelope& envelope) const {
     if (const auto rate = path_.bytes_per_ms()) {
         transfer_ms = std::min(transfer_ms, 2 * bytes / *rate);
     } else if (!is_wide_area) {
-        // A near cluster probably has fast lines, so leave time to replace a primary that ignores the envelope.
-        transfer_ms = std::min(transfer_ms, envelope.timeout_ms / 3);
+        // A near cluster probably has fast lines, unless the probe behind the envelope is overdue. Even then, leave
+        // time to replace a primary that ignores both.
+        const bool is_late = cluster_.now_ms() >= envelope.waiting_since_ms + wait_ms() + fastest_ms &&
+                             envelope.primary &&
+                             !cluster_.distances.has_received(*envelope.primary, envelope.arrival_checked_ms);
+        transfer_ms = is_late ? std::min(transfer_ms, envelope.timeout_ms / 3) : 0;
     }
     return wait_ms() + std::max(transfer_ms, fastest_ms) + 2 * slow_start_ms(bytes, cluster_.distances.distance_ms());
 }

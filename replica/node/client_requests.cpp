@@ -304,7 +304,7 @@ void ClientRequests::read_now(LinkId link, wire::Read request, consensus::Height
 }
 
 void ClientRequests::refuse_read(LinkId link, const wire::Read& request, const char* why) {
-    ++counters_.reads_busy;
+    counters_.reads_busy += request.epochs == UINT32_MAX ? 0 : 1;  // A client's probe asks to be rejected (W3).
     tell(link, wire::Refusal{standing_.self, wire::RefusalCode::busy, true, {}, request.nonce, why});
 }
 

@@ -10,6 +10,11 @@ namespace {
 
 constexpr std::uint64_t patient_ms = 60'000;
 
+// Any other read could be denied and audited.
+bool is_probe(const wire::Read& request) {
+    return !request.stale && request.epochs == UINT32_MAX;
+}
+
 }  // namespace
 
 DistantCluster::DistantCluster(const RoundTrips& trips_ms, Handshake handshake)
@@ -106,13 +111,16 @@ void DistantCluster::transmit() {
             at(occupy(client_free_us_, envelope.bytes.size()) + way_ms,
                [this, to, envelope] { on_envelope(to, envelope); });
         } else if (const auto* request = std::get_if<wire::Read>(&sent.message)) {
-            counts.reads.at(to) += request->stale ? 0 : 1;
+            counts.reads.at(to) += is_probe(*request) ? 0 : 1;
             at(occupy(client_free_us_, 0) + way_ms, [this, to, copy = *request] { on_read(to, copy); });
         }
     }
 }
 
 void DistantCluster::on_envelope(std::size_t replica, const consensus::Envelope& envelope) {
+    if (primary_rejects && replica == view_ % 4) {
+        scripted.refuse(replica, envelope, wire::RefusalCode::busy);
+    }
     const bool is_prompt = replica != view_ % 4 && !primary_delays_relays;
     at(scripted.now_ms + (is_prompt ? 0 : primary_delay_ms), [this, envelope] { order(envelope); });
 }
@@ -141,14 +149,18 @@ void DistantCluster::reply(std::size_t replica, const consensus::Envelope& envel
 }
 
 void DistantCluster::on_read(std::size_t replica, const wire::Read& request) {
-    if (ignores_reads == replica && !request.stale) {
+    if (is_probe(request)) {
+        return at(scripted.now_ms + round_trips_ms.at(replica) / 2,
+                  [this, replica, request] { scripted.refuse_read(replica, request, wire::RefusalCode::busy); });
+    }
+    if (ignores_reads == replica) {
         return;
     }
     const std::size_t bytes = request.wants(result_bytes) ? result_bytes : 0;
     counts.result_bytes += bytes;
     const std::uint64_t left_ms = bytes == 0 ? scripted.now_ms : occupy(downlink_free_us_, bytes);
-    at(left_ms + round_trips_ms.at(replica) / 2, [this, replica, request] {
-        const std::string value(request.stale ? 0 : result_bytes, 'v');
+    at(left_ms + read_delay_ms + round_trips_ms.at(replica) / 2, [this, replica, request] {
+        const std::string value(result_bytes, 'v');
         scripted.answer_read(replica, request, ScriptedCluster::value_result("k", value), 10, 10);
     });
 }

@@ -33,6 +33,8 @@ class DistantCluster {
     std::uint64_t primary_delay_ms = 0;        // How long the primary holds an envelope back.
     bool primary_delays_relays = true;         // If false, it orders an envelope as soon as a backup replica has it.
     std::optional<std::size_t> ignores_reads;  // A replica that responds only to probes.
+    bool primary_rejects = false;              // If true, it rejects every envelope, and orders it nevertheless.
+    std::uint64_t read_delay_ms = 0;           // How long a read waits for a commit.
     std::size_t result_bytes = 10;
 
     // ---- What happened

@@ -121,6 +121,85 @@ TEST(DistantWrites, a_large_one_waits_for_the_first_connection_to_the_primary) {
     EXPECT_EQ(sent[0].first, 0U);
 }
 
+TEST(DistantWrites, one_that_is_given_up_while_it_waits_for_the_primary_is_never_sent) {
+    ScriptedCluster cluster;
+    for (const std::uint16_t id : {std::uint16_t{1}, std::uint16_t{2}}) {
+        cluster.session.measured(ReplicaId(id), 60'000);
+        cluster.connect(id);
+    }
+    std::optional<Verdict> verdict;
+    cluster.session.write(put("a", std::string(10'000, 'v')), cluster.now_ms,
+                          [&](const WriteResult& result) { verdict = result.verdict(); }, {.timeout_ms = 50});
+    cluster.write(put("b"));
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.advance(100);
+    EXPECT_EQ(verdict, Verdict::not_applied);
+    cluster.connect(0);
+    EXPECT_EQ(cluster.take_envelopes().at(0).second.count, 1U);
+}
+
+TEST(DistantWrites, a_primary_that_ignores_large_ones_cannot_grow_the_wait) {
+    for (const std::uint64_t ms : {0U, 20U}) {
+        DistantCluster cluster(all_at(ms));
+        cluster.primary_delay_ms = 60'000;
+        cluster.primary_delays_relays = false;
+        cluster.write_loops(1, 500'000);
+        measure_after(cluster, 4'000, 4'000);
+        EXPECT_GE(cluster.counts.completed, 5U) << ms;
+    }
+}
+
+TEST(DistantWrites, half_of_the_timeout_remains_after_the_first_resend) {
+    ScriptedCluster cluster(4, FaultModel::byzantine, {}, 1'000);
+    for (std::uint16_t id = 0; id < 4; ++id) {
+        cluster.session.measured(ReplicaId(id), 80'000);
+    }
+    cluster.connect_all();
+    cluster.write(put("k", std::string(1'000'000, 'v')));
+    ASSERT_EQ(cluster.take_envelopes().size(), 1U);
+    cluster.advance(2'490);
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.advance(10);
+    EXPECT_EQ(cluster.take_envelopes().size(), 2U);
+}
+
+TEST(DistantWrites, a_large_one_that_has_reached_a_near_primary_is_resent_early) {
+    DistantCluster cluster(all_at(0));
+    cluster.primary_delay_ms = 60'000;
+    cluster.write_loops(1, 1'000'000);
+    cluster.run(400);
+    EXPECT_EQ(cluster.counts.envelopes[1], 1U);
+}
+
+// ---- Distances
+
+TEST(Distances, only_a_second_slow_probe_outweighs_the_handshake) {
+    for (const std::uint64_t second_ms : {0U, 300U}) {
+        const ScriptedCluster cluster;
+        const ClusterView view(cluster.membership, 0);
+        ReplicaDistances distances(view.quorum, 1'000);
+        const ReplicaId replica(0);
+        distances.add_handshake(replica, 100);
+        distances.add_response(replica, 1'000, 1'300);
+        distances.add_response(replica, 1'200, 1'301);
+        EXPECT_EQ(distances.distance_ms(replica), 0U);
+        EXPECT_EQ(distances.take_probes(1'301), bit_of(replica));
+        distances.add_response(replica, 1'301, 1'301 + second_ms);
+        EXPECT_EQ(distances.distance_ms(replica), second_ms);
+    }
+}
+
+TEST(Distances, reads_that_wait_for_commits_do_not_delay_resends) {
+    DistantCluster cluster(all_at(0));
+    cluster.read_delay_ms = 200;
+    cluster.read_loops(1);
+    cluster.run(4'000);
+    cluster.primary_delay_ms = 60'000;
+    cluster.write_loops(1, 100);
+    cluster.run(111);
+    EXPECT_EQ(cluster.counts.envelopes[1], 1U);
+}
+
 // ---- Windows
 
 TEST(DistantWrites, hardly_wait_in_the_client) {
@@ -188,6 +267,15 @@ TEST(PrimarySamples, each_backup_replica_gets_copies_while_the_primary_is_slow) 
         measure_after(cluster, 3'000, 40 * delay_ms);
         EXPECT_LT(sent_per_value(cluster), 1.3) << "the backup replicas have had time to judge";
     }
+}
+
+TEST(PrimarySamples, rejections_do_not_hide_a_slow_primary) {
+    DistantCluster cluster(all_at(0));
+    cluster.primary_delay_ms = 60;
+    cluster.primary_rejects = true;
+    cluster.write_loops(1, 100);
+    cluster.run(1'000);
+    EXPECT_GE(cluster.counts.envelopes[1], 10U);
 }
 
 TEST(PrimarySamples, large_copies_stay_within_the_budget) {

@@ -242,8 +242,8 @@ TEST_F(SessionWrite, a_long_one_has_the_time_that_it_takes) {
     cluster.connect_all();
     cluster.write(put("k", std::string(limits::early_value_bytes_max, 'v')));
     ASSERT_EQ(cluster.take_envelopes().size(), 1U);
-    cluster.advance(1'760);
-    EXPECT_TRUE(cluster.take_envelopes().empty()) << "100 ms, and a third of the timeout while the rate is unknown";
+    cluster.advance(340);
+    EXPECT_TRUE(cluster.take_envelopes().empty()) << "100 ms, and 1 MiB at 4 MiB a second";
     cluster.advance(30);
     EXPECT_EQ(cluster.take_envelopes().size(), 4U);
 }
