@@ -21,6 +21,25 @@ Result<consensus::Blocks> newest_proof(const kvstore::ConsensusLog& log) {
     return blocks;
 }
 
+// Reads the range with at most `blocks_max` bodies. The log limits bodies only by size, and always reads the first one.
+// Unless the size limit is small, the headers are therefore read first, to find the size of the requested bodies.
+Result<kvstore::CommittedRange> read_limited(const kvstore::ConsensusLog& log, const consensus::ServeCommitted& request,
+                                             std::size_t bytes_max) {
+    constexpr std::size_t small_bytes = 512U << 10U;
+    const bool is_direct = request.blocks_max > 1 && bytes_max <= small_bytes;
+    auto range = TRY(log.committed_range(request.from, request.top, is_direct ? bytes_max : 1));
+    const std::size_t count = std::min<std::size_t>(request.blocks_max, range.headers.size());
+    if (!is_direct && count > 1) {
+        std::size_t bytes = 0;
+        for (std::size_t i = 0; i < count; ++i) {
+            bytes += range.headers[i].body_bytes + consensus::header_bytes;
+        }
+        range = TRY(log.committed_range(request.from, request.top, std::min(bytes, bytes_max)));
+    }
+    range.blocks.resize(std::min<std::size_t>(range.blocks.size(), request.blocks_max));
+    return range;
+}
+
 }  // namespace
 
 Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const consensus::ServeCommitted& request) {
@@ -30,10 +49,8 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     const bool is_limited = request.bytes_max != 0;
     const std::size_t bytes_max =
         is_limited ? std::min<std::size_t>(request.bytes_max, limits::fetch_bytes_max) : limits::fetch_bytes_max;
-    auto range = TRY(log.committed_range(request.from, request.top, bytes_max));
-    if (is_limited && range.blocks.size() > request.blocks_max) {
-        range.blocks.resize(request.blocks_max);
-    }
+    auto range = TRY(is_limited ? read_limited(log, request, bytes_max)
+                                : log.committed_range(request.from, request.top, bytes_max));
     consensus::Blocks blocks;
     blocks.headers = std::move(range.headers);
     blocks.commit = std::move(range.certificate);

@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <deque>
+#include <map>
 #include <system_error>
 #include <utility>
 
@@ -107,10 +109,19 @@ void Background::run() {
 
 void Background::serve_blocks() {
     name_this_thread("blocks");
-    while (!block_requests_.stopped()) {
-        for (const consensus::ServeCommitted& request : block_requests_.take()) {
-            served_.push({request.to, read_committed(log_, request)});
+    // Each round serves one request per peer, so a peer with many requests does not delay the others.
+    std::map<consensus::ReplicaId, std::deque<consensus::ServeCommitted>> waiting;
+    while (!waiting.empty() || !block_requests_.stopped()) {
+        if (waiting.empty() || block_requests_.size() > 0) {
+            for (consensus::ServeCommitted& request : block_requests_.take()) {
+                waiting[request.to].push_back(std::move(request));
+            }
         }
+        for (auto& [peer, requests] : waiting) {
+            served_.push({peer, read_committed(log_, requests.front())});
+            requests.pop_front();
+        }
+        std::erase_if(waiting, [](const auto& entry) { return entry.second.empty(); });
     }
 }
 

@@ -74,6 +74,7 @@ TEST(BackgroundTest, the_limits_of_a_request_apply_to_bodies_and_not_to_headers)
     EXPECT_EQ(bodies(3, 1U << 20U), 3U);
     EXPECT_EQ(bodies(3, 1), 1U);
     EXPECT_EQ(bodies(0, 1), 0U);
+    EXPECT_EQ(bodies(0, 3U << 20U), 0U);
     EXPECT_EQ(bodies(0, 0), 8U);
 }
 
