@@ -13,6 +13,9 @@ constexpr std::uint64_t lost_heartbeats = 4;  // Heartbeat intervals between req
 constexpr std::uint64_t gaps_per_heartbeat = 4;
 constexpr std::uint64_t repair_heartbeats = 4;  // Heartbeat intervals between requests for corrupt log blocks.
 constexpr std::size_t unsynced_max = 16;        // Maximum pending log writes, each of which holds at most one response.
+// A proposal may arrive this many times slower than expected, because the backup replicas get unequal shares.
+constexpr std::uint64_t rate_tolerance = 2;
+constexpr std::uint64_t by_id_bytes_max = 3 * limits::fetch_bytes_max;  // In flight to one peer, before one more.
 
 constexpr auto anybody = [](const auto&) { return true; };
 
@@ -63,8 +66,13 @@ void CatchUp::heard(ReplicaId from, const Vote& vote) {
 
 void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
     if (setup_.rules.has("N10-transit")) {
-        flow_.receives(bytes, distances_.expected_bytes_per_ms(primary),
-                       setup_.options.heartbeat_ms + distances_.reach_ms(primary), now_ms_);
+        const std::uint64_t reach_ms = distances_.reach_ms(primary);
+        flow_.receives(bytes, distances_.expected_bytes_per_ms(primary) / rate_tolerance,
+                       setup_.options.heartbeat_ms + reach_ms, reach_ms, now_ms_);
+    }
+    // Release 0.2.0 sends no fragments, so its responses cannot be told from its proposals until they are complete.
+    if (bytes > 0 && ranges_.awaits(primary) && setup_.rules.has("N10-arrives")) {
+        ranges_.receives(primary, bytes, now_ms_);
     }
 }
 
@@ -120,7 +128,34 @@ bool CatchUp::has_gap(const Position& position) const {
     return position.gap || (position.in_view && flow_.newest() > reach && setup_.rules.has("N10-gap"));
 }
 
+// Returns the rate that a wait for a large message from `peer` allows for.
+std::uint64_t CatchUp::bytes_per_ms(ReplicaId peer) const {
+    return std::max(distances_.expected_bytes_per_ms(peer),
+                    distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
+}
+
+// Returns true if w peers have reported a height as committed for longer than one full block takes to arrive.
+bool CatchUp::is_stale(const Position& position) const {
+    if (awaited_ <= position.now.committed) {
+        return false;
+    }
+    const ReplicaId primary = setup_.leader_of(position.entered);
+    const std::uint64_t slow_start_ms =
+        ProposalFlow::doublings(limits::body_bytes_target) * distances_.reach_ms(primary);
+    return now_ms_ - awaited_ms_ > setup_.options.heartbeat_ms + slow_start_ms +
+                                       rate_tolerance * limits::body_bytes_target / bytes_per_ms(primary);
+}
+
 void CatchUp::age_reports(const Position& position) {
+    if (awaited_ <= position.now.committed) {
+        std::vector<std::uint64_t> heights;
+        heights.reserve(peers_.size());
+        for (const Reports& peer : peers_) {
+            heights.push_back(peer.latest.committed.value);
+        }
+        awaited_ = reached_by_w(setup_, std::move(heights));
+        awaited_ms_ = now_ms_;
+    }
     const std::uint64_t transit = transit_ms(position);
     if (now_ms_ - aged_ms_ < transit) {
         return;
@@ -135,12 +170,17 @@ void CatchUp::age_reports(const Position& position) {
 // Determines what may be requested from each peer. A body below the newest proposal is lost, and is requested
 // immediately. A higher one is requested when a report of it has aged, unless a large proposal is arriving. While this
 // replica makes progress by itself, w aged reports are needed, so a primary that feeds it slowly cannot hold it back.
+// While chunks of a proposal arrive, however slowly, w reports are needed too. The primary's counts only if it is of a
+// commit, and the primary is not asked, because the response would share the connection with the proposal.
 RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     const Height committed = position.now.committed;
     const std::uint64_t transit = transit_ms(position);
     const auto aged_of = [&](const Reports& peer) { return transit == 0 ? peer.latest : peer.aged; };
-    std::vector<std::uint64_t> latest_heights, aged_heights;
+    std::vector<std::uint64_t> latest_heights, aged_heights, witnessed_heights;
+    const Reports* const primary = &peers_[setup_.leader_of(position.entered).value];
     for (const Reports& peer : peers_) {
+        witnessed_heights.push_back(
+            (&peer == primary ? aged_of(peer).committed : supplied_by(aged_of(peer), position)).value);
         latest_heights.push_back(supplied_by(peer.latest, position).value);
         aged_heights.push_back(aged_of(peer).committed.value);
     }
@@ -152,8 +192,11 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
     if (idle_ms < patience_ms(position) && !setup_.rules.has("N10-behind")) {
         overdue_max = Height();
     }
-    const bool awaits_proposal =
-        flow_.is_arriving(now_ms_) && reported <= std::max(flow_.newest(), committed).plus(4 * setup_.window);
+    const bool has_chunks = flow_.has_chunks(now_ms_);
+    const Height witnessed =
+        has_chunks ? reached_by_w(setup_, std::move(witnessed_heights)) : Height(limits::height_max);
+    const bool awaits_proposal = flow_.is_arriving(now_ms_) && !is_stale(position) &&
+                                 reported <= std::max(flow_.newest(), committed).plus(4 * setup_.window);
     // A block that is held but not accepted may be waiting for a prepare certificate, which comes with the headers.
     const bool lacks_votes =
         idle_ms >= patience_ms(position) + transit && buffer_.proposal(position.prepared.next()) != nullptr;
@@ -170,7 +213,8 @@ RangeScheduler::Demand CatchUp::demand(const Position& position) const {
         const Height overdue = std::min(supplied_by(aged, position), overdue_max);
         const Height lost = std::min(supplied_by(peer.latest, position), newest);
         const Height proven = gap ? peer.latest.committed : std::min(aged.committed, overdue_max);
-        wanted.offers.push_back({awaits_proposal ? lost : std::max(lost, overdue),
+        const bool waits = awaits_proposal || (has_chunks && &peer == primary);
+        wanted.offers.push_back({waits ? lost : std::max(lost, std::min(overdue, witnessed)),
                                  lacks_votes && overdue > position.prepared ? std::max(proven, overdue) : proven});
     }
     return wanted;
@@ -193,17 +237,17 @@ std::optional<ReplicaId> CatchUp::next_peer(Rotation& rotation, const Ahead& ahe
 }
 
 // Returns true if the next peer may be asked, because the last one has had `interval_ms`, a round trip, and the time
-// for the data that it has sent. The connections to the other peers bound that round trip and rate.
-bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms) const {
+// for the data that it has sent. The connections to the other peers bound that round trip and rate. The data may
+// be padding, so it earns at most `earned_ms_max`.
+bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const {
     if (!rotation.asked) {
         return now_ms_ >= interval_ms;
     }
     const ReplicaId peer = *rotation.asked;
     const std::uint64_t round_trip_ms =
         std::min(distances_.of(peer).overdue_us() / 1'000, 2 * distances_.reach_ms(peer));
-    const std::uint64_t rate = std::max(distances_.expected_bytes_per_ms(peer),
-                                        distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
-    const std::uint64_t earned_ms = rotation.asked_ms + rotation.arrived_bytes / rate;
+    const std::uint64_t earned_ms =
+        rotation.asked_ms + std::min(rotation.arrived_bytes / bytes_per_ms(peer), earned_ms_max);
     const std::uint64_t verified_ms = rotation.chunk_ms + rotation.arrived_bytes / limits::bytes_per_ms_min;
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
@@ -218,16 +262,19 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
     committed(position.now.committed);
     age_reports(position);
     std::vector<FetchRequest> questions;
+    // All Byzantine peers together earn less than half of the view's timeout.
+    const std::uint64_t earned_ms_max = position.timeout_ms / (2 * setup_.quorum.w);
     const auto in_later_view = [&](const Reports& peer) {
         return std::min(peer.aged.entered, peer.latest.entered) > position.entered;
     };
     if (std::any_of(peers_.begin(), peers_.end(), in_later_view) && takes_more(position) &&
-        is_due(new_view_rotation_, patience_ms(position))) {
+        is_due(new_view_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_peer(new_view_rotation_, in_later_view)) {
             questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
-    if (!position.missing.empty() && takes_more(position) && is_due(body_rotation_, patience_ms(position))) {
+    if (!position.missing.empty() && takes_more(position) &&
+        is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_body_source()) {
             questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
         }
@@ -248,7 +295,7 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
     has_news_ = false;
     std::vector<FetchRequest> questions = ranges_.plan(demand(position));
     const auto source = std::exchange(body_source_, std::nullopt);
-    if (source && !position.missing.empty() && setup_.rules.has("N10-bodies")) {
+    if (source && !position.missing.empty()) {
         questions.push_back({*source, want_bodies(position.missing)});
     }
     return questions;
@@ -257,6 +304,8 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
 void CatchUp::entered(const NewView& message) {
     wanted_.clear();
     flow_ = {};
+    new_view_rotation_.asked.reset();
+    body_rotation_.asked.reset();
     buffer_.drop_proposals_above(message.base.block.height);
     base_reporters_.clear();
     for (const ViewChange& change : message.view_changes) {
@@ -278,9 +327,8 @@ std::optional<ReplicaId> CatchUp::next_body_source() {
 // Requests many bodies in one FETCH. A base above the highest lock can need up to two windows of blocks that only one
 // correct replica holds, and the view's timer is already running.
 Fetch CatchUp::want_bodies(const std::vector<BlockRef>& missing) {
-    const std::size_t most = setup_.rules.has("N10-bodies") ? limits::fetch_ids_max : 1;
     Fetch fetch{Fetch::What::by_id, Height(), {}};
-    for (std::size_t i = 0; i < std::min(missing.size(), most); ++i) {
+    for (std::size_t i = 0; i < std::min(missing.size(), limits::fetch_ids_max); ++i) {
         wanted_.emplace(missing[i].id, Wanted{missing[i].height, std::nullopt});
         fetch.ids.push_back(missing[i].id);
     }
@@ -315,6 +363,14 @@ void CatchUp::answered(ReplicaId from, const Blocks& message, const Position& po
         if (is_near && (of_view || below_base || setup_.is_guest()) && (!is_wanted || below_base)) {
             buffer_.add_proposal(block, false);
         }
+    }
+    for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
+        if (rotation->asked == from) {
+            rotation->arrived_bytes = 0;
+        }
+    }
+    if (from == setup_.leader_of(position.entered)) {
+        flow_.completed();
     }
     ranges_.answered(from, message, may_be_by_id, demand(position));
     has_news_ = true;
@@ -363,7 +419,8 @@ void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {
 // Requests the lowest corrupt block from each peer in turn, because a peer may have truncated the block or may have a
 // corrupt copy too.
 std::optional<FetchRequest> CatchUp::ask_for_damaged() {
-    if (damaged_.empty() || !is_due(repair_rotation_, repair_heartbeats * setup_.options.heartbeat_ms)) {
+    if (damaged_.empty() ||
+        !is_due(repair_rotation_, repair_heartbeats * setup_.options.heartbeat_ms, setup_.options.progress_max_ms)) {
         return std::nullopt;
     }
     const auto [lowest, highest] = std::minmax_element(
@@ -374,6 +431,19 @@ std::optional<FetchRequest> CatchUp::ask_for_damaged() {
         Fetch::What::committed, lowest->second, {}, static_cast<std::uint32_t>(count), limits::fetch_bytes_max};
     const auto peer = next_peer(repair_rotation_, anybody);
     return peer ? std::optional(ask(repair_rotation_, *peer, fetch)) : std::nullopt;
+}
+
+// The core does not see the send queue, so a response counts as in flight for the time that it needs.
+bool CatchUp::may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uint64_t bytes) {
+    Served& served = served_by_id_[to];
+    const std::uint64_t rate =
+        std::max(distances_.shared_bytes_per_ms(to), ConnectionEstimate::uplink_bytes_per_ms_min);
+    const std::uint64_t busy_ms = served.until_ms - std::min(served.until_ms, now_ms_);
+    if (busy_ms * rate > by_id_bytes_max || (busy_ms > 0 && served.first == first)) {
+        return false;
+    }
+    served = {first, now_ms_ + busy_ms + bytes / rate};
+    return true;
 }
 
 bool CatchUp::may_send_new_view(ReplicaId to, std::uint64_t tick) {

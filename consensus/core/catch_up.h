@@ -37,6 +37,7 @@ class CatchUp {
         bool state_lost = false;
         std::size_t unsynced = 0;       // Number of log writes that are not durable yet.
         std::uint64_t last_commit = 0;  // Tick of the last commit.
+        std::uint64_t timeout_ms = 0;   // The current progress timeout of the view.
         std::vector<BlockRef> missing;  // Blocks whose bodies this replica needs in order to vote or commit.
     };
 
@@ -101,6 +102,9 @@ class CatchUp {
     // may be sent to peer `to` now. Each peer gets it at most once per second, because a tiny request triggers a large
     // response.
     [[nodiscard]] bool may_send_new_view(ReplicaId to, std::uint64_t tick);
+    // Returns true if blocks that peer `to` requested by ID, which start with `first` and have `bytes`, may be sent
+    // now. It returns false while too much, or the same response, is probably still in flight.
+    [[nodiscard]] bool may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uint64_t bytes);
 
  private:
     // A peer's reports of its progress. A report can overtake the messages that it describes, so it is acted on only
@@ -123,11 +127,13 @@ class CatchUp {
     [[nodiscard]] std::uint64_t transit_ms(const Position& position) const;
     [[nodiscard]] bool is_fed(const Position& position) const;
     [[nodiscard]] bool has_gap(const Position& position) const;
+    [[nodiscard]] std::uint64_t bytes_per_ms(ReplicaId peer) const;
+    [[nodiscard]] bool is_stale(const Position& position) const;
     void age_reports(const Position& position);
     [[nodiscard]] RangeScheduler::Demand demand(const Position& position) const;
     template <class Ahead>
     [[nodiscard]] std::optional<ReplicaId> next_peer(Rotation& rotation, const Ahead& ahead) const;
-    [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms) const;
+    [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaId peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaId> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
@@ -138,6 +144,9 @@ class CatchUp {
     std::uint64_t now_ms_ = 0;  // The time of the last tick.
     std::vector<Reports> peers_;
     std::uint64_t aged_ms_ = 0;
+    // A height that w peers have reported as committed, and since when. It is replaced once it is committed here.
+    Height awaited_;
+    std::uint64_t awaited_ms_ = 0;
     ProposalFlow flow_;
     FetchedBlocks buffer_;
     RangeScheduler ranges_;
@@ -154,6 +163,11 @@ class CatchUp {
     // The peer that has just delivered a requested block. Any blocks still missing are requested from it next.
     std::optional<ReplicaId> body_source_;
     Rotation new_view_rotation_, body_rotation_, repair_rotation_;
+    struct Served {
+        crypto::Digest first;        // The first block of the last response.
+        std::uint64_t until_ms = 0;  // The time at which all responses should have been sent.
+    };
+    std::map<ReplicaId, Served> served_by_id_;
     std::optional<View> sibling_asked_;
     std::vector<std::uint64_t> last_new_view_served_;  // For each peer, the tick at which it was last sent a NEW-VIEW.
     std::map<crypto::Digest, Height> damaged_;         // Committed blocks that are corrupt in the local log.

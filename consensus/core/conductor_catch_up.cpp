@@ -33,6 +33,7 @@ CatchUp::Position Core::Conductor::position() const {
     position.state_lost = checkpoints_.state_lost();
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
+    position.timeout_ms = setup_.ms_of(pacemaker_.progress_ticks(voter_.entered()));
     position.missing = setup_.is_guest() ? std::vector<BlockRef>() : missing_bodies();
     return position;
 }
@@ -76,7 +77,7 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
                     answer.blocks.push_back(std::move(block));
                 }
             }
-            if (!answer.blocks.empty()) {
+            if (!answer.blocks.empty() && catch_up_.may_send_by_id(from, answer.blocks.front()->id, bytes)) {
                 out_.send(from, std::move(answer));
             }
             return;
@@ -176,7 +177,7 @@ void Core::Conductor::take_buffered() {
     if (setup_.is_guest() || chain_.halted()) {
         return;
     }
-    for (bool found = setup_.rules.has("N10-bodies"); found;) {
+    for (bool found = true; found;) {
         found = false;
         for (const BlockRef& missing : missing_bodies()) {
             const FetchedBlocks::Certified* certified = buffer.certified(missing.height);

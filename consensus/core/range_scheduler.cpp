@@ -154,6 +154,15 @@ void RangeScheduler::probe(Height from, Kind kind, const Demand& demand, std::ve
     }
 }
 
+// Returns true if w peers other than the primary can supply the block at `from`, and are not avoided.
+bool RangeScheduler::spares_primary(Height from, Kind kind, const Demand& demand) const {
+    const auto usable = std::count_if(sources_.begin(), sources_.end(), [&](const BlockSource& each) {
+        return each.peer() != demand.primary && each.is_measured() && offered_by(each, kind, demand) >= from &&
+               !each.is_avoided(demand.now_ms);
+    });
+    return static_cast<std::size_t>(usable) >= setup_.quorum.w;
+}
+
 // Returns the peer to ask for the range that starts at `from`, or null if the range has to wait. A peer that failed
 // recently is asked only if all have. The primary needs its uplink for proposals, so it is asked only if fewer than w
 // other peers are usable, which might all be Byzantine.
@@ -162,12 +171,9 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
     const auto has_it = [&](const BlockSource& each) {
         return each.is_measured() && offered_by(each, kind, demand) >= from;
     };
-    std::size_t usable = 0, usable_backups = 0;
-    for (const BlockSource& source : sources_) {
-        const bool is_usable = has_it(source) && !source.is_avoided(now_ms);
-        usable += is_usable ? 1 : 0;
-        usable_backups += is_usable && source.peer() != demand.primary ? 1 : 0;
-    }
+    const auto usable = std::count_if(sources_.begin(), sources_.end(), [&](const BlockSource& each) {
+        return has_it(each) && !each.is_avoided(now_ms);
+    });
     const auto rank = [&](const BlockSource& each) {
         return std::tuple(usable == 0 ? each.failed_ms() : 0, each.peer() == demand.primary, each.outstanding(),
                           each.asked_ms());
@@ -176,7 +182,7 @@ BlockSource* RangeScheduler::choose(Height from, Kind kind, const Demand& demand
     BlockSource* best = nullptr;
     for (BlockSource& source : sources_) {
         const bool is_spared = (source.is_avoided(now_ms) && usable > 0) ||
-                               (source.peer() == demand.primary && usable_backups >= setup_.quorum.w) ||
+                               (source.peer() == demand.primary && spares_primary(from, kind, demand)) ||
                                (source.outstanding() == 0 && !may_add_source);
         if (has_it(source) && !is_spared && source.is_ready(kind, now_ms) &&
             (best == nullptr || rank(source) < rank(*best))) {
@@ -209,23 +215,25 @@ RangeRequest RangeScheduler::range_for(const BlockSource& source, Height from, K
 }
 
 // A slow peer costs no time while the other peers have ranges of their own to deliver. Its ranges are therefore taken
-// away only for a peer that is idle. Returns true if any were.
+// away only for a peer that is idle and would be asked in its place. Returns true if they were. One call replaces one
+// peer, so an idle peer has to deliver before it displaces another.
 bool RangeScheduler::replace_slow_sources(const Demand& demand) {
     const std::size_t sharing = busy();
-    bool any = false;
     for (BlockSource& source : sources_) {
         const RangeRequest* request = source.oldest();
         const auto outruns = [&](const BlockSource& other) {
+            const Height from = std::max(request->from, demand.committed.next());
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
-                   offered_by(other, request->kind, demand) >= std::max(request->from, demand.committed.next()) &&
+                   offered_by(other, request->kind, demand) >= from && !other.is_avoided(demand.now_ms) &&
+                   (other.peer() != demand.primary || !spares_primary(from, request->kind, demand)) &&
                    source.is_outrun_by(other, sharing, demand.now_ms);
         };
         if (request != nullptr && std::any_of(sources_.begin(), sources_.end(), outruns)) {
             source.give_up(demand.now_ms);
-            any = true;
+            return true;
         }
     }
-    return any;
+    return false;
 }
 
 void RangeScheduler::answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand) {
@@ -249,6 +257,15 @@ void RangeScheduler::answered(ReplicaId from, const Blocks& response, bool may_b
     for (const BlockPtr& block : response.blocks) {
         const Height height = block->header.height;
         bytes += height >= request->from && height < request->end() ? block->body->size() : 0;
+    }
+    // A correct peer may lack a certificate or have truncated its log, but otherwise has the bodies that it reported.
+    if (request->kind == Kind::bodies && useful == 0 && !response.checkpoint && !request->late) {
+        source.failed(demand.now_ms);
+    }
+    const bool has_content = request->kind == Kind::bodies ? bytes > 0 : !response.headers.empty();
+    const bool is_full = 2 * useful >= request->count || 2 * bytes >= BlockSource::request_bytes;
+    if (useful > 0 && has_content && is_full && request->end() > demand.committed.next()) {
+        source.forgive();
     }
     source.rate(*request, response.checkpoint ? 0 : useful, bytes, demand.pause_ms, demand.now_ms);
 }

@@ -44,6 +44,7 @@ class RangeScheduler {
     void receives(ReplicaId from, std::uint64_t bytes, std::uint64_t now_ms) {
         sources_[from.value].receives(bytes, now_ms);
     }
+    [[nodiscard]] bool awaits(ReplicaId peer) const { return sources_[peer.value].outstanding() > 0; }
     // Records a response, whose blocks must already be in the buffer.
     void answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand);
 
@@ -57,6 +58,7 @@ class RangeScheduler {
     [[nodiscard]] Covered covered() const;
     void assign(const Demand& demand, std::vector<FetchRequest>& requests);
     void probe(Height from, Kind kind, const Demand& demand, std::vector<FetchRequest>& requests);
+    [[nodiscard]] bool spares_primary(Height from, Kind kind, const Demand& demand) const;
     [[nodiscard]] BlockSource* choose(Height from, Kind kind, const Demand& demand);
     [[nodiscard]] RangeRequest range_for(const BlockSource& source, Height from, Kind kind, const Covered& taken,
                                          const Demand& demand) const;

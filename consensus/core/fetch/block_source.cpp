@@ -17,6 +17,8 @@ constexpr std::uint64_t source_work_ms = limits::fetch_bytes_max / limits::bytes
 constexpr std::uint64_t source_response_ms_max = 30'000;
 constexpr std::uint64_t source_round_trip_ms_max = 1'000;
 constexpr std::uint64_t source_avoided_ms = 500, source_forgiven_ms = 60'000;
+// A peer is treated as an old release for this long after its last response that exceeded the limits.
+constexpr std::uint64_t source_unlimited_ms = 10'000;
 constexpr std::uint64_t source_rate_sample_bytes = 64U << 10U;
 
 // Returns true if the response has bodies that a peer which obeys the request's limits would not have sent.
@@ -50,6 +52,9 @@ void BlockSource::sent(RangeRequest request, std::uint64_t now_ms) {
     if (requests_.size() >= 2 * ServeCommitted::pipelined_max) {
         requests_.pop_front();  // It is late, because the late requests come first.
     }
+    if (exceeded_ms_ && now_ms - *exceeded_ms_ > source_unlimited_ms) {
+        exceeded_ms_.reset();
+    }
     request.sent_ms = asked_ms_ = now_ms;
     requests_.push_back(request);
 }
@@ -69,16 +74,23 @@ void BlockSource::receives(std::uint64_t bytes, std::uint64_t now_ms) {
     }
 }
 
-// A response does not name its request, so it is matched by its first height. An empty response, a checkpoint offer and
-// the uncommitted blocks from an old release belong to the oldest request.
+// A response does not name its request, so it is matched by its first height, preferably to a request whose limits it
+// fits. An empty response, a checkpoint offer and the uncommitted blocks from an old release belong to the oldest
+// request.
 std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_be_by_id, std::uint64_t now_ms) {
     const bool has_headers = !response.headers.empty(), has_bodies = !response.blocks.empty();
     const Height first = has_headers  ? response.headers.front().height
                          : has_bodies ? response.blocks.front()->header.height
                                       : Height();
-    const auto same = std::find_if(requests_.rbegin(), requests_.rend(), [&](const RangeRequest& request) {
+    const auto starts_there = [&](const RangeRequest& request) {
         return request.from == first && (has_bodies || request.kind != RangeRequest::Kind::bodies);
+    };
+    auto same = std::find_if(requests_.rbegin(), requests_.rend(), [&](const RangeRequest& request) {
+        return starts_there(request) && !exceeds_limits(response, request);
     });
+    if (same == requests_.rend()) {
+        same = std::find_if(requests_.rbegin(), requests_.rend(), starts_there);
+    }
     auto found = same == requests_.rend() ? requests_.end() : std::prev(same.base());
     if (found == requests_.end() && !has_headers && !may_be_by_id) {
         found = std::find_if(requests_.begin(), requests_.end(), [](const auto& request) { return !request.late; });
@@ -90,7 +102,10 @@ std::optional<RangeRequest> BlockSource::take(const Blocks& response, bool may_b
     const RangeRequest request = *found;
     requests_.erase(requests_.begin(), std::next(found));
     heard(now_ms);
-    ignores_limits_ = ignores_limits_ || exceeds_limits(response, request);
+    // A response without headers proves nothing, because it may belong to a request by ID.
+    if (has_headers && exceeds_limits(response, request)) {
+        exceeded_ms_ = now_ms;
+    }
     last_turn_ms_ = now_ms - turn_ms_;
     turn_ms_ = now_ms;
     arrived_bytes_.reset();
@@ -130,8 +145,12 @@ void BlockSource::give_up(std::uint64_t now_ms) {
     if (is_probe) {
         return;  // The round trip is unknown, so the peer may just be distant.
     }
-    failures_ = now_ms - failed_ms_ > source_forgiven_ms ? 0 : std::min(failures_ + 1, 6U);
     misses_ = std::min(misses_ + 1, 2U);
+    failed(now_ms);
+}
+
+void BlockSource::failed(std::uint64_t now_ms) {
+    failures_ = now_ms - failed_ms_ > source_forgiven_ms ? 0 : std::min(failures_ + 1, 6U);
     failed_ms_ = now_ms;
     avoided_until_ms_ = now_ms + (source_avoided_ms << failures_);
     depth_ = 1;
@@ -171,7 +190,7 @@ bool BlockSource::is_ready(RangeRequest::Kind kind, std::uint64_t now_ms) const 
     const bool owes = !requests_.empty() && requests_.front().late && silent_ms(now_ms) < lost_after_ms();
     const auto paused_until_ms =
         kind == RangeRequest::Kind::bodies ? bodies_paused_until_ms_ : headers_paused_until_ms_;
-    return outstanding() < (ignores_limits_ ? 1 : depth_) && bytes < source_bytes_max && !owes &&
+    return outstanding() < (ignores_limits() ? 1 : depth_) && bytes < source_bytes_max && !owes &&
            now_ms >= paused_until_ms;
 }
 
@@ -192,8 +211,7 @@ std::uint64_t BlockSource::lost_after_ms() const {
     return (2 * (settings_.heartbeat_ms + overdue_ms()) << misses_) + grace_ms();
 }
 
-// This peer can inflate its own estimates, so both limits are bounded by the estimates of the other peer. That peer can
-// look fast and then fail, so its estimates count for less after a failure.
+// This peer can inflate its own estimates, so both limits are bounded by the estimates of the other peer.
 bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::uint64_t now_ms) const {
     const RangeRequest* request = oldest();
     if (request == nullptr || request->kind == RangeRequest::Kind::probe) {
@@ -204,8 +222,7 @@ bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::
     const std::uint64_t bytes =
         std::max(request->bytes, std::min<std::uint64_t>(arrived_bytes_.value_or(0), limits::body_bytes_target));
     const std::uint64_t whole_ms = latency_ms + grace_ms() + (2 + busy) * bytes / other.bytes_per_ms_;
-    const unsigned doubt = other.is_avoided(now_ms) ? std::min(other.failures_, 3U) : 0;
-    return silent_ms(now_ms) >= (latency_ms + grace_ms()) << doubt || now_ms - turn_ms_ >= whole_ms << doubt;
+    return silent_ms(now_ms) >= latency_ms + grace_ms() || now_ms - turn_ms_ >= whole_ms;
 }
 
 }  // namespace loyal::consensus

@@ -51,8 +51,12 @@ class BlockSource {
     // bodies. After a response of little use, the peer gets no request of that kind for `pause_ms`.
     void rate(const RangeRequest& request, std::uint64_t useful, std::uint64_t bytes, std::uint64_t pause_ms,
               std::uint64_t now_ms);
-    // Releases the ranges of all outstanding requests, and avoids the peer for a time that doubles with each failure.
+    // Releases the ranges of all outstanding requests, and counts a failure.
     void give_up(std::uint64_t now_ms);
+    // Avoids the peer for a time that doubles with each failure.
+    void failed(std::uint64_t now_ms);
+    // Stops avoiding the peer. Its failures still count if it fails again.
+    void forgive() { avoided_until_ms_ = 0; }
     // Calls give_up() if the requests or their responses seem to be lost. `others_ms` is the last time that data
     // arrived from any other peer.
     void expire(std::uint64_t others_ms, std::uint64_t now_ms);
@@ -66,8 +70,8 @@ class BlockSource {
     [[nodiscard]] bool is_ready(RangeRequest::Kind kind, std::uint64_t now_ms) const;
     [[nodiscard]] bool is_measured() const { return latency_.has_round_trip() || connection_.has_round_trip(); }
     [[nodiscard]] bool is_avoided(std::uint64_t now_ms) const { return now_ms < avoided_until_ms_; }
-    // Returns true if the peer runs release 0.2.0 or older, which always sends the largest response.
-    [[nodiscard]] bool ignores_limits() const { return ignores_limits_; }
+    // Returns true if the peer seems to run release 0.2.0 or older, which always sends the largest response.
+    [[nodiscard]] bool ignores_limits() const { return exceeded_ms_.has_value(); }
     [[nodiscard]] std::uint64_t failed_ms() const { return failed_ms_; }
     [[nodiscard]] std::uint64_t asked_ms() const { return asked_ms_; }
     [[nodiscard]] std::uint64_t heard_ms() const { return heard_ms_; }
@@ -88,9 +92,9 @@ class BlockSource {
     ReplicaId peer_;
     const ConnectionEstimate& connection_;
     Settings settings_;
-    std::deque<RangeRequest> requests_;  // Oldest first.
-    std::size_t depth_ = 1;              // The most requests that may be outstanding.
-    bool ignores_limits_ = false;
+    std::deque<RangeRequest> requests_;         // Oldest first.
+    std::size_t depth_ = 1;                     // The most requests that may be outstanding.
+    std::optional<std::uint64_t> exceeded_ms_;  // The time of the last recent response that exceeded its limits.
     // The time from a request to the first data of its response. Unlike a clock probe, it includes reading the log, and
     // non-voters can measure it too.
     ConnectionEstimate latency_;
@@ -102,8 +106,8 @@ class BlockSource {
     std::optional<std::uint64_t> arrived_bytes_;  // The size of the chunks since the last response, if there were any.
     std::uint64_t bodies_paused_until_ms_ = 0, headers_paused_until_ms_ = 0;
     std::uint64_t failed_ms_ = 0, avoided_until_ms_ = 0;
-    unsigned failures_ = 0;  // The number of recent calls of give_up().
-    unsigned misses_ = 0;    // The number of those since the last response.
+    unsigned failures_ = 0;  // The number of recent failures.
+    unsigned misses_ = 0;    // The number of calls of give_up() since the last response.
 };
 
 }  // namespace loyal::consensus

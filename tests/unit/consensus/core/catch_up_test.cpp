@@ -5,7 +5,9 @@
 #include <array>
 
 #include "base/limits.h"
+#include "consensus/core/fetch/block_source.h"
 #include "consensus/core/fetch/fetched_blocks.h"
+#include "consensus/core/fetch/proposal_flow.h"
 #include "tests/unit/consensus/schedules.h"
 
 namespace loyal::consensus::test::catch_up {
@@ -262,6 +264,46 @@ TEST(DistantCatchUp, a_backup_replica_that_the_primary_starves_fetches) {
             EXPECT_LE(world.catch_up(), allowed_ms + (trickles ? 60 : 0)) << round_trip_ms << " ms";
         }
     }
+}
+
+TEST(DistantCatchUp, a_proposal_that_arrives_slowly_is_not_fetched) {
+    DistantReplica world(300);
+    world.bytes_per_ms[0] = 100;
+    for (int i = 0; i < 60; ++i) {
+        world.step();
+    }
+    world.write(400'000);
+    world.step();
+    EXPECT_LT(world.catch_up(), 6'000U);
+    EXPECT_LT(world.overhead(), 1.1);
+}
+
+TEST(ProposalFlow, slow_start_earns_a_round_trip_per_doubling) {
+    ProposalFlow flow;
+    std::uint64_t now_ms = 0;
+    for (std::uint64_t bytes = 14'000; bytes < 1'000'000; bytes *= 2) {
+        flow.receives(bytes, 4'096, 350, 300, now_ms);
+        now_ms += 300;
+        EXPECT_TRUE(flow.is_arriving(now_ms)) << bytes;
+    }
+}
+
+TEST(BlockSource, a_late_response_does_not_mark_a_peer_as_an_old_release_and_the_mark_expires) {
+    const ConnectionEstimate connection;
+    BlockSource source(ReplicaId(1), connection, {10, 50, 4});
+    auto block = std::make_shared<Block>();
+    block->header.height = Height(1);
+    block->body = std::make_shared<const Bytes>(10);
+    const Blocks response{{block->header}, {}, {block}, {}, {}};
+    source.sent({RangeRequest::Kind::bodies, Height(1), 1}, 0);
+    source.give_up(100);
+    source.sent({RangeRequest::Kind::headers, Height(1), 1}, 200);
+    EXPECT_TRUE(source.take(response, false, 300));
+    EXPECT_FALSE(source.ignores_limits());
+    EXPECT_TRUE(source.take(response, false, 400));
+    EXPECT_TRUE(source.ignores_limits());
+    source.sent({RangeRequest::Kind::bodies, Height(2), 1}, 20'000);
+    EXPECT_FALSE(source.ignores_limits());
 }
 
 TEST(DistantCatchUp, a_replica_that_caught_up_stores_certificates_for_serving_the_blocks) {

@@ -220,8 +220,8 @@ TEST(FastCommit, a_leader_cannot_leave_out_what_was_voted_for) {
 // R0 gives W blocks to R2 alone, the first two too large for one response, reports them in its view change, and falls
 // silent. Two reports raise the base of view 1 to the last of them.
 TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
-    const auto costs_a_view = [](const std::vector<std::string>& off) {
-        TestCluster cluster(shape_of(off, {0}));
+    const auto costs_a_view = [] {
+        TestCluster cluster(shape_of({}, {0}));
         const Members correct{1, 2, 3};
         BlockPtr top = cluster.block(0, View(0), cluster.genesis(), Hlc(), "first");
         for (const std::size_t i : correct) {
@@ -250,8 +250,7 @@ TEST(FastCommit, blocks_planted_on_one_backup_cost_no_further_view) {
         EXPECT_TRUE(is_raised);
         return !cluster.executed_text(1, "next") || cluster.status(1).entered > View(1);
     };
-    EXPECT_FALSE(costs_a_view({}));
-    EXPECT_FALSE(costs_a_view({"N10-bodies"})) << "requests for ranges of blocks bring them too";
+    EXPECT_FALSE(costs_a_view());
 }
 
 // R3's data directory was initialized by an earlier release, so it accepts a first block by any rules.

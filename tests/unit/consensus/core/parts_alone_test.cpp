@@ -340,6 +340,73 @@ TEST_F(CatchUpAlone, a_new_view_and_blocks_by_id_are_requested_once_per_round_tr
     EXPECT_EQ(asked[Fetch::What::by_id], 4U);
 }
 
+TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distant_one) {
+    for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+        distances.add_round_trip(ReplicaId(peer), peer == 1 ? 1'000 : 300'000, 100);
+        hear(peer, peer == 3 ? 5 : 9);
+    }
+    std::vector<ReplicaId> asked;
+    for (std::uint64_t tick = 100; tick < 300 && asked.size() < 3; ++tick) {
+        for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
+            asked.push_back(request.to);
+            if (request.to == ReplicaId(1)) {
+                catch_up.answered(request.to, {}, at(5, 5, tick), [](const auto&) { return BlockPtr(); });
+            } else {
+                for (std::uint64_t later = tick; later < tick + 30; ++later) {
+                    EXPECT_TRUE(catch_up.questions(at(5, 5, later)).empty());
+                }
+                EXPECT_EQ(asked, (std::vector{ReplicaId(1), ReplicaId(2)}));
+                return;
+            }
+        }
+    }
+    FAIL() << "the distant peer was not asked";
+}
+
+TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
+    std::size_t asked = 0;
+    for (std::uint64_t tick = 100; tick < 140; ++tick) {
+        CatchUp::Position position = at(5, 5, tick);
+        position.timeout_ms = 400;
+        position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
+        asked += catch_up.questions(position).size();
+        catch_up.receives_response(ReplicaId(1), 100'000);
+    }
+    EXPECT_GT(asked, 1U);
+}
+
+TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {
+    (void)catch_up.questions(at(5, 5, 99));
+    hear(1, 9);
+    hear(2, 9);
+    hear(3, 9);
+    const ReplicaId primary(1);
+    distances.add_round_trip(ReplicaId(2), 100, 100);
+    bool fetches = false;
+    for (std::uint64_t tick = 100; tick < 400 && !fetches; ++tick) {
+        CatchUp::Position position = at(5, 5, tick);
+        position.entered = View(1);
+        catch_up.receives_proposal(primary, 5'000);
+        for (const FetchRequest& request : catch_up.questions(position)) {
+            fetches = fetches || request.what.blocks_max > 0;
+            EXPECT_GT(tick, 200U);
+            EXPECT_NE(request.to, primary);
+        }
+    }
+    EXPECT_TRUE(fetches);
+}
+
+TEST_F(CatchUpAlone, responses_by_id_are_bounded_per_peer) {
+    const auto may_send = [&](std::uint16_t peer, const std::string& name) {
+        return catch_up.may_send_by_id(ReplicaId(peer), crypto::digest_of("test", view_of(name)), 3'000'000);
+    };
+    EXPECT_TRUE(may_send(1, "a"));
+    EXPECT_FALSE(may_send(1, "a"));
+    EXPECT_TRUE(may_send(1, "b") && may_send(1, "c") && may_send(1, "d"));
+    EXPECT_FALSE(may_send(1, "e"));
+    EXPECT_TRUE(may_send(2, "e"));
+}
+
 TEST_F(CatchUpAlone, who_keeps_up_asks_nobody) {
     for (std::uint64_t tick = 100; tick < 200; ++tick) {
         for (std::uint16_t peer = 1; peer <= 3; ++peer) {
