@@ -8,8 +8,9 @@ namespace {
 constexpr std::uint64_t unlimited_bytes_per_s = std::uint64_t{1} << 40U;
 // The payload of an IP packet, and the bytes that IP, TCP and the connection's framing add to it.
 constexpr std::size_t packet_payload_bytes = 1'448, packet_header_bytes = 72;
-// While all three classes have data, `bulk` gets a quarter of the fragments.
-constexpr std::array class_rotation{SendClass::proposal, SendClass::relay, SendClass::proposal, SendClass::bulk};
+// While all three classes have data, proposals get three fifths of the fragments.
+constexpr std::array class_rotation{SendClass::proposal, SendClass::relay, SendClass::proposal, SendClass::bulk,
+                                    SendClass::proposal};
 
 std::uint64_t or_unlimited(std::uint64_t bytes_per_s) {
     return bytes_per_s == 0 ? unlimited_bytes_per_s : bytes_per_s;
@@ -17,11 +18,12 @@ std::uint64_t or_unlimited(std::uint64_t bytes_per_s) {
 
 }  // namespace
 
-void Bandwidth::send(const Ends& ends, const Route& route, SendClass kind, std::size_t bytes, OnFragment on_fragment) {
+void Bandwidth::send(const Ends& ends, const Route& route, SendClass kind, std::size_t bytes, SharedBytes frame,
+                     OnFragment on_fragment) {
     Connection& connection = connections_[ends];
     const bool was_idle = connection.queued_bytes == 0;
     const std::size_t size = std::max<std::size_t>(bytes, 1);
-    connection.queues.at(static_cast<std::size_t>(kind)).push_back({size, std::move(on_fragment)});
+    connection.queues.at(static_cast<std::size_t>(kind)).push_back({size, std::move(frame), std::move(on_fragment)});
     connection.queued_bytes += size;
     if (was_idle) {
         advance();
@@ -30,6 +32,13 @@ void Bandwidth::send(const Ends& ends, const Route& route, SendClass kind, std::
         busy_.push_back(&connection);
         plan();
     }
+}
+
+bool Bandwidth::holds(const Ends& ends, SendClass kind, const Bytes& frame) const {
+    const auto found = connections_.find(ends);
+    return found != connections_.end() &&
+           std::ranges::any_of(found->second.queues.at(static_cast<std::size_t>(kind)),
+                               [&](const Queued& each) { return each.frame && *each.frame == frame; });
 }
 
 void Bandwidth::set_limit(const Ends& ends, std::uint64_t bytes_per_s) {

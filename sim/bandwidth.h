@@ -14,15 +14,16 @@
 #include <vector>
 
 #include "sim/scheduler.h"
+#include "wire/fragments.h"
 
 namespace loyal::sim {
 
 // Messages of one class leave in order. All messages between a client and a replica are of the class `relay`.
-enum class SendClass : std::uint8_t { control, proposal, relay, bulk };
+using wire::SendClass;
 
 class Bandwidth {
  public:
-    static constexpr std::size_t fragment_bytes = 16U << 10U;
+    static constexpr std::size_t fragment_bytes = wire::fragment_bytes;
     using Ends = std::pair<std::size_t, std::size_t>;  // The sending and the receiving process.
     // The resources that one connection uses.
     struct Route {
@@ -37,7 +38,11 @@ class Bandwidth {
 
     // Sets the rate of each site's uplink and downlink in bytes per second; 0 means unlimited.
     void set_sites(std::vector<std::uint64_t> bytes_per_s) { sites_ = std::move(bytes_per_s); }
-    void send(const Ends& ends, const Route& route, SendClass kind, std::size_t bytes, OnFragment on_fragment);
+    // Queues a message. `frame` is its encoding, and may be null unless holds() must find the message.
+    void send(const Ends& ends, const Route& route, SendClass kind, std::size_t bytes, SharedBytes frame,
+              OnFragment on_fragment);
+    // Returns true if an equal frame is waiting or partly sent.
+    [[nodiscard]] bool holds(const Ends& ends, SendClass kind, const Bytes& frame) const;
     // Changes the limit of a connection for the messages that are queued on it.
     void set_limit(const Ends& ends, std::uint64_t bytes_per_s);
     // Drops the messages that are queued on a connection.
@@ -48,11 +53,12 @@ class Bandwidth {
  private:
     struct Queued {
         std::size_t bytes_left = 0;
+        SharedBytes frame;
         OnFragment on_fragment;
     };
     struct Connection {
         Route route;
-        std::array<std::deque<Queued>, 4> queues;  // Indexed by SendClass.
+        std::array<std::deque<Queued>, wire::send_classes> queues;  // Indexed by SendClass.
         std::size_t queued_bytes = 0;
         std::size_t turn = 0;  // Position in the rotation of the classes other than `control`.
         // The class and the size of the fragment in transmission.

@@ -52,7 +52,7 @@ void Network::transmit(ProcessIndex from, ProcessIndex to, Deliver deliver, Payl
         route.sites = {sites_[from], sites_[to]};
     }
     Progress progress = payload.bytes > Bandwidth::fragment_bytes ? std::move(payload.progress) : nullptr;
-    bandwidth_.send({from, to}, route, payload.kind, payload.bytes,
+    bandwidth_.send({from, to}, route, payload.kind, payload.bytes, std::move(payload.unique),
                     [this, from, to, deliver = std::move(deliver), progress = std::move(progress),
                      previous = std::optional<TimeUs>()](std::size_t bytes, bool is_last) mutable {
                         if (progress) {

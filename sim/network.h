@@ -44,6 +44,8 @@ struct Payload {
     std::size_t bytes = 0;
     SendClass kind = SendClass::relay;
     Progress progress = {};  // May be empty.
+    // The encoding of a message that is not queued again while an equal one is leaving (W2). Null for other messages.
+    SharedBytes unique = {};
 };
 
 struct NetworkCounters {
@@ -73,6 +75,9 @@ class Network {
     // Returns the number of bytes that wait for bandwidth on the link.
     [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to) const {
         return bandwidth_.queued_bytes({from, to});
+    }
+    [[nodiscard]] bool is_leaving(ProcessIndex from, ProcessIndex to, const Payload& payload) const {
+        return payload.unique && bandwidth_.holds({from, to}, payload.kind, *payload.unique);
     }
     // Drops the messages that wait for bandwidth between two processes, as happens when their connection closes.
     void reset(ProcessIndex a, ProcessIndex b);

@@ -289,7 +289,8 @@ class World final : private ClientWorld {
     void observe_cost(const Host& from, std::size_t bytes);
     void peer_send(Host& from, const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame);
     void send_frame(const std::shared_ptr<const Sent>& sent, Host& to);
-    [[nodiscard]] static Payload payload_of(const std::shared_ptr<const Sent>& sent, Host& to, std::size_t bytes);
+    void transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uint64_t id);
+    [[nodiscard]] static Payload payload_of(const std::shared_ptr<const Sent>& sent, Host& to);
     [[nodiscard]] static std::optional<consensus::ReplicaId> sender_at(const Sent& sent, const Host& to);
     void deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id);
     bool deliver_frame(const Host& from, consensus::ReplicaId index, Host& to, ByteView frame, std::uint64_t id);

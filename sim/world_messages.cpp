@@ -30,17 +30,6 @@ void corrupt(Bytes& frame, std::uint64_t entropy) {
     }
 }
 
-SendClass class_of_message(const consensus::PeerMessage& message) {
-    const auto* probe = std::get_if<consensus::ClockProbe>(&message);
-    if (std::holds_alternative<consensus::Blocks>(message) || std::holds_alternative<consensus::StateChunk>(message) ||
-        (probe != nullptr && probe->padding_bytes > 0)) {
-        return SendClass::bulk;
-    }
-    return std::holds_alternative<consensus::Propose>(message) ? SendClass::proposal
-           : std::holds_alternative<consensus::Relay>(message) ? SendClass::relay
-                                                               : SendClass::control;
-}
-
 }  // namespace
 
 // ---- What an observer sees of them
@@ -89,34 +78,43 @@ void World::send_frame(const std::shared_ptr<const Sent>& sent, Host& to) {
     const Host& from = *sent->from;
     const consensus::PeerMessage& message = sent->frame.message();
     const std::uint64_t id = observe_sent(from.party, to.party, message);
-    const bool has_rate = network_.has_rate(from.address, to.address);
-    const std::size_t bytes = has_rate || options_.observer != nullptr ? sent->frame.bytes()->size() : 0;
     if (options_.observer != nullptr) {
-        observe_cost(from, bytes);
+        observe_cost(from, sent->frame.bytes()->size());
     }
     // A message to a replica that is down uses no bandwidth, because there is no connection.
-    if (is_split(from, to, message) || (has_rate && !to.up())) {
+    if (is_split(from, to, message) || (!to.up() && network_.has_rate(from.address, to.address))) {
+        return;
+    }
+    adversary_.schedule(name_of(from), name_of(to), message, [this, sent, &to, id] { transmit(sent, to, id); });
+}
+
+void World::transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uint64_t id) {
+    const Host& from = *sent->from;
+    Payload payload = network_.has_rate(from.address, to.address) ? payload_of(sent, to) : Payload();
+    if (network_.is_leaving(from.address, to.address, payload)) {
         return;
     }
     if (scenario_.geography && from.is_correct()) {
-        traffic_.sent(message, bytes);
-        to.record.fetched_bytes += class_of_message(message) == SendClass::bulk ? bytes : 0;
+        traffic_.sent(sent->frame.message(), payload.bytes);
+        to.record.fetched_bytes += payload.kind == SendClass::bulk ? payload.bytes : 0;
     }
-    adversary_.schedule(name_of(from), name_of(to), message, [this, sent, &to, id, bytes] {
-        network_.send(
-            sent->from->address, to.address,
-            [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); },
-            payload_of(sent, to, bytes));
-    });
+    network_.send(
+        from.address, to.address,
+        [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); }, std::move(payload));
 }
 
-Payload World::payload_of(const std::shared_ptr<const Sent>& sent, Host& to, std::size_t bytes) {
-    Payload payload{bytes, class_of_message(sent->frame.message())};
-    if (bytes > Bandwidth::fragment_bytes) {
-        payload.progress = [sent, &to, kind = payload.kind](std::size_t fragment_bytes, TimeUs elapsed_us) {
+Payload World::payload_of(const std::shared_ptr<const Sent>& sent, Host& to) {
+    using Kind = wire::PeerFrameKind;
+    const SharedBytes& frame = sent->frame.bytes();
+    const Kind kind = wire::kind_of(*frame);
+    Payload payload{frame->size(), wire::send_class_of(kind, frame->size())};
+    if (kind == Kind::relay || kind == Kind::view_change || kind == Kind::new_view) {
+        payload.unique = frame;
+    }
+    if (payload.bytes > Bandwidth::fragment_bytes) {
+        payload.progress = [sent, &to, is_proposal = kind == Kind::proposal](std::size_t bytes, TimeUs elapsed_us) {
             if (const auto index = sender_at(*sent, to)) {
-                to.process.receive(
-                    consensus::Transfer{*index, fragment_bytes, elapsed_us, kind == SendClass::proposal});
+                to.process.receive(consensus::Transfer{*index, bytes, elapsed_us, is_proposal});
             }
         };
     }

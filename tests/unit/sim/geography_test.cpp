@@ -85,6 +85,17 @@ TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_messag
     EXPECT_EQ(bytes * second / elapsed, 100'000U);
 }
 
+TEST_F(GeographyNetworkTest, a_relay_is_recognized_while_it_is_leaving) {
+    const auto relay = [](std::uint8_t content) {
+        return Payload{megabyte, SendClass::relay, {}, std::make_shared<const Bytes>(megabyte, content)};
+    };
+    send("relay", 0, 1, relay(1));
+    EXPECT_TRUE(network_.is_leaving(0, 1, relay(1)));
+    EXPECT_FALSE(network_.is_leaving(0, 1, relay(2)));
+    run();
+    EXPECT_FALSE(network_.is_leaving(0, 1, relay(1)));
+}
+
 TEST_F(GeographyNetworkTest, a_closed_connection_frees_its_share) {
     send("lost", 0, 1, {megabyte});
     send("other", 0, 2, {megabyte});
@@ -191,6 +202,26 @@ TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_o
         EXPECT_FALSE(check_mix(run.mix).has_value()) << fault;
     }
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
+}
+
+TEST_F(GeographyTest, a_large_value_on_a_narrow_line_replaces_the_primary_only_without_the_estimates) {
+    Reduction run = measurement("300ms", 9);
+    run.mix.mbit = 10;
+    run.mix.large_bytes = 1'000'000;
+    const RunResult healthy = run_scenario(run.apply(1));
+    EXPECT_TRUE(healthy.passed) << healthy.failure;
+    run.rules_off = {"W1"};
+    EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
+}
+
+TEST_F(GeographyTest, clients_that_resend_to_all_replicas_exceed_the_bound_on_traffic) {
+    Reduction run = measurement("world", 3);
+    run.mix.load.value_bytes = 16U << 10U;
+    Scenario scenario = run.apply(1);
+    const RunResult healthy = run_scenario(scenario);
+    EXPECT_TRUE(healthy.passed) << healthy.failure;
+    scenario.state_rules_off = {"W3"};
+    EXPECT_THAT(run_scenario(scenario).failure, HasSubstr("TRAFFIC"));
 }
 
 TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
