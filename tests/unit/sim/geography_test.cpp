@@ -204,24 +204,19 @@ TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_o
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
 }
 
-TEST_F(GeographyTest, a_large_value_on_a_narrow_line_replaces_the_primary_only_without_the_estimates) {
-    Reduction run = measurement("300ms", 9);
-    run.mix.mbit = 10;
+TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_both_invariants_only_without_the_estimates) {
+    Reduction run = measurement("80ms", 6);
+    run.mix.mbit = 20;
     run.mix.large_bytes = 1'000'000;
     const RunResult healthy = run_scenario(run.apply(1));
     EXPECT_TRUE(healthy.passed) << healthy.failure;
-    run.rules_off = {"W1"};
-    EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
-}
+    EXPECT_GT(healthy.numbers.traffic.committed, 1'000'000U);
 
-TEST_F(GeographyTest, clients_that_resend_to_all_replicas_exceed_the_bound_on_traffic) {
-    Reduction run = measurement("world", 3);
-    run.mix.load.value_bytes = 16U << 10U;
-    Scenario scenario = run.apply(1);
-    const RunResult healthy = run_scenario(scenario);
-    EXPECT_TRUE(healthy.passed) << healthy.failure;
-    scenario.state_rules_off = {"W3"};
-    EXPECT_THAT(run_scenario(scenario).failure, HasSubstr("TRAFFIC"));
+    run.rules_off = {"W1"};
+    Scenario only_traffic = run.apply(1), only_views = run.apply(1);
+    only_traffic.judges_view_changes = only_views.judges_traffic = false;
+    EXPECT_THAT(run_scenario(only_traffic).failure, HasSubstr("TRAFFIC"));
+    EXPECT_THAT(run_scenario(only_views).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
 }
 
 TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
