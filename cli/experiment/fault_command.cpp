@@ -152,7 +152,10 @@ Answer<Exit> clear_faults(const Globals& globals, const FaultOptions& options) {
 Answer<Exit> list_faults(const Globals& globals) {
     Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true}));
-    const std::vector<client::ReplicaStatus> answers = connection.client->poll_status_sync(globals.timeout_or(2'000));
+    const std::uint64_t wait_ms = globals.timeout_or(2'000);
+    const std::vector<client::ReplicaStatus> answers = globals.timeout.empty()
+                                                           ? connection.client->poll_status_sync(wait_ms)
+                                                           : connection.client->status_sync(wait_ms);
     const Json document = status_document(connection.client->cluster(), answers);
     Json list = Json::array();
     std::vector<std::vector<std::string>> rows = {{"ID", "FAULT"}};
