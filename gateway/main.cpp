@@ -4,8 +4,10 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <fstream>
+#include <optional>
 #include <thread>
 
 #include "base/daemon.h"
@@ -166,8 +168,14 @@ void serve(const Arguments& arguments) {
         write_url_in_background(arguments.url_file, *url);
     }
     spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(), key);
-    server.run([&backend] { backend.tick(); });
-    backend.cleanups.wait(std::chrono::milliseconds(backend.with_round_trips(2'000, 4)));
+    const auto awaits_cleanups = [&backend, end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {
+        const auto now = std::chrono::steady_clock::now();
+        // Allows for two writes in a row: one that joins a queue, and one that leaves it.
+        const auto deadline = end.value_or(now + std::chrono::milliseconds(backend.with_round_trips(2'000, 8)));
+        end = deadline;
+        return backend.cleanups.is_pending() && now < deadline;
+    };
+    server.run([&backend] { backend.tick(); }, awaits_cleanups);
     client->close();  // Its callbacks post to the server, so close it while the server still exists.
     spdlog::info("event=stopped");
 }

@@ -96,7 +96,7 @@ class Backend {
     [[nodiscard]] std::uint64_t member_id() const { return member_id_; }
     [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
 
-    Cleanups cleanups;         // The writes that remove canceled waiters from their queues.
+    Cleanups cleanups;         // The writes that add waiters to their queues or remove canceled ones.
     std::string etcd_version;  // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
     std::set<std::uint64_t> manual_alarms;

@@ -1,35 +1,20 @@
-// Cleanups counts the writes that the gateway makes on its own behalf, so that it can wait for them before it exits.
-// It is thread-safe.
+// Cleanups counts the writes that remove a canceled waiter's key, or that create a key which may have to be removed, so
+// that the gateway can wait for them before it exits. It is thread-safe.
 #pragma once
 
-#include <chrono>
-#include <condition_variable>
+#include <atomic>
 #include <cstddef>
-#include <mutex>
 
 namespace loyal::gateway {
 
 class Cleanups {
  public:
-    void begin() {
-        const std::lock_guard lock(mutex_);
-        ++pending_;
-    }
-    void end() {
-        const std::lock_guard lock(mutex_);
-        --pending_;
-        ended_.notify_all();
-    }
-    // Returns when no write is pending, or after `timeout`.
-    void wait(std::chrono::milliseconds timeout) {
-        std::unique_lock lock(mutex_);
-        ended_.wait_for(lock, timeout, [this] { return pending_ == 0; });
-    }
+    void begin() { ++pending_; }
+    void end() { --pending_; }
+    [[nodiscard]] bool is_pending() const { return pending_ > 0; }
 
  private:
-    std::mutex mutex_;
-    std::condition_variable ended_;
-    std::size_t pending_ = 0;
+    std::atomic<std::size_t> pending_ = 0;
 };
 
 }  // namespace loyal::gateway

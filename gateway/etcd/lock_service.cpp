@@ -98,11 +98,13 @@ class Waiter final : public QueueFollower {
             } else if (joined) {
                 leave_queue(owner, key, joined->revision);
             }
+            owner.cleanups.end();
         };
         // The write outlives a canceled call, so that its key can be removed again.
         client::CallOptions options = Backend::options_of(call());
         options.stop = {};
         options.timeout_ms = queue_write_timeout_ms;
+        backend().cleanups.begin();
         client::write_whole(backend().client(), std::move(txn), backend().back<JoinAnswer>(std::move(done)), options);
     }
 

@@ -215,12 +215,16 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
     return loop_->url_of(acceptor.local_endpoint());
 }
 
-void Server::run(const std::function<void()>& tick) {
+void Server::run(const std::function<void()>& tick, const std::function<bool()>& lingers) {
     loop_->signals.async_wait([this](error_code, int) { loop_->io.stop(); });
     loop_->keep_ticking(tick, 0);
     loop_->io.run();
     loop_->io.restart();
     loop_->shut_down();
+    loop_->io.poll();  // Releases the handlers of the closed connections.
+    while (lingers && lingers()) {
+        loop_->io.run_one_for(std::chrono::milliseconds(10));
+    }
 }
 
 void Server::post(std::function<void()> task) {

@@ -30,8 +30,9 @@ class Server {
     // Starts listening and returns the server's URL. A non-loopback address requires TLS with client certificates.
     [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
     // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
-    // immediately and then at every tick_interval.
-    void run(const std::function<void()>& tick);
+    // immediately and then at every tick_interval. After closing the connections, it keeps running posted tasks for as
+    // long as `lingers` returns true.
+    void run(const std::function<void()>& tick, const std::function<bool()>& lingers = {});
     // Schedules `task` on the server's thread. Callable from any thread.
     void post(std::function<void()> task);
 

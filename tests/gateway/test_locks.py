@@ -1,5 +1,7 @@
 """etcd's v3lock and v3election services. The tests with the fixture `server` also run against a real etcd."""
 import json
+import os
+import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
@@ -30,6 +32,11 @@ def queued(server, count):
 
 def lock(server, number):
     return server.post("lock/lock", name=b64("q"), lease=number)
+
+
+def refuses_connections(server):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", server.port)) != 0
 
 
 def waiting_call(server, path, number):
@@ -88,6 +95,29 @@ def test_a_gateway_that_stops_takes_its_waiters_out_of_the_queue(cluster, gatewa
         waiter = pool.submit(lock, Endpoint(other.read()[0]), lease(gateway, 501))
         queued(gateway, 2)
         assert other.stop() == 0 and waiter.result(PATIENCE_S)["code"] == 14
+    queued(gateway, 1)
+
+
+def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gateway, pool):
+    def signal_replicas(number):
+        for file in (cluster.folder / "run").glob("replica-*.pid"):
+            os.kill(int(file.read_text()), number)
+
+    lock(gateway, lease(gateway, 500))
+    with Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout") as other:
+        endpoint = Endpoint(other.read()[0])
+        lease(endpoint, 501)
+        before = gateway.put("before")
+        signal_replicas(signal.SIGSTOP)
+        try:
+            with waiting_call(endpoint, "lock/lock", 501):
+                endpoint.http("/version").read()  # The gateway has received the earlier request by now.
+                other.process.terminate()
+                soon(lambda: refuses_connections(endpoint))
+        finally:
+            signal_replicas(signal.SIGCONT)
+        assert other.process.wait(PATIENCE_S) == 0
+    soon(lambda: int(gateway.post("kv/range", key=b64("before"))["header"]["revision"]) > before)
     queued(gateway, 1)
 
 
