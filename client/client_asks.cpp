@@ -1,5 +1,7 @@
 // The part of Client that sends requests to a single replica: status, admin commands, backups and proofs.
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "base/connection_estimate.h"
 #include "client/client_loop.h"
@@ -10,6 +12,9 @@ namespace loyal::client {
 using consensus::ReplicaId;
 
 namespace {
+
+// The round trips to connect to a replica, to fetch the proof of its epoch, and a margin for a large proof.
+constexpr std::uint64_t epoch_round_trips = 8;
 
 Errc code_of(wire::RefusalCode code) {
     switch (code) {
@@ -139,7 +144,16 @@ void Client::State::status(OnStatus done, Timeout timeout) {
         std::vector<ReplicaStatus> replicas;
         std::size_t missing = 0;
         std::function<void()> done;
+        std::optional<boost::asio::steady_timer> timer;
+
+        void finish() {
+            timer.reset();
+            if (const auto tell = std::exchange(done, nullptr)) {
+                tell();
+            }
+        }
     };
+    const auto begun = std::chrono::steady_clock::now();
     auto gathering = std::make_shared<Gathering>();
     gathering->replicas.resize(links.size());
     gathering->missing = links.size();
@@ -149,7 +163,7 @@ void Client::State::status(OnStatus done, Timeout timeout) {
     };
     for (std::size_t place = 0; place < links.size(); ++place) {
         gathering->replicas[place].replica = ReplicaId(cluster.replicas[place].id);
-        const auto take = [this, gathering, place](Result<wire::StatusReply> answered) {
+        const auto take = [this, gathering, place, begun, timeout](Result<wire::StatusReply> answered) {
             ReplicaStatus& status = gathering->replicas[place];
             status.reachable = answered.has_value();
             if (answered) {
@@ -161,11 +175,19 @@ void Client::State::status(OnStatus done, Timeout timeout) {
             if (--gathering->missing > 0) {
                 return;
             }
-            if (!closing && hears_of_later_epoch()) {
-                after_next_scout.emplace_back([gathering] { gathering->done(); });
-            } else {
-                gathering->done();
+            if (closing || !hears_of_later_epoch()) {
+                return gathering->finish();
             }
+            // The announcement may be false, so its proof is awaited only until the deadline.
+            const std::uint64_t network_ms =
+                timeout.excludes_network ? epoch_round_trips * connections.round_trip_ms : 0;
+            const std::uint64_t wait_ms = std::min(timeout.ms, limits::epoch_trusted_ms) + network_ms;
+            gathering->timer.emplace(io, begun + std::chrono::milliseconds(wait_ms));
+            gathering->timer->async_wait([this, gathering](const boost::system::error_code&) {
+                gathering->finish();
+                settle();
+            });
+            after_next_scout.emplace_back([gathering] { gathering->finish(); });
         };
         ask_for<wire::StatusReply>(from_public_id(gathering->replicas[place].replica), wire::StatusRequest{}, timeout,
                                    take);

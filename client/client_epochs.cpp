@@ -123,7 +123,7 @@ void Client::State::scout(std::uint16_t replica, std::function<void(const Result
         settle();
     };
     far_ends[replica].scout.ask(io, where.host, where.port, {cluster.cluster_id, membership.epoch()},
-                                options.connect_timeout_ms, done);
+                                options.connect_timeout_ms, done, connections.round_trip_ms);
 }
 
 void Client::State::enter(config::Cluster later) {

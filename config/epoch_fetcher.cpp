@@ -91,7 +91,7 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
             return finish(fail(Errc::unavailable, connected.error().message));
         }
         socket = std::move(*connected);
-        give_up_at(timer.expiry() + fetch_round_trips * tcp_round_trip(socket));
+        give_up_at(timer.expiry() + fetch_round_trips * std::min(tcp_round_trip(socket), round_trip_max));
         asio::async_write(socket, asio::buffer(question), then(&Request::read));
     }
     // The other side closes the connection after its response.
@@ -114,12 +114,14 @@ struct EpochFetcher::Request : std::enable_shared_from_this<Request> {
     tcp::socket socket;
     asio::steady_timer timer;
     std::string host;
+    std::chrono::microseconds round_trip_max{0};
     Bytes question, answer;
     Done done;  // Null once the request has finished.
 };
 
 void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uint16_t port,
-                       const EpochQuestion& question, std::uint64_t timeout_ms, Done done) {
+                       const EpochQuestion& question, std::uint64_t timeout_ms, Done done,
+                       std::uint64_t round_trip_ms_max) {
     cancel();
     const auto request = std::make_shared<Request>(loop);
     request_ = request;
@@ -129,6 +131,7 @@ void EpochFetcher::ask(asio::io_context& loop, const std::string& host, std::uin
         done(answer);
     };
     request->host = host;
+    request->round_trip_max = std::chrono::milliseconds(round_trip_ms_max);
     request->give_up_at(std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms));
     // The timer's handler keeps the request alive, and the request owns the dialer.
     request->dialer.dial({host, port}, failures_,

@@ -51,12 +51,12 @@ class EpochFetcher {
     EpochFetcher& operator=(const EpochFetcher&) = delete;
 
     // Sends a request for epoch-change certificates, and cancels any previous request. The callback `done` is called
-    // from the event loop within `timeout_ms` plus a few round trips of the connection. It receives the response or one
-    // of these errors:
+    // from the event loop within `timeout_ms` plus a few round trips of the connection. The other side controls that
+    // round trip, so it counts as at most `round_trip_ms_max`. `done` receives the response or one of these errors:
     // - Errc::unavailable if the connection failed or timed out;
     // - Errc::conflict if the other side closed the connection without a valid response.
     void ask(boost::asio::io_context& loop, const std::string& host, std::uint16_t port, const EpochQuestion& question,
-             std::uint64_t timeout_ms, Done done);
+             std::uint64_t timeout_ms, Done done, std::uint64_t round_trip_ms_max = 1'000);
     // Cancels the pending request, if any. Its callback will not be called.
     void cancel();
     // Returns true while a request is pending.

@@ -70,6 +70,18 @@ TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
     EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
 }
 
+TEST(ClientLinks, an_unproven_epoch_does_not_hold_a_status_beyond_its_timeout) {
+    LoopbackCluster cluster;
+    cluster.announce_false_epoch(3);
+    ClientOptions options = cluster.options();
+    options.connect_timeout_ms = hour_ms;
+    const auto client = open(std::move(options));
+    // The WELCOME precedes this response, so the client is fetching the proof from here on.
+    ASSERT_TRUE(client->control_sync(ReplicaId(3), "none"));
+    EXPECT_EQ(client->status_sync(50).size(), 4U);
+    EXPECT_EQ(client->poll_status_sync(50).size(), 4U);
+}
+
 TEST(ClientLinks, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent) {
     LoopbackCluster cluster;
     const auto client = open(cluster.options());

@@ -51,6 +51,7 @@ struct LoopbackCluster::State {
         std::unique_ptr<tcp::acceptor> acceptor;
         std::uint16_t port = 0;
         std::set<LinkPtr> links;
+        bool announces_false_epoch = false;
     };
 
     asio::io_context io{1};
@@ -98,11 +99,13 @@ struct LoopbackCluster::State {
                 return peer.role == crypto::LinkRole::client && peer.key == client->public_key();
             });
             if (greets_early) {
-                channel.greet_early([index] { return std::vector<Bytes>{wire::encode(welcome(index))}; });
+                channel.greet_early([this, index] { return std::vector<Bytes>{wire::encode(welcome(index))}; });
             }
             auto accepted = std::make_shared<Link>(std::move(socket), std::move(channel));
             replicas[index].links.insert(accepted);
-            read(index, accepted);
+            if (!replicas[index].announces_false_epoch || replicas[index].links.size() == 1) {
+                read(index, accepted);
+            }
             accept(index);
         });
     }
@@ -165,8 +168,9 @@ struct LoopbackCluster::State {
     void send(const LinkPtr& link, const wire::ReplicaMessage& message) {
         append(link, link->channel.seal_frame(wire::encode(message)));
     }
-    static wire::ReplicaMessage welcome(std::size_t index) {
-        return wire::Welcome{id(index), View(0), ReplicaId(0), Hlc(1'700'000'000'000, 0)};
+    [[nodiscard]] wire::ReplicaMessage welcome(std::size_t index) const {
+        const View view(replicas[index].announces_false_epoch ? std::uint64_t{1} << 60U : 0);
+        return wire::Welcome{id(index), view, ReplicaId(0), Hlc(1'700'000'000'000, 0)};
     }
     static ReplicaId id(std::size_t index) { return ReplicaId(static_cast<std::uint16_t>(index)); }
 
@@ -309,6 +313,9 @@ void LoopbackCluster::set_delay(std::chrono::milliseconds delay) {
 }
 void LoopbackCluster::greet_early() {
     state_->run([&] { state_->greets_early = true; });
+}
+void LoopbackCluster::announce_false_epoch(std::size_t replica) {
+    state_->run([&] { state_->replicas[replica].announces_false_epoch = true; });
 }
 void LoopbackCluster::serve_ranges(RangeServer answer) {
     state_->run([&] { state_->range_server = std::move(answer); });

@@ -25,6 +25,8 @@ class LoopbackCluster {
     void set_delay(std::chrono::milliseconds delay);
     // Makes the replicas send their WELCOME with the second handshake frame, and not again.
     void greet_early();
+    // Makes a replica announce a later epoch on new connections, and never respond to the request for its proof.
+    void announce_false_epoch(std::size_t replica);
     // Makes `answer` serve all range reads, ordered or not. It runs on the cluster's thread, and returns the store's
     // revision with each answer.
     using RangeServer = std::function<std::pair<kvstore::QueryAnswer, kvstore::Revision>(const kvstore::Range&)>;
