@@ -46,4 +46,17 @@ std::optional<std::uint64_t> ClusterClock::believed_ms(std::uint64_t now_ms) con
     return believed;
 }
 
+bool ClusterClock::is_disputed(std::uint64_t now_ms) const {
+    constexpr std::uint64_t tolerance_ms = 60'000;
+    std::size_t given = 0;
+    std::uint64_t highest_ms = 0;
+    for (const Report& report : reports_) {
+        if (report.given) {
+            ++given;
+            highest_ms = std::max(highest_ms, report.carried_to(now_ms));
+        }
+    }
+    return given < 2 * w_ - 1 && highest_ms > believed_ms(now_ms).value_or(0) + tolerance_ms;
+}
+
 }  // namespace loyal::client

@@ -87,6 +87,12 @@ struct SentOperation {
 // Why backup replicas got a copy of an envelope from the start (sample_copies.h).
 enum class SampleKind : std::uint8_t { none, requested, to_all };
 
+// A point in time by both of the session's clocks.
+struct Moment {
+    std::uint64_t local_ms = 0;               // The monotonic clock, which stops while the machine is suspended.
+    std::optional<std::uint64_t> cluster_ms;  // The estimate of the cluster's time, if there was one.
+};
+
 struct SentEnvelope {
     consensus::SessionId session;
     consensus::Seq seq0;
@@ -97,6 +103,7 @@ struct SentEnvelope {
     // The latest signed copy of the envelope. Signing it again, for example to extend its expiry time, replaces this
     // copy.
     consensus::Envelope newest;
+    Moment first_signed;
     std::uint64_t first_sent_ms = 0;  // The time at which the envelope was first sent, in ms.
     consensus::Seq first_ack_low;     // The `ack_low` of the first signed copy.
     std::uint64_t timeout_ms = 0;     // The shortest timeout of its operations.

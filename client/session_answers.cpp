@@ -1,4 +1,5 @@
 // The part of SessionWrites that processes the replicas' responses and rejections, and completes the writes.
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -69,7 +70,8 @@ void SessionWrites::on_reply(ReplicaId from, const wire::Reply& reply) {
 
 void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperation& operation, const Agreed& agreed) {
     const kvstore::Outcome& outcome = agreed.outcome;
-    stream.last_used_ms = agreed_ms_ = cluster_.now_ms();
+    agreed_ms_ = cluster_.now_ms();
+    stream.last_used = {agreed_ms_, std::max(stream.last_used.cluster_ms.value_or(0), outcome.hlc.wall_ms())};
     // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
     cluster_.quorum_worked(envelope.first_sent_ms);
     switch (outcome.status) {
@@ -142,7 +144,7 @@ void SessionWrites::on_not_executed(Stream& stream, SentEnvelope& envelope, Sent
                 return;
             }
             // Much later, the replicas may have evicted the session, and with it the record of an earlier execution.
-            operation.expired = cluster_.now_ms() - envelope.first_sent_ms < limits::session_horizon_ms * 9 / 10;
+            operation.expired = age_ms(envelope.first_signed) < limits::session_horizon_ms * 9 / 10;
             envelope.resend_at(cluster_.now_ms());
             break;
         case Status::beyond_horizon: {

@@ -19,6 +19,7 @@ constexpr std::uint64_t horizon_slack_ms = 60'000;
 constexpr std::uint64_t horizon_max_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t sign_again_within_ms = limits::session_horizon_ms / 2;
 constexpr std::uint64_t idle_stream_max_ms = limits::session_horizon_ms / 2;
+constexpr std::uint64_t disputed_clock_wait_ms = 1'000;
 constexpr std::size_t queries_per_envelope_max = 16;
 constexpr std::size_t streams_max = 9;
 
@@ -125,6 +126,11 @@ bool SessionWrites::may_launch() const {
     if (count_of(cluster_.connected()) < cluster_.quorum.w || !cluster_.clock.believed_ms(cluster_.now_ms())) {
         return false;
     }
+    // An envelope signed with a Byzantine replica's low time would soon appear too old to be signed again.
+    if (cluster_.now_ms() < waiting_.front().asked_ms + disputed_clock_wait_ms &&
+        cluster_.clock.is_disputed(cluster_.now_ms())) {
+        return false;
+    }
     // If one replica's disk is full, wait up to one retry interval for the others to connect and report theirs.
     if (cluster_.full() != 0 && count_of(cluster_.connected()) < cluster_.quorum.n &&
         cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
@@ -152,8 +158,7 @@ SessionWrites::Stream* SessionWrites::choose_stream() {
     const std::size_t count = std::min(waiting_.size(), limits::envelope_ops_max);
     Stream* chosen = nullptr;
     for (Stream& stream : streams_) {
-        if (stream.sent.empty() && stream.next.value > 1 &&
-            cluster_.now_ms() - stream.last_used_ms > idle_stream_max_ms) {
+        if (stream.sent.empty() && stream.next.value > 1 && age_ms(stream.last_used) > idle_stream_max_ms) {
             stream.stuck = true;  // The replicas may be about to evict this idle session.
         }
         const bool has_room = stream.next.value - stream.ack_low().value + count <= limits::session_window;
@@ -175,7 +180,7 @@ SessionWrites::Stream& SessionWrites::add_stream() {
     const crypto::Digest digest = crypto::digest_of("session", content.view());
     Stream stream;
     stream.id = consensus::SessionId(crypto::CanonicalReader(digest.view()).number<std::uint64_t>());
-    stream.last_used_ms = cluster_.now_ms();
+    stream.last_used = moment();
     return streams_.emplace_back(std::move(stream));
 }
 
@@ -260,9 +265,10 @@ void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
     }
     envelope.open = envelope.operations.size();
     stream.next = stream.next.plus(envelope.operations.size());
-    stream.last_used_ms = cluster_.now_ms();
+    stream.last_used = moment();
     stream.sent.push_back(std::move(envelope));
     SentEnvelope& launched = stream.sent.back();
+    launched.first_signed = stream.last_used;
     if (!sign(launched)) {
         return;
     }
@@ -271,8 +277,20 @@ void SessionWrites::launch(Stream& stream, std::vector<Asked> batch) {
     send_first(launched);
 }
 
+Moment SessionWrites::moment() const {
+    return {cluster_.now_ms(), cluster_.clock.believed_ms(cluster_.now_ms())};
+}
+
+// Replicas evict sessions by the cluster's time, which also passes while this machine is suspended.
+std::uint64_t SessionWrites::age_ms(const Moment& then) const {
+    const Moment now = moment();
+    const std::uint64_t cluster_now_ms = now.cluster_ms.value_or(0);
+    const std::uint64_t cluster_then_ms = std::min(then.cluster_ms.value_or(cluster_now_ms), cluster_now_ms);
+    return std::max(now.local_ms - then.local_ms, cluster_now_ms - cluster_then_ms);
+}
+
 bool SessionWrites::may_sign_again(const SentEnvelope& envelope) const {
-    return cluster_.now_ms() - envelope.first_sent_ms <= sign_again_within_ms;
+    return age_ms(envelope.first_signed) <= sign_again_within_ms;
 }
 
 // Signs a version with a fresh not_after and ack_low. On failure, fails the operations and returns false.

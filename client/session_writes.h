@@ -22,8 +22,8 @@
 // The session may have to sign an envelope again, for example to extend its expiry time. The operations keep their
 // sequence numbers, so each executes at most once even if several copies are committed. That holds only while the
 // replicas remember the session, which they do for at least limits::session_horizon_ms after they last executed one of
-// its operations. An envelope is therefore signed again only within half that time after it was first sent; the margin
-// allows for clock differences.
+// its operations. An envelope is therefore signed again only within half that time after it was first signed; the
+// margin allows for clock differences. That age is the larger of those by the monotonic clock and the cluster's time.
 //
 // session_writes.cpp queues and signs, session_resends.cpp sends, and session_answers.cpp completes the writes.
 #pragma once
@@ -84,7 +84,7 @@ class SessionWrites {
         consensus::Seq next{1};
         // The envelopes in flight, ordered by sequence number. All earlier operations have completed or been abandoned.
         std::list<SentEnvelope> sent;
-        std::uint64_t last_used_ms = 0;
+        Moment last_used;
         // True if this session ID cannot be used for new operations, so the client must switch to a new ID.
         bool stuck = false;
         // The highest abandoned sequence number that may still execute, because no later `ack_low` has passed it.
@@ -103,6 +103,8 @@ class SessionWrites {
     [[nodiscard]] std::vector<Asked> next_batch();
     void launch(Stream& stream, std::vector<Asked> batch);
     [[nodiscard]] Stream& add_stream();
+    [[nodiscard]] Moment moment() const;
+    [[nodiscard]] std::uint64_t age_ms(const Moment& then) const;
     [[nodiscard]] bool may_sign_again(const SentEnvelope& envelope) const;
     [[nodiscard]] bool sign(SentEnvelope& envelope);
 

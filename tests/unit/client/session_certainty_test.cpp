@@ -373,6 +373,59 @@ TEST_F(SessionWrite, expired_after_the_session_may_have_been_evicted_proves_noth
     EXPECT_EQ(outcome->certainty, Certainty::maybe_applied);
 }
 
+// In these tests the client is suspended: the cluster's time advances, but the monotonic clock does not.
+constexpr std::uint64_t resumed_wall_ms = cluster_wall_ms + 2 * limits::session_horizon_ms;
+
+TEST_F(SessionWrite, expired_after_a_suspend_proves_nothing) {
+    const consensus::Envelope envelope = launched();
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.reply_all_operations(from, envelope, Status::expired, 50, resumed_wall_ms);
+    }
+    cluster.advance(10);
+    ASSERT_TRUE(result());
+    EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
+}
+
+TEST_F(SessionWrite, an_envelope_is_not_signed_again_after_a_suspend) {
+    const consensus::Envelope envelope = launched();
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.disconnect(from);
+        cluster.connect(from, 0, resumed_wall_ms);
+    }
+    cluster.advance(200);
+    cluster.refuse(0, envelope, RefusalCode::expired);
+    cluster.refuse(1, envelope, RefusalCode::expired);
+    cluster.advance(1'000);
+    for (const auto& [to, again] : cluster.take_envelopes()) {
+        EXPECT_EQ(again.not_after, envelope.not_after);
+    }
+    ASSERT_TRUE(result());
+    EXPECT_EQ(result()->certainty, Certainty::maybe_applied);
+}
+
+TEST_F(SessionWrite, a_session_is_not_reused_after_a_suspend) {
+    const consensus::Envelope envelope = launched();
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.reply_all_operations(from, envelope);
+    }
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.disconnect(from);
+        cluster.connect(from, 0, resumed_wall_ms);
+    }
+    cluster.write(put("later"));
+    EXPECT_NE(cluster.take_envelopes().at(0).second.session, envelope.session);
+}
+
+TEST_F(SessionWrite, a_disputed_time_delays_the_first_signature_until_a_third_replica_reports) {
+    cluster.connect(0);
+    cluster.connect(1, 0, 1);
+    cluster.write(put("k"));
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    cluster.connect(2);
+    cluster.advance(10);
+    EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), cluster_wall_ms);
+}
+
 TEST_F(SessionWrite, refused_as_expired_by_w_it_is_signed_again_with_a_later_end) {
     const consensus::Envelope envelope = launched();
     cluster.advance(100);
