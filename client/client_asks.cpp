@@ -89,7 +89,7 @@ bool Client::State::is_late(const Ask& each, std::uint64_t now) const {
         return now >= each.deadline_ms;
     }
     const ReplicaLink& link = *links[each.replica.value];
-    std::uint64_t network_ms = 3 * static_cast<std::uint64_t>(link.round_trip().count()) / 1'000;
+    std::uint64_t network_ms = 3 * round_trip_ms(each.replica.value);
     if (std::holds_alternative<wire::StateAsk>(each.message)) {
         const std::uint64_t bytes =
             std::min<std::uint64_t>(link.bytes_received() - each.bytes_before, limits::client_outbound_bytes_max);

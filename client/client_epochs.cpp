@@ -27,19 +27,27 @@ void Client::State::make_links() {
     publish_connections();
 }
 
+std::uint64_t Client::State::round_trip_ms(std::uint16_t replica) const {
+    const std::chrono::microseconds time = links[replica]->is_up() && counts(replica)
+                                               ? std::chrono::milliseconds(session.distance_ms(ReplicaId(replica)))
+                                               : links[replica]->round_trip();
+    return static_cast<std::uint64_t>(std::min(time, config::round_trip_allowed_max).count()) / 1'000;
+}
+
 void Client::State::publish_connections() {
     const consensus::Quorum quorum = membership.quorum();
     Connections now{membership.epoch().value, quorum.n, quorum.q};
-    std::vector<std::uint64_t> round_trips_us;
-    for (const auto& link : links) {
+    std::vector<std::uint64_t> round_trips_ms;
+    for (std::uint16_t place = 0; place < links.size(); ++place) {
+        const auto& link = links[place];
         now.open += link->is_up() ? 1U : 0U;
         now.unreachable += link->is_unreachable() ? 1U : 0U;
         if (link->round_trip().count() > 0) {
-            round_trips_us.push_back(static_cast<std::uint64_t>(link->round_trip().count()));
+            round_trips_ms.push_back(round_trip_ms(place));
         }
     }
-    const std::size_t rank = std::max<std::size_t>(round_trips_us.size(), quorum.f + 1) - quorum.f;
-    now.round_trip_ms = nth_smallest(std::move(round_trips_us), rank) / 1'000;
+    const std::size_t rank = std::max<std::size_t>(round_trips_ms.size(), quorum.f + 1) - quorum.f;
+    now.round_trip_ms = nth_smallest(std::move(round_trips_ms), rank);
     const std::lock_guard lock(mutex);
     connections = now;
 }
@@ -90,7 +98,9 @@ void Client::State::welcomed(std::uint16_t replica, const wire::Welcome& welcome
             }
         }
     }
-    in_doubt = false;
+    if (std::exchange(in_doubt, false)) {
+        publish_connections();
+    }
 }
 
 // A failed write loses nothing unless the client has learned of a membership change.

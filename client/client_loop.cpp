@@ -116,10 +116,10 @@ void Client::State::shut_down() {
 // ---- Connections
 
 void Client::State::link_up(std::uint16_t replica) {
-    publish_connections();
     if (counts(replica)) {
         admit_to_session(replica);
     }
+    publish_connections();
     for (auto& [nonce, each] : asks) {
         if (each.replica.value == replica && !each.sent) {
             send_ask(each);
@@ -308,6 +308,7 @@ void Client::State::arm_tick() {
 void Client::State::on_tick() {
     const std::uint64_t now = now_ms();
     session.tick(now);
+    publish_connections();  // Responses may have changed the round trips.
     std::vector<std::uint64_t> late;
     for (const auto& [nonce, each] : asks) {
         if (is_late(each, now)) {

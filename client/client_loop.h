@@ -95,6 +95,8 @@ struct Client::State final : LinkObserver {
     // ---- Methods that follow membership changes, defined in client_epochs.cpp (protocol rules G11 to G13)
     void make_links();
     void publish_connections();
+    // Returns the session's estimate if the session uses the connection, and otherwise the latest handshake's time.
+    [[nodiscard]] std::uint64_t round_trip_ms(std::uint16_t replica) const;
     void admit_to_session(std::uint16_t replica);
     void welcomed(std::uint16_t replica, const wire::Welcome& welcome);
     // Returns true if the client may count this replica's responses toward a result. Returns false in either of two

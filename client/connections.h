@@ -13,8 +13,8 @@ struct Connections {
     // Number of replicas whose latest connection attempt failed. A connection that has just closed does not count until
     // an attempt to reopen it has failed.
     std::size_t unreachable = 0;
-    // The round trip to the most distant replica as measured by the handshakes, ignoring the f slowest because they may
-    // be faulty. It is at most 1 s, and 0 until a replica has responded.
+    // The round trip to the most distant replica as measured by handshakes and responses, ignoring the f slowest
+    // because they may be faulty. It is at most 1 s, and 0 on a local network or until a replica has responded.
     std::uint64_t round_trip_ms = 0;
 };
 

@@ -77,6 +77,10 @@ class Session {
     [[nodiscard]] std::vector<Outgoing> take_outgoing();
     // Without `now_ms`, the status is that at the time of the last event.
     [[nodiscard]] SessionStatus status(std::uint64_t now_ms = 0) const;
+    // Returns the shortest recent round trip to a connected replica, or 0 if the replica is on a local network.
+    [[nodiscard]] std::uint64_t distance_ms(consensus::ReplicaId replica) const {
+        return cluster_.distances.distance_ms(replica);
+    }
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
     [[nodiscard]] bool busy() const;
     // Fails all pending operations and watches, and runs their callbacks. No request may be submitted afterwards.

@@ -70,6 +70,20 @@ TEST(ClientLinks, a_status_poll_adds_the_measured_round_trips_to_its_wait) {
     EXPECT_FALSE(client->poll_status_sync(1).at(0).reachable);
 }
 
+TEST(ClientLinks, fast_responses_correct_the_round_trip_of_a_slow_handshake) {
+    LoopbackCluster cluster;
+    cluster.set_delay(std::chrono::milliseconds(150));
+    const auto client = open(cluster.options());
+    ASSERT_TRUE(client->status_sync(hour_ms).at(0).reachable);
+    ASSERT_GE(client->connections().round_trip_ms, 150U);
+    cluster.set_delay(std::chrono::milliseconds(0));
+    const auto deadline = Clock::now() + std::chrono::seconds(30);
+    while (client->connections().round_trip_ms >= 150 && Clock::now() < deadline) {
+        (void)client->read_sync(key_range("k"));
+    }
+    EXPECT_LT(client->connections().round_trip_ms, 150U);
+}
+
 TEST(ClientLinks, an_unproven_epoch_does_not_hold_a_status_beyond_its_timeout) {
     LoopbackCluster cluster;
     cluster.announce_false_epoch(3);
