@@ -104,9 +104,8 @@ std::optional<Arrival> PeerReceiver::next_report() {
     for (std::size_t i = 1; i <= meters_.size(); ++i) {
         const std::size_t index = (last_reported_ + i) % meters_.size();
         if (auto arrival = std::exchange(meters_[index].unreported, std::nullopt)) {
-            // The content of an unfragmented frame is unknown until it is complete and decrypted. A peer that has
-            // offered fragments uses them for its large proposals.
-            arrival->is_proposal = index == proposal_meter || (index == unfragmented_meter && !accepts_fragments_);
+            // The content of an unfragmented frame is unknown until it is complete and decrypted.
+            arrival->is_proposal = index == proposal_meter || index == unfragmented_meter;
             last_reported_ = index;
             return arrival;
         }

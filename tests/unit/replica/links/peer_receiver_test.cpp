@@ -138,13 +138,6 @@ TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_comple
     }
 }
 
-TEST_F(PeerReceiverTest, an_unfragmented_frame_is_not_a_proposal_if_the_peer_offered_fragments) {
-    read({with_offer(Tag::heartbeat)});
-    const auto arrival = read({}, 1'000, 21'000);
-    ASSERT_TRUE(arrival);
-    EXPECT_FALSE(arrival->is_proposal);
-}
-
 TEST_F(PeerReceiverTest, an_unfragmented_frame_is_reported_as_a_possible_proposal_but_not_for_single_bytes) {
     EXPECT_FALSE(read({}, 1'000, 1'000));
     const auto first = read({}, 3'000, 21'000);
