@@ -54,7 +54,8 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
         }
         return;
     }
-    const bool was_working = setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
+    const bool was_working =
+        why == ViewChangeReason::recovering || setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
     if (was_working && 10 * setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= 9 * options.recovery_rotation_ms) {
         ranking_.cut_short(voter_.entered());
     }

@@ -24,16 +24,17 @@ void Ranking::failed(ReplicaId primary, View view) {
     record.failures = std::min(record.failures + 1, trial_doublings_max + 1);
 }
 
-// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. All other turns of the
-// following round are therefore as short, and the sender loses its next one.
+// A Byzantine replica could shorten only the turns of correct primaries with RECOVER messages. All turns of the
+// following round are therefore as short, and the sender loses its next one. That round includes the next turn of the
+// same primary, which could otherwise gain a share by getting itself replaced at the end of a full turn.
 void Ranking::cut_short(View view) {
     if (is_enabled() && setup_.rules.has("L4") && !is_short(view)) {
-        short_below_ = view.plus(setup_.quorum.n);
+        short_below_ = view.plus(setup_.quorum.n + 1);
     }
 }
 
 void Ranking::ended_by_plan(View view) {
-    if (short_below_ == view.plus(setup_.quorum.n)) {
+    if (short_below_ == view.plus(setup_.quorum.n + 1)) {
         short_below_ = View();
     }
 }

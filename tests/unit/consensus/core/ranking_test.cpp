@@ -45,7 +45,7 @@ std::array<std::uint64_t, 4> time_led_ms(TimedCluster& timed, std::uint64_t ms,
 }
 
 TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_requests) {
-    for (const std::uint64_t delay_ms : {50UL, 150UL, 360UL}) {
+    for (const std::uint64_t delay_ms : {20UL, 150UL, 360UL}) {
         expect_rule_matters(
             [&](const std::vector<std::string>& off) {
                 TimedCluster timed(shape_of(off, {}));
@@ -62,7 +62,7 @@ TEST(Turnaround, the_first_primary_is_replaced_within_two_seconds_if_it_delays_r
 TEST(Turnaround, a_small_delay_takes_longer_to_count) {
     TimedCluster timed(shape_of({}, {}));
     timed.load = {0, 1, everybody};
-    delay_proposals(timed, 0, 20);
+    delay_proposals(timed, 0, 10);
     EXPECT_FALSE(timed.run_until([&] { return timed.highest_view() > View(0); }, 3'000));
     EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > View(0); }, 3'000));
 }
@@ -181,6 +181,18 @@ TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
     EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
     EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
     EXPECT_LE(percent_led_with_recover({}, {2}), 30U);
+}
+
+// Replica 0 leads well, but never ends its turn, so that the others replace it while its view is working.
+TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
+    Shape shape = shape_of({}, {});
+    shape.tune = [](Options& options) {
+        options.tenure_ms = options.self.value == 0 ? 600'000 : 9'000;
+        options.recovery_rotation_ms = 2'000;
+    };
+    TimedCluster timed(shape);
+    timed.load = {250, 0, everybody};
+    EXPECT_LE(time_led_ms(timed, 45'000)[0], 45'000U * 30 / 100);
 }
 
 TEST(Ranking, complaints_of_one_replica_skip_no_view) {
