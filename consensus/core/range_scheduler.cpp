@@ -11,6 +11,8 @@ namespace {
 
 // More sources would only divide the downlink further, and delay the lowest range.
 constexpr std::size_t busy_sources_max = 4;
+// How long the only peer that is not avoided keeps a range, however slowly it delivers.
+constexpr std::uint64_t sole_source_ms = 2'000;
 // Ranges are requested only this far above the committed height, so that every response fits in the buffer.
 constexpr std::uint64_t bytes_ahead_max = FetchedBlocks::bytes_max - 2 * limits::fetch_bytes_max;
 constexpr std::uint64_t heights_ahead_max = FetchedBlocks::heights_max - limits::fetch_blocks_max;
@@ -216,19 +218,29 @@ RangeRequest RangeScheduler::range_for(const BlockSource& source, Height from, K
 
 // A slow peer costs no time while the other peers have ranges of their own to deliver. Its ranges are therefore taken
 // away only for a peer that is idle and would be asked in its place. Returns true if they were. One call replaces one
-// peer, so an idle peer has to deliver before it displaces another.
+// peer, so an idle peer has to deliver before it displaces another. An avoided peer displaces only the last one that is
+// not avoided, and only after a while, because that one may have got all others avoided in order to stall.
 bool RangeScheduler::replace_slow_sources(const Demand& demand) {
     const std::size_t sharing = busy();
     for (BlockSource& source : sources_) {
         const RangeRequest* request = source.oldest();
+        if (request == nullptr) {
+            continue;
+        }
+        const Height from = std::max(request->from, demand.committed.next());
+        const bool takes_avoided = demand.now_ms - request->sent_ms >= sole_source_ms &&
+                                   std::none_of(sources_.begin(), sources_.end(), [&](const BlockSource& other) {
+                                       return &other != &source && offered_by(other, request->kind, demand) >= from &&
+                                              !other.is_avoided(demand.now_ms);
+                                   });
         const auto outruns = [&](const BlockSource& other) {
-            const Height from = std::max(request->from, demand.committed.next());
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
-                   offered_by(other, request->kind, demand) >= from && !other.is_avoided(demand.now_ms) &&
+                   offered_by(other, request->kind, demand) >= from &&
+                   (takes_avoided || !other.is_avoided(demand.now_ms)) &&
                    (other.peer() != demand.primary || !spares_primary(from, request->kind, demand)) &&
                    source.is_outrun_by(other, sharing, demand.now_ms);
         };
-        if (request != nullptr && std::any_of(sources_.begin(), sources_.end(), outruns)) {
+        if (std::any_of(sources_.begin(), sources_.end(), outruns)) {
             source.give_up(demand.now_ms);
             return true;
         }

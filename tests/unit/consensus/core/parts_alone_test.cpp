@@ -363,6 +363,32 @@ TEST_F(CatchUpAlone, a_near_peer_with_empty_responses_does_not_displace_a_distan
     FAIL() << "the distant peer was not asked";
 }
 
+TEST_F(CatchUpAlone, the_only_peer_that_is_not_avoided_cannot_hold_a_range_by_trickling) {
+    for (std::uint16_t peer = 1; peer <= 3; ++peer) {
+        distances.add_round_trip(ReplicaId(peer), 1'000, 100);
+        hear(peer, peer == 1 ? 5 : 9);
+    }
+    // Peers 2 and 3 lose requests until both are avoided for 32 s.
+    std::uint64_t tick = 100;
+    for (; tick < 3'000; ++tick) {
+        (void)catch_up.questions(at(5, 5, tick));
+    }
+    hear(1, 9);
+    std::optional<std::uint64_t> given, taken_away;
+    for (; tick < 4'000 && !taken_away; ++tick) {
+        catch_up.receives_response(ReplicaId(1), 10);
+        for (const FetchRequest& request : catch_up.questions(at(5, 5, tick))) {
+            if (request.to == ReplicaId(1)) {
+                given = given.value_or(tick);
+            } else if (given) {
+                taken_away = tick;
+            }
+        }
+    }
+    ASSERT_TRUE(given && taken_away);
+    EXPECT_LE(setup.ms_of(*taken_away - *given), 5'000U);
+}
+
 TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
     std::size_t asked = 0;
     for (std::uint64_t tick = 100; tick < 140; ++tick) {
