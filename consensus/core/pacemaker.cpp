@@ -25,6 +25,7 @@ constexpr std::uint64_t backoff_max = 16;
 constexpr std::size_t piece_bytes = 64U << 10;  // Connections report a large message at least this often (T1).
 // The progress timeout is at least this many round trips. Ordering a relayed request takes up to three (T1).
 constexpr std::uint64_t progress_round_trips = 6;
+constexpr std::uint64_t retransmission_round_trips = 4;
 // The most data that can delay one commit: a block, and the relays of one backup replica (T1).
 constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + EnvelopePool::relayed_bytes_max;
 // A "slow" verdict lasts until the next measurement window has been evaluated (T3).
@@ -85,11 +86,12 @@ std::uint64_t Pacemaker::transfer_ticks(std::uint64_t bytes) const {
     return bytes / distances_.expected_bytes_per_ms(primary_) / setup_.options.tick_ms;
 }
 
-// Returns how long a lost packet can hold up the primary's connection. The primary cannot raise it above the round trip
-// to the other replicas.
+// Returns how long packet loss can hold up the primary's connection. On a full uplink the retransmission is often lost
+// too, and TCP then waits twice as long. The primary cannot raise the round trip above that to the other replicas.
 std::uint64_t Pacemaker::retransmission_ms() const {
     const std::uint64_t round_trip_ms = distances_.of(primary_).least_us() / 1'000;
-    return setup_.options.adaptive ? std::min(round_trip_ms, distances_.reach_ms(primary_)) * 3 / 2 : 0;
+    return setup_.options.adaptive ? std::min(round_trip_ms, distances_.reach_ms(primary_)) * retransmission_round_trips
+                                   : 0;
 }
 
 // The allowed message delay grows by 10% with each backoff step, so that the cluster recovers from a setting that is
@@ -326,7 +328,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
 
 // Returns true if the primary has been silent for too long (T4). Ten missed heartbeats always count. From five on, the
 // phi accrual detector decides, if it has enough samples from this view. Both limits double with the backoff: on a slow
-// network heartbeats queue behind blocks, and without the doubling every view could end before its first block arrived.
+// network heartbeats can be late, and without the doubling every view could end before its first block arrived.
 bool Pacemaker::silent_leader(View view, std::uint64_t tick) const {
     const Options& options = setup_.options;
     const std::uint64_t silence_ms = setup_.ms_of(tick - last_leader_sign_);
