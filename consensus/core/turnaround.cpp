@@ -15,7 +15,7 @@ constexpr std::uint64_t voting_rounds_allowed = 3;
 constexpr std::uint64_t envelope_cost_us = 150, operation_cost_us = 20;
 // A sample that exceeds its limit by less than the first margin is noise. One that exceeds it by less than the second
 // counts only partly, so that a busy host needs far longer to look slow than a primary that stalls on purpose.
-constexpr std::uint64_t noise_ms = 5, clearly_slow_ms = 20;
+constexpr std::uint64_t noise_ms = 5, clearly_slow_ms = 10;
 constexpr std::uint64_t slightly_slow_percent = 40;
 // The bucket leaks this share of the elapsed time, which is how often a primary may be slow without consequence.
 constexpr std::uint64_t leak_percent = 20;
