@@ -14,6 +14,7 @@ constexpr std::size_t wide_bytes_max = limits::client_outstanding_bytes_max / 2;
 constexpr std::size_t wide_bytes_initial = 512U << 10U;
 // Each hop stores a whole envelope before it forwards it, so several moderate envelopes are faster than a large one.
 constexpr std::size_t wide_envelope_bytes_least = 64U << 10U, wide_envelope_bytes_most = 128U << 10U;
+constexpr std::size_t wide_burst_parts = 12, wide_envelope_operations_least = 4;
 // The transfer time of fewer bytes is lost in the latency.
 constexpr std::size_t transfer_bytes_least = 32U << 10U;
 constexpr std::uint64_t processing_ms = 8;
@@ -39,7 +40,12 @@ void WriteTiming::completed(const SentEnvelope& envelope) {
         // settle just below it. A primary can thus stretch the sample only to four times the supervised latency.
         const std::uint64_t counted_ms = total_ms <= 4 * latency_ms ? total_ms : latency_ms;
         const std::uint64_t transfer_ms = counted_ms - std::min(counted_ms, 2 * cluster_.distances.distance_ms());
-        path_.add_transfer(envelope.bytes_ahead, transfer_ms * 1'000);
+        // A near primary could lengthen the wait step by step, by ordering each envelope just before its resend. Only
+        // a latency that the backup replicas supervised therefore lowers the rate.
+        const bool is_slower = path_.bytes_per_ms().value_or(0) * transfer_ms > envelope.bytes_ahead;
+        if (!is_slower || envelope.all_sent_ms || cluster_.distances.is_wide_area()) {
+            path_.add_transfer(envelope.bytes_ahead, transfer_ms * 1'000);
+        }
     } else if (envelope.all_sent_ms) {
         supervised_.add_round_trip(latency_us);
     }
@@ -117,6 +123,15 @@ bool WriteTiming::has_room(const InFlight& in_flight, std::uint64_t idle_ms, boo
     }
     const std::uint64_t latency_ms = path_.has_round_trip() ? path_.smoothed_us() / 1'000 : path_ms();
     return is_full || 2 * in_flight.envelopes < envelopes_max || idle_ms * envelopes_max >= latency_ms;
+}
+
+// Callers whose writes complete together also write together again, and over a distance such groups merge into one
+// burst, which is slow on every hop. Dividing a burst lets its first part leave in an earlier block.
+std::size_t WriteTiming::envelope_operations_max(std::size_t outstanding) const {
+    if (!cluster_.distances.is_wide_area()) {
+        return limits::envelope_ops_max;
+    }
+    return std::clamp(outstanding / wide_burst_parts, wide_envelope_operations_least, limits::envelope_ops_max);
 }
 
 std::size_t WriteTiming::envelope_bytes_target() const {

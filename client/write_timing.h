@@ -38,6 +38,8 @@ class WriteTiming {
     // true if enough operations wait to fill it.
     [[nodiscard]] bool has_room(const InFlight& in_flight, std::uint64_t idle_ms, bool is_full) const;
     [[nodiscard]] std::size_t envelope_bytes_target() const;
+    // Returns how many writes may share an envelope, while `outstanding` writes are waiting or in flight.
+    [[nodiscard]] std::size_t envelope_operations_max(std::size_t outstanding) const;
 
  private:
     [[nodiscard]] std::uint64_t path_ms() const;

@@ -213,6 +213,19 @@ TEST(DistantWrites, hardly_wait_in_the_client) {
     }
 }
 
+TEST(DistantWrites, a_burst_is_divided_only_over_a_distance) {
+    for (const std::uint64_t ms : {0U, 100U}) {
+        DistantCluster cluster(all_at(ms));
+        cluster.run(500);
+        for (int i = 0; i < 60; ++i) {
+            cluster.scripted.session.write(kvstore::Put{Bytes{1}, Bytes{2}}, cluster.scripted.now_ms,
+                                           [](const WriteResult&) {});
+        }
+        cluster.scripted.session.launch();
+        EXPECT_EQ(cluster.scripted.take_envelopes().at(0).second.count, ms == 0 ? 60 : 5);
+    }
+}
+
 TEST(DistantWrites, fill_the_line_without_a_long_queue) {
     for (const std::uint64_t rate : {ten_mbit, fifty_mbit}) {
         DistantCluster cluster(continents);
