@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <ctime>
 
 #include "base/assert.h"
 #include "client/cluster_view.h"
@@ -10,6 +11,12 @@
 #include "wire/codec.h"
 
 namespace loyal::client {
+
+std::uint64_t Client::State::since_boot_ms() {
+    timespec now{};
+    ::clock_gettime(CLOCK_BOOTTIME, &now);
+    return static_cast<std::uint64_t>(now.tv_sec) * 1'000 + static_cast<std::uint64_t>(now.tv_nsec) / 1'000'000;
+}
 
 namespace asio = boost::asio;
 using consensus::ReplicaId;

@@ -160,18 +160,16 @@ struct Client::State final : LinkObserver {
     void status(OnStatus done, Timeout timeout);
     void shut_down();
 
-    [[nodiscard]] std::uint64_t now_ms() const {
-        // The clock starts at 1 s, so that subtracting a short interval cannot underflow.
-        return 1'000 + static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                                      std::chrono::steady_clock::now() - started)
-                                                      .count());
-    }
+    // The clock starts at 1 s, so that subtracting a short interval cannot underflow.
+    [[nodiscard]] std::uint64_t now_ms() const { return 1'000 + since_boot_ms() - started_ms; }
+    // Returns a monotonic time that, like the cluster's time, also advances while this machine is suspended.
+    [[nodiscard]] static std::uint64_t since_boot_ms();
 
     const ClientOptions options;
     const config::AddressOverrides overrides;
     consensus::Membership membership;
     const crypto::Ed25519Verifier verifier;
-    const std::chrono::steady_clock::time_point started = std::chrono::steady_clock::now();
+    const std::uint64_t started_ms = since_boot_ms();
 
     std::mutex mutex;         // Guards `cluster`, `connections`, `inbox` and `open`.
     config::Cluster cluster;  // Only the client's thread modifies it, so that thread may read it without the mutex.

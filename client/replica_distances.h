@@ -2,8 +2,8 @@
 // values that its timers and windows use (protocol rule W3). A Byzantine replica controls the estimate of its own
 // connection, so each function states how it limits that influence.
 //
-// Round trips come from handshakes, from reads, and from *probes*. A probe is a tiny stale read whose nonce holds the
-// time of sending. Replicas of every release respond to it, and the content of the response is ignored.
+// Round trips come from handshakes, from reads, and from *probes*. A probe is a tiny read whose nonce holds the time of
+// sending. It names an impossible epoch, so that a replica rejects it immediately. The response's content is ignored.
 #pragma once
 
 #include <array>

@@ -89,7 +89,7 @@ enum class SampleKind : std::uint8_t { none, requested, to_all };
 
 // A point in time by both of the session's clocks.
 struct Moment {
-    std::uint64_t local_ms = 0;               // The monotonic clock, which stops while the machine is suspended.
+    std::uint64_t local_ms = 0;               // The monotonic clock, which stops while a virtual machine is paused.
     std::optional<std::uint64_t> cluster_ms;  // The estimate of the cluster's time, if there was one.
 };
 

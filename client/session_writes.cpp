@@ -113,17 +113,23 @@ WriteTiming::InFlight SessionWrites::flying() const {
     return in_flight;
 }
 
+std::size_t SessionWrites::operations_max() const {
+    return timing_.envelope_operations_max(in_flight() + waiting_.size());
+}
+
 bool SessionWrites::fills_envelope() const {
     const std::size_t bytes_target = timing_.envelope_bytes_target();
     std::size_t bytes = 0;
-    return waiting_.size() >= limits::envelope_ops_max ||
+    return waiting_.size() >= operations_max() ||
            std::any_of(waiting_.begin(), waiting_.end(),
                        [&](const Asked& asked) { return (bytes += asked.encoded.size()) >= bytes_target; });
 }
 
-// Sending needs an estimate of the cluster's time, and f+1 connections on which to receive the outcome.
+// Sending needs f+1 connections on which to receive the outcome. Each must have reported the cluster's time, because
+// the reports from earlier connections are too low after a pause.
 bool SessionWrites::may_launch() const {
-    if (count_of(cluster_.connected()) < cluster_.quorum.w || !cluster_.clock.believed_ms(cluster_.now_ms())) {
+    if (count_of(cluster_.connected()) < cluster_.quorum.w || !cluster_.is_view_confirmed() ||
+        !cluster_.clock.believed_ms(cluster_.now_ms())) {
         return false;
     }
     // An envelope signed with a Byzantine replica's low time would soon appear too old to be signed again.
@@ -214,7 +220,7 @@ std::vector<Asked> SessionWrites::next_batch() {
     std::size_t bytes = 0;
     const bool queries = waiting_.front().is_query;
     const bool takes_no_room = waiting_.front().takes_no_room;
-    const std::size_t count_max = queries ? queries_per_envelope_max : limits::envelope_ops_max;
+    const std::size_t count_max = queries ? queries_per_envelope_max : operations_max();
     batch.reserve(std::min(count_max, waiting_.size()));
     const std::size_t bytes_target = std::min(
         timing_.envelope_bytes_target(), cluster_.full() != 0 && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
@@ -281,7 +287,7 @@ Moment SessionWrites::moment() const {
     return {cluster_.now_ms(), cluster_.clock.believed_ms(cluster_.now_ms())};
 }
 
-// Replicas evict sessions by the cluster's time, which also passes while this machine is suspended.
+// Replicas evict sessions by the cluster's time, which also passes while this virtual machine is paused.
 std::uint64_t SessionWrites::age_ms(const Moment& then) const {
     const Moment now = moment();
     const std::uint64_t cluster_now_ms = now.cluster_ms.value_or(0);

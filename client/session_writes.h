@@ -96,6 +96,7 @@ class SessionWrites {
 
     [[nodiscard]] bool could_pass_earlier(const Asked& asked) const;
     [[nodiscard]] WriteTiming::InFlight flying() const;
+    [[nodiscard]] std::size_t operations_max() const;
     [[nodiscard]] bool fills_envelope() const;
     [[nodiscard]] bool may_launch() const;
     [[nodiscard]] bool may_overtake_abandoned() const;

@@ -416,6 +416,23 @@ TEST_F(SessionWrite, a_session_is_not_reused_after_a_suspend) {
     EXPECT_NE(cluster.take_envelopes().at(0).second.session, envelope.session);
 }
 
+TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_the_time) {
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.connect(from);
+    }
+    for (const std::uint16_t from : {std::uint16_t{0}, std::uint16_t{1}}) {
+        cluster.disconnect(from);
+        cluster.session.connected(consensus::ReplicaId(from), cluster.now_ms);
+    }
+    cluster.write(put("k"));
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+    for (const std::size_t from : {0U, 1U}) {
+        cluster.connect(from, 0, resumed_wall_ms);
+    }
+    cluster.advance(1'100);
+    EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), resumed_wall_ms);
+}
+
 TEST_F(SessionWrite, a_disputed_time_delays_the_first_signature_until_a_third_replica_reports) {
     cluster.connect(0);
     cluster.connect(1, 0, 1);
