@@ -33,6 +33,7 @@ void Backend::hand_over(Task task) {
 }
 
 void Backend::end_streams() {
+    has_stopped_ = true;
     for (const auto& [call, handler] : streams_) {
         call->end({Code::unavailable, "etcdserver: server stopped"});
     }

@@ -90,6 +90,7 @@ class Backend {
         streams_.emplace_back(call, handler);
     }
     void end_streams();  // Fails all calls that were added with add_stream(), because the gateway is shutting down.
+    [[nodiscard]] bool has_stopped() const { return has_stopped_; }
     [[nodiscard]] bool has_quorum() const { return has_quorum_; }
     // Returns the highest store revision that the gateway has seen so far.
     [[nodiscard]] kvstore::Revision newest() const { return newest_; }
@@ -120,6 +121,7 @@ class Backend {
     std::vector<Task> handed_over_;
     kvstore::Revision newest_;
     std::uint64_t ticks_ = 0;
+    bool has_stopped_ = false;
     bool has_quorum_ = true, probes_ = false;
     ConnectionLoss loss_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;

@@ -152,7 +152,11 @@ class Waiter final : public QueueFollower {
         backend().fail(call(), (campaigns_ ? errors::not_elected : errors::session_expired).value());
     }
     void succeed(Revision revision) {
-        waits_ = false;
+        // A shutdown has already failed the call, so the caller would never learn that it holds the lock.
+        waits_ = backend().has_stopped();
+        if (waits_) {
+            return;
+        }
         if (!campaigns_) {
             auto response = backend().response_at<etcd::LockResponse>(revision);
             response.set_key(string_of(key_));

@@ -98,12 +98,14 @@ def test_a_gateway_that_stops_takes_its_waiters_out_of_the_queue(cluster, gatewa
     queued(gateway, 1)
 
 
-def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gateway, pool):
+@pytest.mark.parametrize("holders", [0, 1])
+def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gateway, pool, holders):
     def signal_replicas(number):
         for file in (cluster.folder / "run").glob("replica-*.pid"):
             os.kill(int(file.read_text()), number)
 
-    lock(gateway, lease(gateway, 500))
+    if holders:
+        lock(gateway, lease(gateway, 500))
     with Running(GATEWAY, "--cluster", cluster.folder, "--listen=127.0.0.1:0", "--url-file=/dev/stdout") as other:
         endpoint = Endpoint(other.read()[0])
         lease(endpoint, 501)
@@ -118,7 +120,7 @@ def test_a_gateway_that_stops_removes_the_key_of_a_join_in_flight(cluster, gatew
             signal_replicas(signal.SIGCONT)
         assert other.process.wait(PATIENCE_S) == 0
     soon(lambda: int(gateway.post("kv/range", key=b64("before"))["header"]["revision"]) > before)
-    queued(gateway, 1)
+    queued(gateway, holders)
 
 
 def test_an_election(server, pool):
