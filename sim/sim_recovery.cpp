@@ -12,7 +12,7 @@ namespace loyal::sim {
 
 namespace {
 
-constexpr TimeUs background_us = 500;  // between two steps of low-priority work
+constexpr TimeUs background_us = 500;  // between two steps of background work
 constexpr std::size_t records_a_step = 256;
 constexpr int fetch_steps_a_turn = 64;
 constexpr TimeUs recovery_poll_us = 10 * ms;

@@ -60,8 +60,8 @@ void TrafficChecker::view_changed() {
 
 Finding TrafficChecker::check(std::uint64_t elapsed_ms) {
     const std::uint64_t pairs = n_ * (n_ - 1);
-    // A replica sends one padded probe per minute to each peer (W1).
-    const std::uint64_t padding_max = pairs * consensus::ClockProbe::padding_bytes_max * (1 + elapsed_ms / 60'000);
+    // A replica sends at most one padded probe in 30 s to each peer (W1).
+    const std::uint64_t padding_max = pairs * consensus::ClockProbe::padding_bytes_max * (1 + elapsed_ms / 30'000);
     const std::uint64_t allowance = allowance_ + std::min(padding_, padding_max) +
                                     pairs * messages_per_second * small_message_bytes * (1 + elapsed_ms / 1'000);
     const std::uint64_t bound = submitted_ * n_ * 3 / 2 + allowance;

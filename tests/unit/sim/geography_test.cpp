@@ -204,7 +204,7 @@ TEST_F(GeographyTest, a_measurement_is_replayed_by_its_command_and_rejects_bad_o
     EXPECT_THAT(check_mix(measurement("mars", 2).mix).error().message, HasSubstr("world, far, lan"));
 }
 
-TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_both_invariants_only_without_the_estimates) {
+TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if_a_rule_is_missing) {
     Reduction run = measurement("80ms", 6);
     run.mix.mbit = 20;
     run.mix.large_bytes = 1'000'000;
@@ -213,10 +213,9 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_both_invariants_only
     EXPECT_GT(healthy.numbers.traffic.committed, 1'000'000U);
 
     run.rules_off = {"W1"};
-    Scenario only_traffic = run.apply(1), only_views = run.apply(1);
-    only_traffic.judges_view_changes = only_views.judges_traffic = false;
-    EXPECT_THAT(run_scenario(only_traffic).failure, HasSubstr("TRAFFIC"));
-    EXPECT_THAT(run_scenario(only_views).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
+    EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
+    run.rules_off = {"N10-transit"};  // Backup replicas fetch the block that is already arriving.
+    EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
 }
 
 TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
