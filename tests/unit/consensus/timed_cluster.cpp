@@ -27,6 +27,7 @@ void TimedCluster::run(std::uint64_t ms) {
 }
 
 bool TimedCluster::run_until(const std::function<bool()>& done, std::uint64_t ms) {
+    settle();  // What the test has just submitted must not lose a tick.
     for (const std::uint64_t end = now_ms_ + ms; now_ms_ < end;) {
         step();
         if (done()) {
