@@ -35,6 +35,7 @@ APPLICATION, NEIGHBOR, LAST = 1, 2, 3  # the sites of the main load, of a second
 
 TIMEOUT = "60s"  # of one operation
 WARM_UP_S = 3.0
+START_ROUND_TRIPS = 10  # for connecting, and for TCP's slow start
 RECOVERY_S = 240  # the longest wait for a member to catch up
 LAG_MAX = 8  # the blocks or revisions by which a member may lag under load once it has caught up
 KIB_16 = 16_384
@@ -58,9 +59,9 @@ class Steady:
     median_ms: float
 
 
-def steady(trial: Trial, cluster: Cluster, site: int, load: Load, native: bool = False) -> Steady:
-    """Runs a load for a warm-up and then for `load.seconds`."""
-    warm_up_s = min(WARM_UP_S, load.seconds)
+def steady(trial: Trial, cluster: Cluster, site: int, load: Load, native: bool = False, least_s: float = 0) -> Steady:
+    """Runs a load for a warm-up of at least `least_s`, and then for `load.seconds`."""
+    warm_up_s = max(least_s, min(WARM_UP_S, load.seconds))
     start = cluster.native_load if native else cluster.load
     outcome = start(site, replace(load, seconds=warm_up_s + load.seconds, timeout=TIMEOUT)).finish()
     note_errors(trial, outcome)
@@ -155,9 +156,10 @@ def reads(round_trip_ms: float, trial: Trial) -> None:
     with trial.cluster(geography(lambda pair: round_trip_ms if OUTSIDE in pair else 2)) as cluster:
         cluster.load(0, Load(clients=1, seconds=0.1, keys=1, timeout=TIMEOUT)).finish()
         load = Load(clients=256, mix="read", seconds=trial.effort.seconds, keys=1)
-        trial.values["native"] = steady(trial, cluster, OUTSIDE, load, native=True).median_ms / round_trip_ms
+        start_s = START_ROUND_TRIPS * round_trip_ms / 1000
+        trial.values["native"] = steady(trial, cluster, OUTSIDE, load, True, start_s).median_ms / round_trip_ms
         if not trial.is_etcd:
-            trial.values["gateway"] = steady(trial, cluster, OUTSIDE, load).median_ms / round_trip_ms
+            trial.values["gateway"] = steady(trial, cluster, OUTSIDE, load, False, start_s).median_ms / round_trip_ms
 
 
 def client_bytes(trial: Trial) -> None:
@@ -217,16 +219,21 @@ def far_member(trial: Trial) -> None:
             trial.values["relative"] = means[0] / means[1]
 
 
+def median_run_ms(cluster: Cluster, *command: str) -> float:
+    times_ms = []
+    for _ in range(9):
+        begin = time.monotonic()
+        cluster.net.run(APPLICATION, *command)
+        times_ms.append((time.monotonic() - begin) * 1000)
+    return median(times_ms)
+
+
 def put_command(trial: Trial) -> None:
+    """The time that `true` takes is that of entering the site's network namespace, and is deducted."""
     round_trip_ms = 80
     with trial.cluster(geography(lambda _: round_trip_ms)) as cluster:
-        command = [*cluster.client(APPLICATION), "put", "greeting", "hello"]
-        times_ms = []
-        for _ in range(9):
-            begin = time.monotonic()
-            cluster.net.run(APPLICATION, *command)
-            times_ms.append((time.monotonic() - begin) * 1000)
-        trial.values["trips"] = median(times_ms) / round_trip_ms
+        put_ms = median_run_ms(cluster, *cluster.client(APPLICATION), "put", "greeting", "hello")
+        trial.values["trips"] = (put_ms - median_run_ms(cluster, "true")) / round_trip_ms
 
 
 def recovery_rows(what: str) -> tuple[Row, ...]:
@@ -289,7 +296,7 @@ CASES = {
             Row("leads", f"{FAR}: share of the time that it leads", "%"),
         ),
     ),
-    "put": Case(put_command, (Row("trips", "A complete put command at 80 ms", "round trips", 4.5),)),
+    "put": Case(put_command, (Row("trips", "A complete put command at 80 ms", "round trips", 4.5),), alone=True),
     "corner": Case(
         corner,
         (
