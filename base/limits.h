@@ -113,8 +113,8 @@ static_assert(block_ops_target + envelope_ops_max <= block_ops_max);
 inline constexpr std::size_t frame_bytes_max = 4U << 20;
 static_assert(body_bytes_max + (64U << 10) <= frame_bytes_max, "a full block fits a frame");
 
-// The lowest throughput assumed for the network, the disk and hashing (about 4 MiB/s). Timeouts are extended by the
-// time that a large message takes at this rate.
+// The highest throughput that timeouts assume for the network, the disk and hashing (about 4 MiB/s). They are extended
+// by the time that a large message takes at this rate, or at the measured rate if that is lower (protocol rule W1).
 inline constexpr std::size_t bytes_per_ms_min = 4096;
 
 // ---- Pipelining and fetching of blocks

@@ -230,7 +230,7 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     }
 }
 
-// Treats progress on a large message as a sign of life, because the sender's heartbeats and votes are queued behind
+// Treats progress on a large message as a sign of life, because release 0.2.0 queues its heartbeats and votes behind
 // that message.
 void Core::Conductor::on_transfer(const Transfer& transfer) {
     const ReplicaId from = transfer.from;

@@ -45,9 +45,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     // Registers a new client connection and sends it a Welcome message.
     void connected(LinkId link, const consensus::ClientId& client);
     void disconnected(LinkId link);
-    // Sends a new Welcome message to every connected client. Call it when the view or the primary changes.
     // Returns what a new client needs to know before it writes: a WELCOME, and a refusal while writes are refused.
     [[nodiscard]] std::vector<wire::ReplicaMessage> greeting() const;
+    // Sends a new Welcome message to every connected client. Call it when the view or the primary changes.
     void welcome_all();
     // Makes the replica refuse client writes with the error `code`. Passing nullopt makes it accept writes again. If
     // `takes_deletes` is true, writes that need no additional disk space, such as deletes, are still accepted.
