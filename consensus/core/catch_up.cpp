@@ -15,6 +15,8 @@ constexpr std::uint64_t repair_heartbeats = 4;  // Heartbeat intervals between r
 constexpr std::size_t unsynced_max = 16;        // Maximum pending log writes, each of which holds at most one response.
 // A proposal may arrive this many times slower than expected, because the backup replicas get unequal shares.
 constexpr std::uint64_t rate_tolerance = 2;
+// After an announcement, nothing shows that the proposal is arriving until this much of it has.
+constexpr std::uint64_t first_chunk_bytes = 16U << 10U;
 constexpr std::uint64_t by_id_bytes_max = 3 * limits::fetch_bytes_max;  // In flight to one peer, before one more.
 
 constexpr auto anybody = [](const auto&) { return true; };
@@ -67,8 +69,10 @@ void CatchUp::heard(ReplicaId from, const Vote& vote) {
 void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
     if (setup_.rules.has("N10-transit")) {
         const std::uint64_t reach_ms = distances_.reach_ms(primary);
-        flow_.receives(bytes, distances_.expected_bytes_per_ms(primary) / rate_tolerance,
-                       setup_.options.heartbeat_ms + reach_ms, reach_ms, now_ms_);
+        const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
+        const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / rate : 0;
+        flow_.receives(bytes, rate / rate_tolerance, setup_.options.heartbeat_ms + reach_ms + first_chunk_ms, reach_ms,
+                       now_ms_);
     }
     // Release 0.2.0 sends no fragments, so its responses cannot be told from its proposals until they are complete.
     if (bytes > 0 && ranges_.awaits(primary) && setup_.rules.has("N10-arrives")) {
@@ -307,6 +311,10 @@ void CatchUp::entered(const NewView& message) {
     new_view_rotation_.asked.reset();
     body_rotation_.asked.reset();
     buffer_.drop_proposals_above(message.base.block.height);
+    needs_base(message);
+}
+
+void CatchUp::needs_base(const NewView& message) {
     base_reporters_.clear();
     for (const ViewChange& change : message.view_changes) {
         if (!setup_.is_self(change.voter) && change.last_prep.block.height >= message.base.block.height) {

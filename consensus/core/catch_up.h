@@ -69,11 +69,13 @@ class CatchUp {
     // block has the height and view that were expected when the request was made. The request is then no longer
     // pending.
     [[nodiscard]] bool take_wanted(ReplicaId from, const Block& block);
-    // Called when this replica enters a new view. Cancels the pending requests for individual blocks. The NEW-VIEW
-    // `message` names the block that the view starts from, and contains VIEW-CHANGE messages in which peers report
-    // their last accepted block. Peers that reported at least the starting block's height are the first to be sent a
-    // request for it.
+    // Called when this replica enters a new view. Cancels the pending requests for individual blocks, and calls
+    // needs_base().
     void entered(const NewView& message);
+    // The NEW-VIEW `message` names the block that its view starts from, and contains VIEW-CHANGE messages in which
+    // peers report their last accepted block. Peers that reported at least the starting block's height are the first to
+    // be sent a request for it.
+    void needs_base(const NewView& message);
     // Returns true if the buffered blocks and the outstanding requests for individual blocks are within their memory
     // limits. The second limit allows for the blocks needed to start a new view, the blocks lost from the local log,
     // and one block that is fetched to prove that the primary equivocated.

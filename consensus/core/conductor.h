@@ -122,6 +122,7 @@ class Core::Conductor {
     [[nodiscard]] bool is_ahead_of_time(const BlockRef& block) const;
     void on_new_view(ReplicaId from, const NewView& message);
     void enter_view(const NewView& message);
+    void wait_for_base(const NewView& message);
     void enter_waiting_view();
     void accept_base();
     void hand_over_lead();

@@ -143,8 +143,9 @@ Pacemaker::ViewFacts Core::Conductor::view_facts() const {
 
 void Core::Conductor::check_view_change_timer() {
     const View promised = voter_.promised();
+    const bool fetches_base = view_changes_.waiting() && view_changes_.waiting()->view == promised;
     if (voter_.in_view() || !view_changes_.quorum_wants(promised) || !may_speak_in(promised.next()) ||
-        !pacemaker_.new_view_overdue(promised, tick_)) {
+        !pacemaker_.new_view_overdue(promised, fetches_base, tick_)) {
         return;
     }
     // Only complain at first. This replica may be the only one that missed the NEW-VIEW, and it could not enter that

@@ -268,7 +268,7 @@ std::optional<NewView> Core::Conductor::compose_new_view(View view) {
         return message;
     }
     const bool wait = is_ahead_of_time(lowest->base.block) && !view_changes_.everybody_wants(view) &&
-                      pacemaker_.new_view_may_wait(view, tick_);
+                      pacemaker_.new_view_may_wait(tick_);
     return wait ? std::nullopt : lowest;
 }
 
@@ -300,7 +300,7 @@ void Core::Conductor::try_new_view() {
     // In crash mode, fetch the base's bodies first. Receivers lock on the base, and if its only copy were then lost, no
     // later view could make progress.
     if (setup_.crash_mode && chain_.tree().first_missing(message->base.block, chain_.committed())) {
-        view_changes_.wait_for_base(*message);
+        wait_for_base(*message);
         return;
     }
     voter_.lead(view);
@@ -333,7 +333,7 @@ void Core::Conductor::on_new_view(ReplicaId from, const NewView& message) {
     }
     if (setup_.crash_mode && chain_.tree().first_missing(message.base.block, chain_.committed())) {
         if (const auto& waiting = view_changes_.waiting(); !waiting || waiting->view < message.view) {
-            view_changes_.wait_for_base(message);
+            wait_for_base(message);
         }
         return;
     }
@@ -368,6 +368,13 @@ void Core::Conductor::enter_view(const NewView& message) {
     proposals_.entered(message.base.block, tick_, setup_.leads(message.view));
     out_.emit(ViewEntered{message.view, voter_.leader()});
     accept_base();
+}
+
+void Core::Conductor::wait_for_base(const NewView& message) {
+    if (const auto& waiting = view_changes_.waiting(); !waiting || waiting->base.block != message.base.block) {
+        catch_up_.needs_base(message);
+    }
+    view_changes_.wait_for_base(message);
 }
 
 void Core::Conductor::enter_waiting_view() {

@@ -152,7 +152,7 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
 
 void Pacemaker::stop_timers() {
     progress_deadline_.reset();
-    view_change_deadline_.reset();
+    new_view_awaited_.reset();
 }
 
 std::vector<ReplicaId> Pacemaker::entered(const NewView& message, View former, std::uint64_t tick) {
@@ -442,17 +442,15 @@ bool Pacemaker::leaves_out(const ViewFacts& facts, std::uint64_t tick) {
                       ahead_ticks + transit_ticks_);
 }
 
-bool Pacemaker::new_view_overdue(View promised, std::uint64_t tick) {
-    if (!view_change_deadline_) {
-        view_change_deadline_ = tick + first_progress_ticks(promised);
-        return false;
-    }
-    return tick >= *view_change_deadline_;
+// The timeout is computed on every call, because a replica that has just started learns the distances while it waits.
+// A replica that has the NEW-VIEW and is only fetching its base waits longer, as it does for a large message (T1).
+bool Pacemaker::new_view_overdue(View promised, bool fetches_base, std::uint64_t tick) {
+    new_view_awaited_ = new_view_awaited_.value_or(tick);
+    return tick - *new_view_awaited_ >= (fetches_base ? fairness_progress : 1) * first_progress_ticks(promised);
 }
 
-bool Pacemaker::new_view_may_wait(View promised, std::uint64_t tick) const {
-    const std::uint64_t began = view_change_deadline_.value_or(tick) - first_progress_ticks(promised);
-    return !view_change_deadline_ || tick - began < setup_.ticks_of(shortest_ms() / 2);
+bool Pacemaker::new_view_may_wait(std::uint64_t tick) const {
+    return !new_view_awaited_ || tick - *new_view_awaited_ < setup_.ticks_of(shortest_ms() / 2);
 }
 
 bool Pacemaker::heartbeat_due(bool leading, Height committed, std::uint64_t tick) const {

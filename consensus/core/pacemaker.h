@@ -110,10 +110,10 @@ class Pacemaker {
     [[nodiscard]] const char* why_leave(const ViewFacts& facts, std::uint64_t tick);
     // Returns true if the NEW-VIEW message for view `promised` is overdue (protocol rule T6). The first call starts the
     // timer, so call it only once a quorum has sent VIEW-CHANGE for that view.
-    [[nodiscard]] bool new_view_overdue(View promised, std::uint64_t tick);
+    [[nodiscard]] bool new_view_overdue(View promised, bool fetches_base, std::uint64_t tick);
     // Returns true if the new primary of view `promised` may wait a little longer before it sends NEW-VIEW. It waits in
     // order to collect VIEW-CHANGE messages beyond the quorum.
-    [[nodiscard]] bool new_view_may_wait(View promised, std::uint64_t tick) const;
+    [[nodiscard]] bool new_view_may_wait(std::uint64_t tick) const;
     [[nodiscard]] bool heartbeat_due(bool leading, Height committed, std::uint64_t tick) const;
     void decay_backoff(std::uint64_t tick);
     void timed_out(std::string why) { last_time_out_ = std::move(why); }
@@ -192,8 +192,8 @@ class Pacemaker {
     std::uint64_t received_bytes_ = 0;  // Bytes of large messages from the primary since the last commit.
     std::uint64_t transit_ticks_ = 0;   // The time by which data in transit currently extends the progress timeout.
     bool needs_rates_ = false;
-    std::optional<std::uint64_t> view_change_deadline_;  // Tick by which the NEW-VIEW must arrive (protocol rule T6).
-    bool committed_in_view_ = true;                      // True if a block was committed in the current view.
+    std::optional<std::uint64_t> new_view_awaited_;  // Tick since which the NEW-VIEW has been due (protocol rule T6).
+    bool committed_in_view_ = true;                  // True if a block was committed in the current view.
     std::uint64_t last_commit_ = 0;
     std::uint64_t last_heartbeat_sent_ = 0;
     std::uint64_t last_sign_sent_ = 0;  // Tick at which this replica last sent a heartbeat or a proposal.

@@ -156,11 +156,11 @@ void RangeScheduler::probe(Height from, Kind kind, const Demand& demand, std::ve
     }
 }
 
-// Returns true if w peers other than the primary can supply the block at `from`, and are not avoided.
-bool RangeScheduler::spares_primary(Height from, Kind kind, const Demand& demand) const {
+// Returns true if w peers other than the primary and `slow` can supply the block at `from`, and are not avoided.
+bool RangeScheduler::spares_primary(Height from, Kind kind, const Demand& demand, const BlockSource* slow) const {
     const auto usable = std::count_if(sources_.begin(), sources_.end(), [&](const BlockSource& each) {
-        return each.peer() != demand.primary && each.is_measured() && offered_by(each, kind, demand) >= from &&
-               !each.is_avoided(demand.now_ms);
+        return each.peer() != demand.primary && &each != slow && each.is_measured() &&
+               offered_by(each, kind, demand) >= from && !each.is_avoided(demand.now_ms);
     });
     return static_cast<std::size_t>(usable) >= setup_.quorum.w;
 }
@@ -237,7 +237,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
             return other.outstanding() == 0 && other.is_ready(request->kind, demand.now_ms) &&
                    offered_by(other, request->kind, demand) >= from &&
                    (takes_avoided || !other.is_avoided(demand.now_ms)) &&
-                   (other.peer() != demand.primary || !spares_primary(from, request->kind, demand)) &&
+                   (other.peer() != demand.primary || !spares_primary(from, request->kind, demand, &source)) &&
                    source.is_outrun_by(other, sharing, demand.now_ms);
         };
         if (std::any_of(sources_.begin(), sources_.end(), outruns)) {

@@ -58,7 +58,8 @@ class RangeScheduler {
     [[nodiscard]] Covered covered() const;
     void assign(const Demand& demand, std::vector<FetchRequest>& requests);
     void probe(Height from, Kind kind, const Demand& demand, std::vector<FetchRequest>& requests);
-    [[nodiscard]] bool spares_primary(Height from, Kind kind, const Demand& demand) const;
+    [[nodiscard]] bool spares_primary(Height from, Kind kind, const Demand& demand,
+                                      const BlockSource* slow = nullptr) const;
     [[nodiscard]] BlockSource* choose(Height from, Kind kind, const Demand& demand);
     [[nodiscard]] RangeRequest range_for(const BlockSource& source, Height from, Kind kind, const Covered& taken,
                                          const Demand& demand) const;

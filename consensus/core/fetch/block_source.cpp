@@ -218,7 +218,10 @@ bool BlockSource::is_outrun_by(const BlockSource& other, std::size_t busy, std::
         return false;
     }
     const std::uint64_t others_ms = other.is_measured() ? other.overdue_ms() : source_round_trip_ms_max / 4;
-    const std::uint64_t latency_ms = settings_.heartbeat_ms + 2 * std::min(overdue_ms(), 4 * others_ms);
+    // The first estimates have a large deviation, and twice that would outlast the progress timeout of the view.
+    const std::uint64_t usual_ms = std::max(latency_.smoothed_us(), connection_.smoothed_us()) / 1'000;
+    const std::uint64_t latency_ms =
+        settings_.heartbeat_ms + std::min({2 * overdue_ms(), 8 * others_ms, 3 * usual_ms + settings_.heartbeat_ms});
     const std::uint64_t bytes =
         std::max(request->bytes, std::min<std::uint64_t>(arrived_bytes_.value_or(0), limits::body_bytes_target));
     const std::uint64_t whole_ms = latency_ms + grace_ms() + (2 + busy) * bytes / other.bytes_per_ms_;

@@ -218,6 +218,21 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
 }
 
+TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_twice_pass) {
+    const std::map<std::uint64_t, std::string> seeds{
+        {21, "a gap was requested from a peer that had just crashed"},
+        {5'639, "an announced block was fetched before its first chunk"},
+        {6'658, "the base was requested from peers that lacked it"},
+        {22'041, "a restarted replica timed out before it knew a distance"}};
+    for (const auto& [seed, cause] : seeds) {
+        Reduction run;
+        run.mix.geography = Mix::geography_some;
+        const Scenario scenario = run.apply(seed);
+        EXPECT_TRUE(scenario.geography) << seed;
+        EXPECT_EQ(run_scenario(scenario).failure, "") << cause;
+    }
+}
+
 TEST_F(GeographyTest, a_write_takes_as_long_as_the_distances_require) {
     const RunResult result = run_scenario(measurement("80ms", 2).apply(1));
     EXPECT_TRUE(result.passed) << result.failure;
