@@ -104,6 +104,20 @@ void add_load_fault(Scenario& s, const LoadShape& load) {
     }
 }
 
+bool has_near_quorum(const Geography& geography, const Scenario& s) {
+    constexpr std::uint64_t near_ms = 4;
+    for (std::size_t site = 0; site < s.n; ++site) {
+        std::size_t near = 0;
+        for (std::size_t other = 0; other < s.n; ++other) {
+            near += geography.round_trip_ms(site, other) < near_ms ? 1 : 0;
+        }
+        if (near >= s.quorum().q) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // Creates the behaviours once, because only they can check their arguments against the cluster.
 Result<void> check_load_fault(const Mix& mix) {
     const LoadShape& load = mix.load;
@@ -155,7 +169,6 @@ void add_geography(Scenario& s, const Mix& mix) {
     }
     const Geography& geography = s.geography.emplace(choose_geography(random, name, s.n, mix));
     s.workload.first_site = random.below(s.n);
-    s.judges_traffic = true;
     // A third of these runs have a working network and no faults except Byzantine replicas, because the checks of the
     // traffic and of the view changes apply only then.
     if (random.one_in(3) && s.timing != Timing::asynchronous && !mix.disk_faults && s.wall_off_ms == 0) {
@@ -189,7 +202,10 @@ void add_geography(Scenario& s, const Mix& mix) {
 
     // A write takes five one-way delays, and may first wait for the previous block: four round trips. In the worst
     // case it also waits until the slowest uplink has sent all large values to every peer.
-    const std::uint64_t write_ms = 4 * round_trip_ms + geography.longest_transfer_ms(add_large_writes(s, mix) * s.n);
+    const std::size_t large_bytes = add_large_writes(s, mix);
+    const std::uint64_t write_ms = 4 * round_trip_ms + geography.longest_transfer_ms(large_bytes * s.n);
+    // A client next to a quorum assumes fast lines, and so sends its first large value to all replicas (W3).
+    s.judges_traffic = s.workload.large_writes.empty() || !has_near_quorum(geography, s);
     // A run must recover within a fixed number of its longest timeouts, and each of those may be longer by two writes:
     // a view change, and the first block of the view.
     const std::uint64_t timeouts = s.recovery_max_us / ms / s.core.progress_max_ms;

@@ -79,7 +79,7 @@ void ViewChangeChecker::sent(const consensus::PeerMessage& message) {
 }
 
 // Returns the time that `primary` needs to send a block to all peers and to receive the votes of a quorum.
-std::uint64_t ViewChangeChecker::block_ms(consensus::ReplicaId primary, bool faulty_vote) const {
+std::uint64_t ViewChangeChecker::block_ms(consensus::ReplicaId primary, std::size_t bytes, bool faulty_vote) const {
     std::vector<std::uint64_t> round_trips;
     for (consensus::ReplicaId voter; voter.value < quorum_.n; voter = voter.next()) {
         if (faulty_vote || !faulty_.contains(voter)) {
@@ -87,20 +87,21 @@ std::uint64_t ViewChangeChecker::block_ms(consensus::ReplicaId primary, bool fau
         }
     }
     const std::uint64_t rate = geography_->bytes_per_s(primary.value);
-    return nth_smallest(round_trips, quorum_.q) + (rate == 0 ? 0 : block_bytes_ * (quorum_.n - 1) * 1'000 / rate);
+    return nth_smallest(round_trips, quorum_.q) + (rate == 0 ? 0 : bytes * (quorum_.n - 1) * 1'000 / rate);
 }
 
 // A primary is clearly more distant if a block takes it more than 1.5 times as long as the (f+1)-th best replica,
-// either with or without the votes of the faulty replicas.
+// either with or without the votes of the faulty replicas. The block may be the largest one or an empty one.
 bool ViewChangeChecker::is_distant(consensus::ReplicaId primary) const {
-    const auto is_slower = [&](bool faulty_vote) {
+    const auto is_slower = [&](std::size_t bytes, bool faulty_vote) {
         std::vector<std::uint64_t> times;
         for (consensus::ReplicaId id; id.value < quorum_.n; id = id.next()) {
-            times.push_back(block_ms(id, faulty_vote));
+            times.push_back(block_ms(id, bytes, faulty_vote));
         }
         return 2 * times[primary.value] > 3 * nth_smallest(times, quorum_.f + 1);
     };
-    return geography_ && (is_slower(true) || is_slower(false));
+    return geography_ && (is_slower(block_bytes_, true) || is_slower(block_bytes_, false) || is_slower(0, true) ||
+                          is_slower(0, false));
 }
 
 void ViewChangeChecker::count_end(consensus::ReplicaId primary) {

@@ -44,7 +44,7 @@ class ViewChangeChecker {
     [[nodiscard]] static bool is_healthy(const Scenario& scenario);
 
  private:
-    [[nodiscard]] std::uint64_t block_ms(consensus::ReplicaId primary, bool faulty_vote) const;
+    [[nodiscard]] std::uint64_t block_ms(consensus::ReplicaId primary, std::size_t bytes, bool faulty_vote) const;
     [[nodiscard]] bool is_distant(consensus::ReplicaId primary) const;
     void count_end(consensus::ReplicaId primary);
 
