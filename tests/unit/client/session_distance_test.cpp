@@ -1,6 +1,7 @@
 // Timers and windows follow the distance (W3), and backup replicas get samples of a slow primary (C2).
 #include <gtest/gtest.h>
 
+#include "base/limits.h"
 #include "tests/unit/client/distant_cluster.h"
 
 namespace loyal::client {
@@ -249,14 +250,14 @@ TEST(DistantWrites, an_ordered_write_never_overtakes_one_that_timed_out) {
         for (std::size_t i = 0; i < abandoned; ++i) {
             cluster.session.write(put("k"), cluster.now_ms, [](const WriteResult&) {}, {.timeout_ms = 10});
         }
-        const auto first = cluster.take_envelopes();
+        (void)cluster.take_envelopes();
         cluster.advance(10);
         std::optional<Verdict> verdict;
         cluster.session.write(put("k"), cluster.now_ms, [&](const WriteResult& result) { verdict = result.verdict(); },
                               {.order = Order::after_earlier_puts});
         const auto sent = cluster.take_envelopes();
         cluster.advance(10);
-        if (first.front().second.session == first.back().second.session) {
+        if (abandoned == limits::session_window) {
             EXPECT_EQ(sent.at(0).second.ack_low, Seq(1'025));
         } else {
             EXPECT_TRUE(sent.empty());
