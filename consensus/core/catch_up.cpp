@@ -70,7 +70,7 @@ void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
     if (setup_.rules.has("N10-transit")) {
         const std::uint64_t reach_ms = distances_.reach_ms(primary);
         const std::uint64_t rate = distances_.expected_bytes_per_ms(primary);
-        const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / rate : 0;
+        const std::uint64_t first_chunk_ms = bytes == 0 ? first_chunk_bytes / bytes_per_ms(primary) : 0;
         flow_.receives(bytes, rate / rate_tolerance, setup_.options.heartbeat_ms + reach_ms + first_chunk_ms, reach_ms,
                        now_ms_);
     }
