@@ -229,6 +229,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
         }
         const Height from = std::max(request->from, demand.committed.next());
         const bool takes_avoided = demand.now_ms - request->sent_ms >= sole_source_ms &&
+                                   !source.is_avoided(demand.now_ms) &&
                                    std::none_of(sources_.begin(), sources_.end(), [&](const BlockSource& other) {
                                        return &other != &source && offered_by(other, request->kind, demand) >= from &&
                                               !other.is_avoided(demand.now_ms);

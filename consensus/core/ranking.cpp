@@ -39,8 +39,11 @@ void Ranking::ended_by_plan(View view) {
     }
 }
 
+// A skip needs a quorum, but the f+1 correct replicas that ended the view for `peer` can shorten its turns by
+// themselves. They do so for two rounds, so that every other replica has a full turn before it has one.
 void Ranking::forfeit(ReplicaId peer, View view) {
-    if (setup_.rules.has("L4")) {
+    if (is_enabled() && setup_.rules.has("L4")) {
+        forfeited_below_.at(peer.value) = view.plus(2 * setup_.quorum.n);
         Record& record = records_.at(peer.value);
         record.barred_below = std::max(record.barred_below, view.plus(setup_.quorum.n));
     }

@@ -3,6 +3,7 @@
 // fixed by the view number, so safety never depends on the ranking, and replicas need not agree on it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -14,7 +15,7 @@ namespace loyal::consensus {
 class Ranking {
  public:
     Ranking(const Setup& setup, const Distances& distances)
-        : setup_(setup), distances_(distances), records_(setup.quorum.n) {}
+        : setup_(setup), distances_(distances), records_(setup.quorum.n), forfeited_below_(setup.quorum.n) {}
 
     // ---- The results of turns
     // Records that `primary` was replaced after a timeout, and that the cluster has since entered `view`.
@@ -43,8 +44,11 @@ class Ranking {
     }
     // Returns true if the primary of `view` is among the f worst replicas, and bad enough to be skipped.
     [[nodiscard]] bool passes_over(View view) const;
-    // Returns true if `view` follows within one round of a view that was cut short (protocol rule L4).
-    [[nodiscard]] bool is_short(View view) const { return view < short_below_; }
+    // Returns true if `view` follows within one round of a view that was cut short, or within two rounds of one that
+    // its primary cut short (protocol rule L4).
+    [[nodiscard]] bool is_short(View view) const {
+        return view < std::max(short_below_, forfeited_below_.at(setup_.leader_of(view).value));
+    }
 
  private:
     struct Record {
@@ -58,6 +62,7 @@ class Ranking {
     const Setup& setup_;
     const Distances& distances_;
     std::vector<Record> records_;
+    std::vector<View> forfeited_below_;  // By replica. Its turns before this view are short, even if it leads well.
     std::optional<View> skipping_;
     std::uint64_t skip_until_tick_ = 0;
     std::size_t skips_ = 0;  // Number of views that this replica has asked to skip since the last commit.

@@ -147,8 +147,10 @@ TEST(Ranking, a_distant_replica_does_not_lead_until_it_is_near) {
         {"L3"});
 }
 
-// Replica 0 takes part normally, and sends RECOVER to `told` shortly before each other turn may be cut short.
-std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, const Members& told) {
+// Replica 0 takes part normally, and sends RECOVER to `told` shortly before each other turn may be cut short, or
+// only each `period`-th.
+std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, const Members& told,
+                                       std::uint64_t period = 1) {
     Shape shape = shape_of(off, {});
     shape.tune = [](Options& options) {
         options.tenure_ms = 6'000;
@@ -161,10 +163,11 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
         return std::optional<std::uint64_t>(packet.from.value == 0 && is<NewView>(packet) ? 150 : 0);
     };
     EXPECT_TRUE(timed.run_until([&] { return timed.all_in(View(1)); }, 7'000));
+    const std::uint64_t run_ms = period == 1 ? 24'000 : 36'000;
     std::map<View, std::uint64_t> entered_ms;
-    const auto led = time_led_ms(timed, 24'000, [&] {
+    const auto led = time_led_ms(timed, run_ms, [&] {
         const View view = timed.cluster.replicas[1].core->stance().entered;
-        if (view.value % 4 == 0 ||
+        if (view.value % 4 == 0 || (view.value - 1) % period != 0 ||
             timed.now_ms() - entered_ms.try_emplace(view, timed.now_ms()).first->second != 1'500) {
             return;
         }
@@ -173,7 +176,7 @@ std::uint64_t percent_led_with_recover(const std::vector<std::string>& off, cons
             timed.cluster.inject(0, replica, PreVote{view.next()});
         }
     });
-    return led[0] * 100 / 24'000;
+    return led[0] * 100 / run_ms;
 }
 
 TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
@@ -181,6 +184,7 @@ TEST(Ranking, a_replica_gains_no_share_of_the_lead_by_sending_recover) {
     EXPECT_LE(percent_led_with_recover({}, {1, 2, 3}), 1U);
     EXPECT_LE(percent_led_with_recover({}, {2, 3}), 30U);
     EXPECT_LE(percent_led_with_recover({}, {2}), 30U);
+    EXPECT_LE(percent_led_with_recover({}, {2, 3}, 5), 26U) << "its turn must not be the first full one";
 }
 
 // Replica 0 leads well, but never ends its turn, so that the others replace it while its view is working.
