@@ -13,6 +13,7 @@ void ClusterClock::report(consensus::ReplicaId replica, consensus::Hlc hlc, std:
     if (!report.given || hlc.wall_ms() > report.carried_to(now_ms)) {
         report = {true, hlc.wall_ms(), now_ms};
     }
+    report.is_current = true;
 }
 
 void ClusterClock::at_least(consensus::Hlc hlc, std::uint64_t now_ms) {
@@ -51,7 +52,7 @@ bool ClusterClock::is_disputed(std::uint64_t now_ms) const {
     std::size_t given = 0;
     std::uint64_t highest_ms = 0;
     for (const Report& report : reports_) {
-        if (report.given) {
+        if (report.is_current) {
             ++given;
             highest_ms = std::max(highest_ms, report.carried_to(now_ms));
         }

@@ -29,6 +29,9 @@ class ClusterClock {
     // ignored if it is behind the client's running estimate of that replica's clock, because it is then just the
     // timestamp of an older block.
     void report(consensus::ReplicaId replica, consensus::Hlc hlc, std::uint64_t now_ms);
+    // Stops counting the replica's report in is_disputed() until its next one, because this machine may have been
+    // paused.
+    void disconnected(consensus::ReplicaId replica) { reports_.at(replica.value).is_current = false; }
     // Ensures that the estimated cluster time is at least `hlc`, a block timestamp that f+1 replicas have confirmed.
     void at_least(consensus::Hlc hlc, std::uint64_t now_ms);
     // Discards all times that replicas have reported, and restarts the estimate of the cluster time from `hlc`. Call it
@@ -46,6 +49,7 @@ class ClusterClock {
         bool given = false;
         std::uint64_t wall_ms = 0;
         std::uint64_t at_ms = 0;
+        bool is_current = false;  // True if the replica has reported on its present connection.
         [[nodiscard]] std::uint64_t carried_to(std::uint64_t now_ms) const {
             return wall_ms + (now_ms > at_ms ? now_ms - at_ms : 0);
         }

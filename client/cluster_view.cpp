@@ -29,6 +29,7 @@ void ClusterView::remove(ReplicaId replica) {
     connected_ &= ~bit_of(replica);
     set_takes(replica, Takes::writes);
     views_[replica.value].reset();
+    clock.disconnected(replica);
     distances.remove(replica);
     guess_primary();
 }

@@ -113,7 +113,14 @@ WriteTiming::InFlight SessionWrites::flying() const {
     return in_flight;
 }
 
+// A write that must keep its order waits for all earlier envelopes, so each further part would cost a whole latency.
 std::size_t SessionWrites::operations_max() const {
+    const auto end =
+        waiting_.begin() + static_cast<std::ptrdiff_t>(std::min(waiting_.size(), limits::envelope_ops_max));
+    if (std::any_of(waiting_.begin(), end,
+                    [](const Asked& asked) { return asked.order == Order::after_earlier_puts; })) {
+        return limits::envelope_ops_max;
+    }
     return timing_.envelope_operations_max(in_flight() + waiting_.size());
 }
 

@@ -433,6 +433,17 @@ TEST_F(SessionWrite, the_first_write_after_a_suspend_waits_for_new_reports_of_th
     EXPECT_GT(cluster.take_envelopes().at(0).second.not_after.wall_ms(), resumed_wall_ms);
 }
 
+TEST_F(SessionWrite, reports_from_before_a_suspend_do_not_settle_a_dispute) {
+    cluster.connect_all();
+    for (std::size_t from = 0; from < 4; ++from) {
+        cluster.disconnect(from);
+    }
+    cluster.connect(0, 0, resumed_wall_ms);
+    cluster.connect(1);
+    cluster.write(put("k"));
+    EXPECT_TRUE(cluster.take_envelopes().empty());
+}
+
 TEST_F(SessionWrite, a_disputed_time_delays_the_first_signature_until_a_third_replica_reports) {
     cluster.connect(0);
     cluster.connect(1, 0, 1);

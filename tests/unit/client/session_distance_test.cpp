@@ -227,6 +227,16 @@ TEST(DistantWrites, a_burst_is_divided_only_over_a_distance) {
     }
 }
 
+TEST(DistantWrites, a_burst_that_must_keep_its_order_is_not_divided) {
+    DistantCluster cluster(all_at(100));
+    cluster.run(500);
+    for (int i = 0; i < 60; ++i) {
+        cluster.scripted.session.write(put("k"), cluster.scripted.now_ms, [](const WriteResult&) {},
+                                       {.order = Order::after_earlier_puts});
+    }
+    EXPECT_EQ(cluster.scripted.take_envelopes().at(0).second.count, 60);
+}
+
 TEST(DistantWrites, fill_the_line_without_a_long_queue) {
     for (const std::uint64_t rate : {ten_mbit, fifty_mbit}) {
         DistantCluster cluster(continents);
