@@ -25,6 +25,12 @@ class LyingWorld {
         for (int step = 0; step < 400; ++step) {
             step_once();
         }
+        // Connections lose no requests, so the honest replicas respond to the older reads at last.
+        for (const wire::Read& read : older_reads_) {
+            for (std::size_t replica = liars_; replica < n_; ++replica) {
+                answer_read_honestly(replica, read);
+            }
+        }
         // Honest replicas are heard, without end; the liars go on.
         for (int round = 0; round < 100 && unfinished(); ++round) {
             take();
@@ -102,6 +108,7 @@ class LyingWorld {
             envelopes_.erase(envelopes_.begin(), envelopes_.end() - 40);
         }
         if (reads_.size() > 60) {
+            older_reads_.insert(older_reads_.end(), reads_.begin(), reads_.end() - 60);
             reads_.erase(reads_.begin(), reads_.end() - 60);
         }
     }
@@ -187,7 +194,7 @@ class LyingWorld {
     std::size_t liars_;
     std::mt19937_64 random_;
     std::vector<consensus::Envelope> envelopes_;
-    std::vector<wire::Read> reads_;
+    std::vector<wire::Read> reads_, older_reads_;
 };
 
 RC_GTEST_PROP(SessionLiars, up_to_f_of_them_change_nothing, ()) {

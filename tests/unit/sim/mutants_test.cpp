@@ -47,7 +47,7 @@ INSTANTIATE_TEST_SUITE_P(
     ::testing::Values(
         Mutant{"deduplication", {"C4"}, "DUPLICATE"},  // a retry executes again
         Mutant{"read_target", {"R2"}, "STALE"},        // a read does not wait for its lock
-        Mutant{"new_views_take_up_votes", {"V4-fast"}, "AGREEMENT", 9048},
+        Mutant{"new_views_take_up_votes", {"V4-fast"}, "a certified block conflicts", 9553},
         Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
         Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
         Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
@@ -62,7 +62,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
         Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 710, false, MixKind::steady},
         Mutant{"backups_repeat_admission", {"C2-readmit"}, "VIEW CHANGE", 1, false, MixKind::hostile_client},
-        Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 244}, Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
+        Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 1911}, Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
         Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
 

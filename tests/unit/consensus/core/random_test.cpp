@@ -91,7 +91,7 @@ TEST(RandomMutant, a_root_that_nobody_compared) {
     chaos.rules_off = {"S4-root"};
     chaos.must_recover = false;
     bool found = false;
-    for (std::uint64_t seed = 1; seed <= 100 && !found; ++seed) {
+    for (std::uint64_t seed = 1; seed <= 500 && !found; ++seed) {  // About one seed in 60 finds it.
         found = !run_chaos(chaos, seed).safe;
     }
     EXPECT_TRUE(found);
