@@ -71,7 +71,8 @@ void Turnaround::accepted(const Block& block, Reputation reputation, Instant now
 
 void Turnaround::committed(Height height, Instant now) {
     if (voting_ && voting_->first <= height) {
-        voting_ms_.add(std::min(setup_.elapsed_ms(voting_->second, now), setup_.options.progress_max_ms));
+        last_voting_ms_ = std::min(setup_.elapsed_ms(voting_->second, now), setup_.options.progress_max_ms);
+        voting_ms_.add(last_voting_ms_);
         voting_.reset();
     }
 }
@@ -97,8 +98,10 @@ void Turnaround::judge(const Sample& sample, Reputation reputation, Instant now)
     const auto voting_ms = static_cast<std::uint64_t>(voting_ms_.mean());
     latencies_ms_.add(std::min(turnaround_ms + voting_ms, setup_.options.progress_max_ms));
 
-    const auto limit_ms =
-        static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean()) + 2 * distances_.quorum_ms();
+    // When the whole network suddenly becomes slow, the mean follows too late.
+    const auto rounds_ms = static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean());
+    const std::uint64_t limit_ms =
+        std::max(rounds_ms, voting_rounds_allowed * last_voting_ms_) + 2 * distances_.quorum_ms();
     needs_rates_ = needs_rates_ || (with_transfer_ms > limit_ms + noise_ms && bytes_ - sample.bytes >= 1'024);
     // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
     // with other primaries. More load raises the latency too, but then the throughput is not low. Byzantine backup

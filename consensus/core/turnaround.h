@@ -66,6 +66,7 @@ class Turnaround {
     std::uint64_t excused_us_ = 0, bytes_ = 0;
     // The block whose voting time is being measured, with the time at which it was accepted.
     std::optional<std::pair<Height, Instant>> voting_;
+    std::uint64_t last_voting_ms_ = 0;
     Samples voting_ms_{8};      // Recent times from accepting a block to committing it.
     Samples latencies_ms_{64};  // Recent turnaround plus voting times in this turn, after deductions.
     std::vector<std::optional<std::uint64_t>> usual_ms_;  // The median of those in each replica's last turn.
