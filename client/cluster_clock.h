@@ -41,7 +41,7 @@ class ClusterClock {
     // their time or confirmed a block timestamp.
     [[nodiscard]] std::optional<std::uint64_t> believed_ms(std::uint64_t now_ms) const;
     // Returns true if a reported time is far above the estimate, and too few replicas have reported to tell whether
-    // that report is too high or the estimate too low.
+    // that report is too high or the estimate too low. Only reports from current connections count.
     [[nodiscard]] bool is_disputed(std::uint64_t now_ms) const;
 
  private:
