@@ -15,7 +15,8 @@ constexpr std::uint64_t repair_heartbeats = 4;  // Heartbeat intervals between r
 constexpr std::size_t unsynced_max = 16;        // Maximum pending log writes, each of which holds at most one response.
 // A proposal may arrive this many times slower than expected, because the backup replicas get unequal shares.
 constexpr std::uint64_t rate_tolerance = 2;
-// After an announcement, nothing shows that the proposal is arriving until this much of it has.
+// After an announcement, nothing shows that the proposal is arriving until this much of it has. The value must equal
+// wire::fragment_bytes, which is defined in a higher layer.
 constexpr std::uint64_t first_chunk_bytes = 16U << 10U;
 constexpr std::uint64_t by_id_bytes_max = 3 * limits::fetch_bytes_max;  // In flight to one peer, before one more.
 
