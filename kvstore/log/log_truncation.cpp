@@ -87,8 +87,13 @@ void ConsensusLog::plan_truncation(Draft& draft) const {
     }
 }
 
+// Each record is read before it is deleted, and old records are often no longer in the page cache. Votes wait for those
+// reads, so an append that stores anything deletes only enough to stay well ahead of the log's growth.
 Result<void> ConsensusLog::truncate(const View& before, Draft& draft) const {
-    for (std::size_t i = 0; i < truncated_at_once && draft.first < draft.truncation.cut; ++i) {
+    const std::size_t added = draft.next - next_;
+    const bool is_idle = added == 0 && draft.voting == voting_;
+    const std::size_t records_max = is_idle ? truncated_at_once : std::min(truncated_at_once, 2 * added + 2);
+    for (std::size_t i = 0; i < records_max && draft.first < draft.truncation.cut; ++i) {
         const auto record = TRY(next_record(before, draft.records, draft.first));
         if (!record || record->number >= draft.truncation.cut) {
             draft.first = draft.truncation.cut;

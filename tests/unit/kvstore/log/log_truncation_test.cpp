@@ -124,6 +124,16 @@ TEST_F(LogTruncation, what_lies_below_goes_in_bounded_steps_and_what_is_needed_s
     expect_all_there(Height(280 - kept + 1));
 }
 
+TEST_F(LogTruncation, an_append_that_votes_wait_for_deletes_few_records_but_more_than_it_adds) {
+    fill(300);
+    log_->release_below(Height(250));
+    must(log_->append({}));
+    const auto before = newest(log_).first;
+    const BlockPtr next = chain_on(chain_.back(), 1)[0];
+    log_.append({BlockRecord{next}, commit_of(next)});
+    EXPECT_EQ(newest(log_).first, before + 6);
+}
+
 TEST_F(LogTruncation, what_the_votes_have_left_behind_goes) {
     fill(200);
     log_->release_below(Height(150));
