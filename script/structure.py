@@ -32,7 +32,8 @@ kvstore/operation   :
 kvstore/store       :
 kvstore/tables      : kvstore/operation kvstore/store
 kvstore/checkpoint  : kvstore/store kvstore/tables
-kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint
+kvstore/tree        : kvstore/operation kvstore/store kvstore/tables
+kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 kvstore/log         : kvstore/store
 kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint
 wire                : base crypto consensus kvstore

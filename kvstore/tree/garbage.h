@@ -1,0 +1,38 @@
+// Frees the nodes and versions that no kept version of the state's tree needs. All of this is local to a replica.
+//
+//   tree_garbage  free from height u64 | commit height u64 | chunk u32, all big-endian
+//                 ->  nodes u32, each u64 | (revision u64 | part u32)* | checksum
+//   tree_dead     a segment's key  ->  one bit for each of its versions, set if the version is dead | checksum
+//
+// A tree commit lists what it has made obsolete in `tree_garbage`. A list is processed once no kept root is below its
+// "free from" height: its nodes are erased, and its versions are marked in `tree_dead`. A segment is rewritten without
+// its dead versions when they make up half of it. The functions fail with Errc::corrupted or with the store's errors.
+#pragma once
+
+#include <vector>
+
+#include "kvstore/tree/tree_roots.h"
+
+namespace loyal::kvstore {
+
+struct Garbage {
+    std::vector<std::uint64_t> nodes;
+    std::vector<ChangeId> versions;
+};
+
+// Records the garbage of the commit at `height`. `kept` are the roots that were kept before that commit.
+[[nodiscard]] Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::vector<TreeRoot>& kept,
+                                         Garbage garbage);
+
+struct CollectOptions {
+    // A transaction stops after writing about this many bytes, which is the disk space that it needs.
+    std::size_t step_bytes = std::size_t{8} << 20U;
+    // If true, every segment with a dead version is rewritten, however few it has.
+    bool is_thorough = false;
+};
+
+// Does one transaction of the work, and returns false if there was nothing to do. It may run on another thread than
+// commit_tree() and the readers.
+[[nodiscard]] Result<bool> collect_garbage(Store& store, const CollectOptions& options = {});
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,162 @@
+#include "kvstore/tree/segments.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "base/assert.h"
+#include "crypto/canonical.h"
+#include "crypto/checksum.h"
+#include "kvstore/tree/tree_tables.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// With LMDB's header, a segment of this size fills 16 pages exactly.
+constexpr std::size_t segment_bytes_max = (std::size_t{64} << 10U) - 16;
+constexpr std::size_t segment_count_bytes = 4, segment_id_bytes = 12, segment_slot_bytes = segment_id_bytes + 4;
+constexpr std::string_view version_checksum_name = "version";
+
+auto checksum_key_of(const ChangeId& id) {
+    return crypto::little_endian(id.revision.value, id.part);
+}
+
+tl::unexpected<Error> missing_version(const ChangeId& id) {
+    return fail(Errc::corrupted, "version " + std::to_string(id.part) + " of revision " +
+                                     std::to_string(id.revision.value) + " is missing from table tree_versions");
+}
+
+}  // namespace
+
+Result<SegmentView> SegmentView::parse(const RawEntry& stored) {
+    SegmentView view;
+    view.key_ = stored.key;
+    view.size_ = crypto::CanonicalReader(stored.value).number<std::uint32_t>();
+    crypto::CanonicalReader in(stored.value);
+    view.index_ = in.raw(segment_count_bytes + view.size_ * segment_slot_bytes + crypto::checksum_bytes);
+    view.versions_ = in.raw(in.left());
+    if (!in.ok()) {
+        return fail(Errc::corrupted, "segment " + to_hex(stored.key) + " of table tree_versions is too short");
+    }
+    return view;
+}
+
+Result<void> SegmentView::verify_index() const {
+    TRY(crypto::verify_checksum(tree_versions.name, key_, index_));
+    return {};
+}
+
+ChangeId SegmentView::id(std::size_t index) const {
+    crypto::CanonicalReader in(index_.subspan(segment_count_bytes + index * segment_slot_bytes));
+    const Revision revision(in.number<std::uint64_t>());
+    return {revision, in.number<std::uint32_t>()};
+}
+
+Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
+    std::size_t low = 0;
+    for (std::size_t high = size_; low < high;) {
+        if (const std::size_t middle = (low + high) / 2; id(middle) < wanted) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    if (low == size_ || id(low) != wanted) {
+        return missing_version(wanted);
+    }
+    return low;
+}
+
+ByteView SegmentView::stored(std::size_t index) const {
+    const auto end_of = [this](std::size_t at) -> std::size_t {
+        const ByteView slot = index_.subspan(segment_count_bytes + at * segment_slot_bytes);
+        return crypto::CanonicalReader(slot.subspan(segment_id_bytes)).number<std::uint32_t>();
+    };
+    const std::size_t begin = index == 0 ? 0 : end_of(index - 1);
+    const std::size_t end = end_of(index);
+    return begin <= end && end <= versions_.size() ? versions_.subspan(begin, end - begin) : ByteView();
+}
+
+Result<SegmentView> segment_of(const ReadTxn& txn, const ChangeId& id) {
+    const auto found = TRY(txn.seek(tree_versions.index, history_key(id)));
+    if (!found) {
+        return missing_version(id);
+    }
+    return SegmentView::parse(*found);
+}
+
+Result<ByteView> read_encoded_version(const ReadTxn& txn, const ChangeId& id) {
+    const SegmentView segment = TRY(segment_of(txn, id));
+    const std::size_t position = TRY(segment.position_of(id));
+    return crypto::verify_checksum(version_checksum_name, checksum_key_of(id), segment.stored(position));
+}
+
+// ---- SegmentBuilder
+
+std::size_t SegmentBuilder::bytes() const {
+    return segment_count_bytes + slots_.size() * segment_slot_bytes + crypto::checksum_bytes + versions_.size();
+}
+
+bool SegmentBuilder::fits(std::size_t version_bytes) const {
+    return empty() || bytes() + segment_slot_bytes + version_bytes + crypto::checksum_bytes <= segment_bytes_max;
+}
+
+ByteView SegmentBuilder::add(const Version& version) {
+    const std::size_t size = version_bytes(version);
+    LOYAL_ASSERT(fits(size) && (empty() || last() < version.now.id), "a version must fit, and follow the last one");
+    versions_.reserve(std::max(segment_bytes_max, size + crypto::checksum_bytes));  // so that views stay valid
+    append_version(versions_, version);
+    const ByteView encoded = ByteView(versions_).last(size);
+    const auto checksum = crypto::checksum_of(version_checksum_name, checksum_key_of(version.now.id), encoded, {});
+    versions_.insert(versions_.end(), checksum.begin(), checksum.end());
+    slots_.push_back({version.now.id, static_cast<std::uint32_t>(versions_.size())});
+    return encoded;
+}
+
+void SegmentBuilder::copy(const SegmentView& from, std::size_t index) {
+    const ByteView stored = from.stored(index);
+    versions_.insert(versions_.end(), stored.begin(), stored.end());
+    slots_.push_back({from.id(index), static_cast<std::uint32_t>(versions_.size())});
+}
+
+std::optional<ByteView> SegmentBuilder::find(const ChangeId& id) const {
+    const auto slot =
+        std::partition_point(slots_.begin(), slots_.end(), [&](const Slot& each) { return each.id < id; });
+    if (slot == slots_.end() || slot->id != id) {
+        return std::nullopt;
+    }
+    const std::size_t begin = slot == slots_.begin() ? 0 : std::prev(slot)->end;
+    return ByteView(versions_).subspan(begin, slot->end - begin - crypto::checksum_bytes);
+}
+
+Result<void> SegmentBuilder::write(WriteTxn& txn, ByteView key) const {
+    crypto::CanonicalWriter out(bytes() - versions_.size());
+    out.number(static_cast<std::uint32_t>(slots_.size()));
+    for (const Slot& slot : slots_) {
+        out.numbers(slot.id.revision.value, slot.id.part, slot.end);
+    }
+    Bytes index = out.take();
+    crypto::append_checksum(tree_versions.name, key, index);
+    return txn.put_parts(tree_versions.index, key, std::array<ByteView, 2>{index, versions_});
+}
+
+// ---- VersionBuffer
+
+VersionRef VersionBuffer::add(const Version& version) {
+    if (segments_.empty() || !segments_.back().fits(version_bytes(version))) {
+        segments_.emplace_back();
+    }
+    return {version.now.id, version_digest(segments_.back().add(version))};
+}
+
+void VersionBuffer::append(VersionBuffer&& newer) {
+    std::move(newer.segments_.begin(), newer.segments_.end(), std::back_inserter(segments_));
+}
+
+std::optional<ByteView> VersionBuffer::find(const ChangeId& id) const {
+    const auto is_before = [&](const SegmentBuilder& each) { return each.last() < id; };
+    const auto segment = std::partition_point(segments_.begin(), segments_.end(), is_before);
+    return segment == segments_.end() ? std::nullopt : segment->find(id);
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,142 @@
+#include "kvstore/tree/tree_entries.h"
+
+#include "crypto/canonical.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+constexpr std::size_t version_fixed_bytes = 2 + 44 + 12 + 1;
+constexpr std::size_t key_entry_bytes = 1 + 12 + sizeof(crypto::Digest);
+constexpr std::uint8_t has_previous_flag = 4;
+
+void write_ref(crypto::CanonicalWriter& out, const VersionRef& ref) {
+    out.numbers(ref.id.revision.value, ref.id.part).digest(ref.digest);
+}
+
+ChangeId read_change_id(crypto::CanonicalReader& in) {
+    const Revision revision(in.number<std::uint64_t>());
+    return {revision, in.number<std::uint32_t>()};
+}
+
+VersionRef read_ref(crypto::CanonicalReader& in) {
+    const ChangeId id = read_change_id(in);
+    return {id, in.digest()};
+}
+
+// The content is hashed separately, so that a proof can reveal a key without its value.
+crypto::Digest digest_of_record(std::uint8_t table, ByteView key, ByteView content) {
+    const crypto::Digest inner = crypto::digest_of("tree-content", content);
+    return crypto::Hasher("tree-entry").update({&table, 1}).update(key).update(inner.view()).finish();
+}
+
+bool is_key_entry(ByteView tree_key, ByteView content) {
+    return tree_key.front() == static_cast<std::uint8_t>(StateTable::keys) && content.size() == key_entry_bytes;
+}
+
+}  // namespace
+
+Bytes tree_key(StateTable table, ByteView key) {
+    return crypto::CanonicalWriter(1 + key.size()).number(static_cast<std::uint8_t>(table)).raw(key).take();
+}
+
+std::size_t version_bytes(const Version& version) {
+    return version_fixed_bytes + version.key.size() + version.author.size() + version.now.value.size();
+}
+
+void append_version(Bytes& out, const Version& version) {
+    crypto::CanonicalWriter writer(std::move(out));
+    writer.number(static_cast<std::uint16_t>(version.key.size())).raw(version.key);
+    write_version(writer, version.now);
+    const ChangeId previous = version.previous.value_or(ChangeId{});  // No change has revision 0.
+    writer.numbers(previous.revision.value, previous.part, static_cast<std::uint8_t>(version.author.size()));
+    out = writer.raw(version.author).raw(version.now.value).take();
+}
+
+Result<Version> decode_version(ByteView encoded) {
+    crypto::CanonicalReader in(encoded);
+    Version version;
+    version.key = in.raw(in.number<std::uint16_t>());
+    version.now = {read_version(in), {}};
+    if (const ChangeId previous = read_change_id(in); previous != ChangeId{}) {
+        version.previous = previous;
+    }
+    version.author = in.raw(in.number<std::uint8_t>());
+    version.now.value = in.raw(in.left());
+    // Reads follow `previous` until they reach an old enough version, so it must lead backwards.
+    if (!in.finish() || version.key.empty() || (version.previous && *version.previous >= version.now.id)) {
+        return fail(Errc::corrupted, "malformed version of a key");
+    }
+    return version;
+}
+
+crypto::Digest version_digest(ByteView encoded) {
+    crypto::CanonicalReader in(encoded);
+    const ByteView key = in.raw(in.number<std::uint16_t>());
+    return digest_of_record(static_cast<std::uint8_t>(StateTable::keys), key, in.raw(in.left()));
+}
+
+Bytes encode_key_entry(const KeyEntry& entry) {
+    crypto::CanonicalWriter out(key_entry_bytes);
+    out.number(static_cast<std::uint8_t>(entry.exists));
+    write_ref(out, entry.version);
+    return out.take();
+}
+
+Result<KeyEntry> decode_key_entry(ByteView content) {
+    crypto::CanonicalReader in(content);
+    const auto exists = in.number<std::uint8_t>();
+    const VersionRef version = read_ref(in);
+    if (!in.finish() || exists > 1) {
+        return fail(Errc::corrupted, "malformed record in the keys table");
+    }
+    return KeyEntry{version, exists == 1};
+}
+
+crypto::Digest entry_digest(ByteView tree_key, ByteView content) {
+    if (is_key_entry(tree_key, content)) {
+        return crypto::CanonicalReader(content.last(sizeof(crypto::Digest))).digest();
+    }
+    return digest_of_record(tree_key.front(), tree_key.subspan(1), content);
+}
+
+bool is_existing_key(ByteView tree_key, ByteView content) {
+    return is_key_entry(tree_key, content) && content.front() == 1;
+}
+
+void append_history_entry(Bytes& content, const HistoryEntry& entry) {
+    crypto::CanonicalWriter out(std::move(content));
+    out.number(
+        static_cast<std::uint8_t>(static_cast<unsigned>(entry.kind) | (entry.previous ? has_previous_flag : 0U)));
+    write_ref(out, entry.version);
+    if (entry.previous) {
+        write_ref(out, *entry.previous);
+        out.number(entry.previous_bytes);
+    }
+    content = out.take();
+}
+
+Result<std::vector<HistoryEntry>> decode_history_entries(ByteView content) {
+    crypto::CanonicalReader in(content);
+    (void)in.number<std::uint64_t>();  // the timestamp
+    std::vector<HistoryEntry> entries;
+    while (in.ok() && in.left() > 0) {
+        const auto flags = in.number<std::uint8_t>();
+        HistoryEntry entry{static_cast<HistoryEntry::Kind>(flags % has_previous_flag), read_ref(in), {}, 0};
+        if ((flags & has_previous_flag) != 0) {
+            entry.previous = read_ref(in);
+            entry.previous_bytes = in.number<std::uint32_t>();
+        }
+        const bool ascends = entries.empty() || entries.back().version.id < entry.version.id;
+        if (flags % has_previous_flag == 0 || flags >= 2 * has_previous_flag || !ascends) {
+            in.reject();
+        }
+        entries.push_back(entry);
+    }
+    if (!in.finish() || entries.empty()) {
+        return fail(Errc::corrupted, "malformed record in the key history");
+    }
+    return entries;
+}
+
+}  // namespace loyal::kvstore

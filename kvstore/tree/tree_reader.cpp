@@ -1,0 +1,88 @@
+#include "kvstore/tree/tree_reader.h"
+
+#include <algorithm>
+
+namespace loyal::kvstore {
+
+void InnerNodeCache::use_for(const NodeRef& root) {
+    if (root_ != root.number) {
+        root_ = root.number;
+        nodes_.clear();
+        bytes_ = 0;
+    }
+}
+
+Result<NodeView> InnerNodeCache::read(const ReadTxn& txn, const NodeRef& ref) {
+    constexpr std::size_t bytes_max = std::size_t{32} << 20U;  // Enough for about 20 million keys.
+    if (const auto found = nodes_.find(ref.number); found != nodes_.end()) {
+        return found->second.node;
+    }
+    const NodeView node = TRY(read_tree_node(txn, ref));
+    if (!node.is_leaf() && bytes_ < bytes_max) {
+        Copy copy{Bytes(node.encoded().begin(), node.encoded().end()), {}};
+        copy.node = TRY(NodeView::parse(copy.encoded));
+        bytes_ += copy.encoded.size();
+        nodes_.emplace(ref.number, std::move(copy));  // Moving the bytes keeps their address.
+    }
+    return node;
+}
+
+Result<std::optional<ByteView>> find_in_tree(const ReadTxn& txn, const NodeRef& root, ByteView key,
+                                             InnerNodeCache& cache) {
+    cache.use_for(root);
+    for (NodeRef ref = root; ref.number != 0;) {
+        const NodeView node = TRY(cache.read(txn, ref));
+        const std::size_t index = node.lower_bound(key);
+        if (node.is_leaf() && node.has_key_at(index, key)) {
+            return std::optional(node.content(index));
+        }
+        ref = node.is_leaf() || index == node.size() ? NodeRef() : node.child(index);
+    }
+    return std::optional<ByteView>();
+}
+
+Result<std::uint64_t> keys_below(const ReadTxn& txn, const NodeRef& root, ByteView key) {
+    std::uint64_t keys = 0;
+    for (NodeRef ref = root; ref.number != 0;) {
+        const NodeView node = TRY(read_tree_node(txn, ref));
+        const std::size_t index = node.lower_bound(key);
+        keys += node.keys_before(index);
+        ref = node.is_leaf() || index == node.size() ? NodeRef() : node.child(index);
+    }
+    return keys;
+}
+
+Result<void> TreeCursor::start(ByteView from) {
+    path_.clear();
+    for (NodeRef ref = root_; ref.number != 0;) {
+        const NodeView node = TRY(read_tree_node(txn_, ref));
+        const std::size_t found = node.lower_bound(from);
+        const std::size_t index = std::min(found, node.size() - 1);
+        path_.push_back({node, index});
+        if (node.is_leaf()) {
+            // The cursor is at the first key >= `from`, or at the tree's last key if there is none.
+            node.copy_key(index, key_);
+            return (found == index) == reverse_ ? advance() : Result<void>();
+        }
+        ref = node.child(index);
+    }
+    return {};
+}
+
+Result<void> TreeCursor::advance() {
+    while (!path_.empty() && path_.back().index == (reverse_ ? 0 : path_.back().node.size() - 1)) {
+        path_.pop_back();
+    }
+    if (path_.empty()) {
+        return {};
+    }
+    path_.back().index = reverse_ ? path_.back().index - 1 : path_.back().index + 1;
+    while (!path_.back().node.is_leaf()) {
+        const NodeView node = TRY(read_tree_node(txn_, path_.back().node.child(path_.back().index)));
+        path_.push_back({node, reverse_ ? node.size() - 1 : 0});
+    }
+    path_.back().node.copy_key(path_.back().index, key_);
+    return {};
+}
+
+}  // namespace loyal::kvstore
