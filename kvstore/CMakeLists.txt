@@ -15,6 +15,8 @@ loyal_library(loyal_kvstore
         state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/generation_writer.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
+        state/key_layout.cpp state/key_tally.cpp state/linked_engine.cpp state/linked_layout.cpp state/tree_engine.cpp
+        state/tree_layout.cpp state/tree_records.cpp
         tree/garbage.cpp tree/segments.cpp tree/tree_commit.cpp tree/tree_entries.cpp tree/tree_merge.cpp
         tree/tree_node.cpp tree/tree_reader.cpp tree/tree_roots.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp

@@ -61,7 +61,7 @@ struct BlockExecutor::Submission {
 BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& block)
     : context_(context),
       block_(block),
-      view_(context.store, context.overlay),
+      view_(context.engine, context.overlay),
       writer_(view_, context.overlay, context.live.meta, context.live.leases, context.live.clients,
               block.header.execution_rules, context.changes),
       governor_(context.charter, context.live.governance, writer_),

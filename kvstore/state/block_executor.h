@@ -38,7 +38,7 @@ namespace loyal::kvstore {
 class BlockExecutor {
  public:
     struct Context {
-        Store& store;
+        const StateEngine& engine;
         Overlay& overlay;
         // The in-memory state as of the previous block. The executor updates all of it for the current block, except
         // for the running hash of execution results (the execution digest).

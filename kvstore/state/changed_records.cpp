@@ -39,7 +39,7 @@ ChangedRecords::Entry ChangedRecords::at(const HashedKey& key) {
     }
     Slot& slot = slots_[slot_of(key)];
     if (slot.record != nullptr) {
-        return {slot.record->content, false};
+        return {slot.record->content, false, slot.record->key};
     }
     records_.push_back({Bytes(key.bytes.begin(), key.bytes.end()), std::nullopt});
     slot = {key.hash, &records_.back()};
@@ -47,7 +47,7 @@ ChangedRecords::Entry ChangedRecords::at(const HashedKey& key) {
     const bool is_last = in_order_ == ordered_.size() && (ordered_.empty() || ByKey()(ordered_.back(), slot.record));
     ordered_.push_back(slot.record);
     in_order_ += is_last ? 1 : 0;
-    return {slot.record->content, true};
+    return {slot.record->content, true, slot.record->key};
 }
 
 const ChangedRecords::Ordered& ChangedRecords::ordered() const {

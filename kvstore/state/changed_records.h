@@ -41,6 +41,7 @@ class ChangedRecords {
         std::optional<Bytes>& content;
         // True if the entry was just created. A new entry represents a deleted record until its content is set.
         bool is_new = false;
+        ByteView key;  // The stored copy of the key, which is valid as long as the records are.
     };
     [[nodiscard]] Entry at(const HashedKey& key);
 

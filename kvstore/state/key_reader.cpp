@@ -12,11 +12,6 @@ namespace {
 
 constexpr std::uint32_t last_part = std::numeric_limits<std::uint32_t>::max();
 
-tl::unexpected<Error> missing_change(const ChangeId& id) {
-    return fail(Errc::corrupted,
-                "the key history is missing a change at revision " + std::to_string(id.revision.value));
-}
-
 Item item_of(ByteView key, const KeyView& view, bool with_value) {
     Item item;
     item.key.assign(key.begin(), key.end());
@@ -41,7 +36,7 @@ struct KeyReader::Page {
     bool first_fits = false;
     std::size_t bytes = 0;
     RangeResult result;
-    ByteView last_examined = {};  // The last key that the scan examined.
+    Bytes last_examined = {};  // The last key that a count examined.
 
     // Adds an item. Returns false if the page is full.
     bool add(ByteView key, const KeyView& view) {
@@ -62,7 +57,7 @@ struct KeyReader::Page {
             return true;  // as for a range with too many keys: the client reads it page by page
         }
         if (range.count_only && !last_examined.empty()) {
-            result.items.emplace_back().key.assign(last_examined.begin(), last_examined.end());
+            result.items.emplace_back().key = last_examined;
         }
         return !range.history && !result.items.empty();
     }
@@ -73,7 +68,7 @@ Result<std::optional<KeyView>> KeyReader::record(ByteView key) {
     if (!content) {
         return std::optional<KeyView>();
     }
-    return decode_key_record(*content).map([](const KeyView& view) { return std::optional(view); });
+    return view_.layout().version_in(*content).map([](const KeyView& view) { return std::optional(view); });
 }
 
 Result<std::optional<KeyView>> KeyReader::find(ByteView key) {
@@ -86,67 +81,15 @@ Result<std::optional<KeyView>> KeyReader::find(ByteView key) {
 
 Result<void> KeyReader::walk(ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
     return view_.walk(StateTable::keys, begin, end, reverse, [&](ByteView key, ByteView content) -> Result<bool> {
-        const auto view = TRY(decode_key_record(content));
+        const auto view = TRY(view_.layout().version_in(content));
         return view.deleted() || visit(key, view);
     });
 }
 
 // ---- Reads at older revisions
 
-Result<std::optional<KeyReader::HistoryRecord>> KeyReader::history_record(const ChangeId& id) {
-    std::optional<HistoryRecord> found;
-    const ChangeId behind = id.part == last_part ? ChangeId{id.revision.next(), 0} : ChangeId{id.revision, id.part + 1};
-    const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
-        const auto at = TRY(parse_history_key(key));
-        if (at.apart) {
-            return true;
-        }
-        found = HistoryRecord{at.first, Bytes(content.begin(), content.end())};
-        return false;
-    };
-    TRY(view_.walk(StateTable::history, {}, history_key(behind), true, visit));
-    return found;
-}
-
-Result<void> KeyReader::fill_previous(ChangeView& change) {
-    if (!change.previous_apart) {
-        return {};
-    }
-    const auto value = TRY(view_.find(StateTable::history, previous_value_key(change.now.id)));
-    if (!value) {
-        return missing_change(change.now.id);
-    }
-    change.previous->value = *value;
-    change.previous_apart = false;
-    return {};
-}
-
-Result<ChangeView> KeyReader::change(const ChangeId& id) {
-    const bool known =
-        cached_ && !cached_changes_.empty() && cached_->first <= id && id <= cached_changes_.back().now.id;
-    if (!known) {
-        auto record = TRY(history_record(id));
-        if (!record) {
-            return missing_change(id);
-        }
-        cached_ = std::move(*record);
-        cached_changes_ = TRY(decode_history(cached_->content));
-        view_.count_scanned(cached_changes_.size());
-        view_.meter().add(cached_changes_.size() / price::entries_per_unit);
-    } else {
-        view_.meter().add(price::row);
-    }
-    const auto found = std::lower_bound(cached_changes_.begin(), cached_changes_.end(), id,
-                                        [](const ChangeView& each, const ChangeId& at) { return each.now.id < at; });
-    if (found == cached_changes_.end() || found->now.id != id) {
-        return missing_change(id);
-    }
-    ChangeView change = *found;
-    return fill_previous(change).map([&] { return change; });
-}
-
 Result<std::optional<KeyView>> KeyReader::previous_of(const KeyView& view) {
-    auto change = TRY(this->change(view.id));
+    auto change = TRY(view_.layout().change(view.id));
     if (change.previous_dropped) {
         return missing_change(view.id);  // only what is before `compacted` is dropped
     }
@@ -174,7 +117,7 @@ Result<Revision> KeyReader::revision_at(consensus::Hlc time) {
     std::uint64_t high = meta_.revision.value;
     while (low < high) {
         const std::uint64_t middle = low + (high - low + 1) / 2;
-        const auto record = TRY(history_record({Revision(middle), last_part}));
+        const auto record = TRY(history_record_at(view_, {Revision(middle), last_part}));
         if (!record && Revision(middle) > meta_.restored.first) {
             return missing_change({Revision(middle), 0});
         }
@@ -217,7 +160,7 @@ Result<consensus::Hlc> KeyReader::time_of(Revision revision) {
     if (revision <= meta_.compacted) {
         return meta_.compacted_at;
     }
-    const auto record = TRY(history_record({revision, last_part}));
+    const auto record = TRY(history_record_at(view_, {revision, last_part}));
     if (!record && revision <= meta_.restored.first) {
         return meta_.compacted_at;  // nothing was changed since
     }
@@ -232,8 +175,8 @@ Result<bool> KeyReader::begins_with_compacted() {
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
         const auto at = TRY(parse_history_key(key));
         if (!at.apart) {
-            const auto changes = TRY(decode_history(content));
-            is_compacted = changes.back().now.id.revision <= meta_.discarded();
+            const auto summary = TRY(view_.layout().summarize(content));
+            is_compacted = summary.last.revision <= meta_.discarded();
         }
         return at.apart;
     };
@@ -284,6 +227,13 @@ Result<void> KeyReader::fill(const Range& range, Page& page) {
 }
 
 Result<void> KeyReader::count(const Range& range, std::optional<Revision> at, Page& page) {
+    const Revision counted_at = at.value_or(meta_.revision);
+    const std::uint64_t changes_since = meta_.revision.minus(counted_at.value).value;
+    const auto keys = TRY(view_.layout().count(range.begin, *range.end, counted_at, changes_since));
+    if (keys) {
+        page.result.count = *keys;
+        return {};
+    }
     Item last;
     const auto visit = [&](ByteView key, const KeyView& view) {
         if (page.result.count == range_count_max) {
@@ -306,11 +256,13 @@ Result<void> KeyReader::walk_at(const Range& range, std::optional<Revision> at, 
     const bool is_present = !at || *at >= meta_.revision;
     return view_.walk(StateTable::keys, range.begin, *range.end, range.reverse,
                       [&](ByteView key, ByteView content) -> Result<bool> {
-                          std::optional<KeyView> view = TRY(decode_key_record(content));
+                          std::optional<KeyView> view = TRY(view_.layout().version_in(content));
                           if (!is_present) {
                               view = TRY(version_at(*view, *at));
                           }
-                          page.last_examined = key;
+                          if (range.count_only) {
+                              page.last_examined.assign(key.begin(), key.end());
+                          }
                           return !view || view->deleted() || visit(key, *view);
                       });
 }
@@ -363,7 +315,7 @@ Result<void> KeyReader::history(const Range& range, Page& page) {
         if (view->id.revision <= meta_.compacted) {
             return {};
         }
-        auto change = TRY(this->change(view->id));
+        auto change = TRY(view_.layout().change(view->id));
         if (wanted && range.authors) {
             page.result.items.back().author = text_of(change.author);
         }
@@ -384,7 +336,7 @@ Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
     if (query.after.revision >= meta_.revision && query.after.part == last_part) {
         return page;
     }
-    const auto record = TRY(history_record(query.after));
+    const auto record = TRY(history_record_at(view_, query.after));
     const Bytes from = history_key(record ? record->first : query.after);
     std::size_t bytes = 0;
     std::size_t records = 0;
@@ -397,7 +349,7 @@ Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
             page.more = true;
             return false;
         }
-        auto changes = TRY(decode_history(content));
+        auto changes = TRY(view_.layout().changes_in(content));
         for (ChangeView& change : changes) {
             if (change.now.id <= query.after) {
                 continue;
@@ -406,7 +358,7 @@ Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
                 page.upto = change.now.id;
                 continue;
             }
-            TRY(fill_previous(change));
+            TRY(view_.layout().fill_previous(change));
             const std::size_t size =
                 change.key.size() + change.now.value.size() + (change.previous ? change.previous->value.size() : 0);
             const bool full = page.changes.size() == query.changes_max || bytes + size > query.bytes_max;

@@ -41,7 +41,7 @@ class KeyReader {
     // Reads one page of a range, subject to these limits:
     // - A page holds at most limits::range_items_max items, and also at most `bytes_max` bytes. If `first_fits` is
     //   true, the first item is returned even if it exceeds the byte limit.
-    // - A count covers at most range_count_max keys.
+    // - A count that has to scan the range covers at most range_count_max keys.
     // - A read that reaches its work limit returns a shorter page, from which the client can continue. It returns
     //   Status::too_large instead if it is a history read or has not produced any item to continue from. A sorted or
     //   filtered read always returns a page.
@@ -65,9 +65,6 @@ class KeyReader {
     // record.
     [[nodiscard]] Result<bool> begins_with_compacted();
 
-    // Returns the change with the given ID from the history. Fails with Errc::corrupted if it is missing.
-    [[nodiscard]] Result<ChangeView> change(const ChangeId& id);
-
  private:
     struct Page;
     // Returns the version that a key had at revision `at`, by following the history backwards from the key's current
@@ -77,15 +74,6 @@ class KeyReader {
     // Returns the revision that `range` reads at, or nullopt if it reads the current state.
     [[nodiscard]] Result<std::optional<Revision>> revision_of(const Range& range);
     [[nodiscard]] Result<Revision> revision_at(consensus::Hlc time);
-    // A copy of one history record, which holds consecutive changes starting with the change `first`.
-    struct HistoryRecord {
-        ChangeId first;
-        Bytes content;
-    };
-    // Returns the last history record that starts at or before the change `id`, or nullopt if there is none.
-    [[nodiscard]] Result<std::optional<HistoryRecord>> history_record(const ChangeId& id);
-    [[nodiscard]] Result<void> fill_previous(ChangeView& change);
-
     [[nodiscard]] Result<void> fill(const Range& range, Page& page);
     [[nodiscard]] Result<void> count(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> single(const Range& range, std::optional<Revision> at, Page& page);
@@ -96,10 +84,6 @@ class KeyReader {
 
     StateView& view_;
     const StateMeta& meta_;
-    // The most recently read history record and its decoded changes. They are cached because consecutive lookups
-    // usually hit the same record.
-    std::optional<HistoryRecord> cached_;
-    std::vector<ChangeView> cached_changes_;
 };
 
 }  // namespace loyal::kvstore

@@ -4,7 +4,7 @@
 
 #include "consensus/governance.h"
 #include "kvstore/operation/rights.h"
-#include "kvstore/store/store.h"
+#include "kvstore/state/stored_records.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/leases.h"
 #include "kvstore/tables/sessions.h"
@@ -22,7 +22,7 @@ struct LiveState {
 
 // Loads the in-memory state from the store. An empty store yields the genesis state, with `clients` as its clients.
 // Returns the errors described at StateMachine::open.
-[[nodiscard]] Result<LiveState> load_state(const ReadTxn& txn, const ClientDirectory::Clients& clients,
+[[nodiscard]] Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clients& clients,
                                            const SessionBounds& bounds);
 
 }  // namespace loyal::kvstore

@@ -10,6 +10,7 @@ namespace {
 
 // What a record takes besides key and value.
 constexpr std::size_t record_bytes = 150;
+constexpr std::size_t version_slot_bytes = 32;
 constexpr std::size_t session_node_bytes = 160;
 constexpr std::size_t session_operation_bytes = 120;
 
@@ -28,6 +29,28 @@ void Overlay::erase(StateTable table, ByteView key) {
     active_.bytes += entry.is_new ? record_bytes + key.size() : 0;
     active_.bytes -= entry.content ? entry.content->size() : 0;
     entry.content.reset();
+}
+
+std::optional<ByteView> Overlay::find_version(const ChangeId& id) const {
+    const auto found = active_.versions.find(id);
+    return found || !frozen_ ? found : frozen_->versions.find(id);
+}
+
+VersionRef Overlay::add_version(const Version& version) {
+    active_.bytes += version_slot_bytes + version_bytes(version);
+    return active_.versions.add(version);
+}
+
+void Overlay::release_version(const ChangeId& id) {
+    active_.bytes += sizeof id;
+    active_.released.push_back(id);
+}
+
+void Overlay::count_key(ByteView key, bool is_created) {
+    const ChangedRecords::Entry entry = active_.table(StateTable::keys).at(HashedKey(key));
+    LOYAL_ASSERT(!entry.is_new, "a key must be put before it is counted");
+    active_.bytes += sizeof key;
+    (is_created ? active_.created : active_.deleted).add(entry.key);
 }
 
 ExecutedWindow* Overlay::active_session(const SessionKey& key) {
@@ -72,6 +95,18 @@ void Overlay::thaw() {
             } else {
                 erase(rooted.id, record->key);
             }
+        }
+    }
+    for (const SegmentBuilder& segment : newer.versions.segments()) {
+        active_.bytes += segment.bytes();
+    }
+    active_.versions.append(std::move(newer.versions));
+    for (const ChangeId& id : newer.released) {
+        release_version(id);
+    }
+    for (const KeyTally* tally : {&newer.created, &newer.deleted}) {
+        for (const ByteView key : tally->keys()) {
+            count_key(key, tally == &newer.created);
         }
     }
     for (auto& [key, session] : newer.sessions) {

@@ -13,10 +13,13 @@
 #include <optional>
 
 #include "base/bytes.h"
+#include "consensus/checkpoint_grid.h"
 #include "kvstore/state/changed_records.h"
 #include "kvstore/state/empty_spans.h"
+#include "kvstore/state/key_tally.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/sessions.h"
+#include "kvstore/tree/segments.h"
 
 namespace loyal::kvstore {
 
@@ -29,15 +32,28 @@ struct Generation {
     StateMeta meta;
     std::size_t bytes = 0;  // Estimated memory usage.
 
+    // ---- Members that only state format 3 uses
+    VersionBuffer versions;
+    std::vector<ChangeId> released;  // The versions that the state has stopped referring to.
+    KeyTally created, deleted;       // One entry for each creation and each deletion of a key.
+
     [[nodiscard]] const ChangedRecords& table(StateTable id) const { return tables[static_cast<std::size_t>(id) - 1]; }
     [[nodiscard]] ChangedRecords& table(StateTable id) { return tables[static_cast<std::size_t>(id) - 1]; }
 };
+
+// Returns true if the state after this block stays readable as a checkpoint or a snapshot, so that a generation must
+// end with the block.
+[[nodiscard]] inline bool is_kept_state(const consensus::CheckpointGrid& grid, const StateMeta& meta) {
+    return grid.any() && (grid.has(meta.height) || meta.snapshot == meta.hlc);
+}
 
 class Overlay {
  public:
     [[nodiscard]] const Generation& active() const { return active_; }
     [[nodiscard]] const Generation* frozen() const { return frozen_.get(); }
     [[nodiscard]] std::size_t bytes() const { return active_.bytes + (frozen_ ? frozen_->bytes : 0); }
+    // Returns an encoded version, or nullopt if neither generation holds it.
+    [[nodiscard]] std::optional<ByteView> find_version(const ChangeId& id) const;
     // Returns the cache of key ranges that scans have found to be empty in a table. These ranges are empty both in this
     // write buffer and in the store.
     [[nodiscard]] EmptySpans& empty_spans(StateTable id) const {
@@ -47,6 +63,10 @@ class Overlay {
     // ---- Methods that modify the writable part of the buffer (the active generation)
     void put(StateTable table, ByteView key, Bytes content);
     void erase(StateTable table, ByteView key);
+    VersionRef add_version(const Version& version);
+    void release_version(const ChangeId& id);
+    // Counts the creation or the deletion of a key whose record has just been put.
+    void count_key(ByteView key, bool is_created);
     // Returns the client session if it is in the writable part of the buffer (the active generation), and null
     // otherwise.
     [[nodiscard]] ExecutedWindow* active_session(const SessionKey& key);

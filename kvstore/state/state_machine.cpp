@@ -6,10 +6,10 @@
 #include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/sorted_runs.h"
 #include "kvstore/state/block_executor.h"
-#include "kvstore/state/generation_writer.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/tree/tree_tables.h"
 
 namespace loyal::kvstore {
 
@@ -41,29 +41,37 @@ bool approvers_wait(const LiveState& live) {
 Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachineOptions options) {
     // A killed process may have left its last batch in the page cache only; from here on it counts as durable.
     TRY(kv.sync());
-    const auto txn = TRY(kv.begin_read());
-    auto live = TRY(load_state(*txn, options.clients, options.session_bounds));
-    return std::unique_ptr<StateMachine>(new StateMachine(kv, std::move(options), std::move(live)));
+    const auto open_engine = options.format == StateFormat::tree ? tree_engine : linked_tables_engine;
+    auto engine = open_engine(kv, {options.salt, options.checkpoints});
+    const Overlay empty;
+    auto live = TRY(load_state(StateView(*engine, empty).stored(), options.clients, options.session_bounds));
+    return std::unique_ptr<StateMachine>(new StateMachine(std::move(engine), std::move(options), std::move(live)));
 }
 
-std::vector<std::string> StateMachine::state_tables() {
-    return {std::string(keys_table_name),
-            std::string(sessions_table_name),
-            std::string(meta_table_name),
-            std::string(pre_table_name),
-            std::string(leaves_table_name),
-            std::string(nodes_table_name),
-            std::string(progress_table_name),
-            std::string(runs_table_name),
-            "history",
-            "leases",
-            "lease_items",
-            "locks",
-            "clients"};
+std::vector<std::string> StateMachine::state_tables(StateFormat format) {
+    std::vector<std::string> names{std::string(keys_table_name),
+                                   std::string(sessions_table_name),
+                                   std::string(meta_table_name),
+                                   std::string(pre_table_name),
+                                   std::string(leaves_table_name),
+                                   std::string(nodes_table_name),
+                                   std::string(progress_table_name),
+                                   std::string(runs_table_name),
+                                   "history",
+                                   "leases",
+                                   "lease_items",
+                                   "locks",
+                                   "clients"};
+    if (format == StateFormat::tree) {
+        for (const TreeTable& table : tree_tables) {
+            names.emplace_back(table.name);
+        }
+    }
+    return names;
 }
 
-StateMachine::StateMachine(Store& store, StateMachineOptions options, LiveState live)
-    : store_(store),
+StateMachine::StateMachine(std::unique_ptr<StateEngine> engine, StateMachineOptions options, LiveState live)
+    : engine_(std::move(engine)),
       options_(std::move(options)),
       live_(std::move(live)),
       frozen_height_(live_.meta.height),
@@ -98,9 +106,9 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.height = block.header.height;
     executed.hlc = block.header.hlc;
     const auto governance = live_.governance;
-    BlockExecutor executor(
-        {store_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes, options_.work_limits},
-        block);
+    BlockExecutor executor({*engine_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes,
+                            options_.work_limits},
+                           block);
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
         auto replies = TRY(executor.execute(envelope));
@@ -156,7 +164,7 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     if (const auto refused = rights_at_door_ ? refused_at_door(envelope) : std::nullopt) {
         return AdmissionResult{*refused, {}};
     }
-    StateView view(store_, overlay_);
+    StateView view(*engine_, overlay_);
     const auto session = TRY(view.session({envelope.client, envelope.session}));
     AdmissionResult result = judge(envelope, session.get());
     const auto operations = decode_operations(envelope.operations, envelope.count);
@@ -220,7 +228,7 @@ Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Q
 }
 
 Result<ReadAnswer> StateMachine::read(const Query& query) const {
-    StateView view(store_, overlay_);
+    StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
     KeyReader reader(view, meta);
@@ -230,12 +238,12 @@ Result<ReadAnswer> StateMachine::read(const Query& query) const {
 }
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
-    StateView view(store_, overlay_);
+    StateView view(*engine_, overlay_);
     return KeyReader(view, live_.meta).changes(query);
 }
 
 Result<bool> StateMachine::has_history_to_drop() const {
-    StateView view(store_, overlay_);
+    StateView view(*engine_, overlay_);
     return KeyReader(view, live_.meta).begins_with_compacted();
 }
 
@@ -274,8 +282,7 @@ bool StateMachine::has_work_behind(consensus::Hlc next) const {
 // ---- Background writing
 
 bool StateMachine::ends_generation(const StateMeta& meta) const {
-    const bool is_snapshot = meta.snapshot == meta.hlc;
-    return options_.checkpoints.any() && (options_.checkpoints.has(meta.height) || is_snapshot);
+    return is_kept_state(options_.checkpoints, meta);
 }
 
 bool StateMachine::freeze_due() const {
@@ -295,10 +302,7 @@ bool StateMachine::freeze() {
 Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
     const Generation* frozen = overlay_.frozen();
     LOYAL_ASSERT(frozen != nullptr, "freeze() must be called before write_frozen()");
-    const auto txn = TRY(store_.begin_write());
-    TRY(write_generation(*txn, *frozen, stored_height_, {options_.salt, options_.checkpoints}, sparing,
-                         &checkpoint_seen_));
-    TRY(txn->commit(durability));
+    TRY(engine_->write(*frozen, stored_height_, durability, sparing));
     if (durability == Durability::synced) {
         durable_height_ = frozen->meta.height.value;
     }

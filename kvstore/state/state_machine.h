@@ -24,10 +24,10 @@
 #include "consensus/input_effect.h"
 #include "consensus/messages.h"
 #include "kvstore/state/executed_block.h"
-#include "kvstore/state/generation_writer.h"
 #include "kvstore/state/governor.h"
 #include "kvstore/state/live_state.h"
 #include "kvstore/state/overlay.h"
+#include "kvstore/state/state_engine.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {
@@ -79,6 +79,7 @@ struct StateMachineOptions {
     crypto::Digest salt;  // The salt for the hashes in the state's Merkle tree (see state_digest.h).
     Charter charter = {};
     WorkLimits work_limits = {};
+    StateFormat format = StateFormat::linked_tables;
 };
 
 class StateMachine {
@@ -88,7 +89,7 @@ class StateMachine {
     // is incomplete (state_builder.h), and with Errc::corrupted if a record that is loaded at startup, such as a
     // session or the meta record, is corrupt. Corruption elsewhere is detected when the record is read.
     [[nodiscard]] static Result<std::unique_ptr<StateMachine>> open(Store& kv, StateMachineOptions options);
-    [[nodiscard]] static std::vector<std::string> state_tables();
+    [[nodiscard]] static std::vector<std::string> state_tables(StateFormat format = StateFormat::linked_tables);
 
     // Executes a block. Asserts that it directly follows the last executed block and that freeze_due() is false.
     //
@@ -147,7 +148,7 @@ class StateMachine {
     // between blocks. Returns false if there is nothing to write, or if the previous batch has not been released with
     // drop_frozen() yet.
     [[nodiscard]] bool freeze();
-    // Writes the batch of changes closed by freeze() to the store in one transaction. On error nothing is written, and
+    // Writes the batch of changes closed by freeze() to the store atomically. On error the state is unchanged, and
     // the call may be retried.
     //
     // Normally the store keeps the old content of overwritten records, so that earlier checkpoints stay readable. Set
@@ -165,7 +166,7 @@ class StateMachine {
     void thaw();
 
  private:
-    StateMachine(Store& store, StateMachineOptions options, LiveState live);
+    StateMachine(std::unique_ptr<StateEngine> engine, StateMachineOptions options, LiveState live);
 
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
@@ -174,7 +175,7 @@ class StateMachine {
     [[nodiscard]] AdmissionResult judge(const consensus::Envelope& envelope, const ExecutedWindow* session) const;
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
 
-    Store& store_;
+    std::unique_ptr<StateEngine> engine_;
     StateMachineOptions options_;
     ExecutionRules rules_;
     // The cluster feature version of the last executed block. Until a block is executed after startup, it is the newest
@@ -189,8 +190,6 @@ class StateMachine {
     // still be in progress.
     consensus::Height frozen_height_;
     consensus::Height stored_height_;  // All blocks up to this height are in the store. Owned by the writer thread.
-    // The most recent checkpoint written to the store. Used only by the writer thread.
-    CheckpointSeen checkpoint_seen_;
     std::optional<Error> failed_;
     // True once the batch of changes closed by freeze() has been written to the store.
     std::atomic<bool> written_{false};

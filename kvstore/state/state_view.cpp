@@ -70,29 +70,29 @@ class GenerationSource final : public Source {
 
 class StoreSource final : public Source {
  public:
-    StoreSource(const ReadTxn& transaction, StateTable table, ByteView bound, bool reverse)
-        : cursor_(linked_table(table), transaction, reverse), bound_(bound), reverse_(reverse) {}
-
-    [[nodiscard]] Result<void> start(ByteView from) {
-        return cursor_.start(from).map([this] { settle(); });
+    StoreSource(std::unique_ptr<RecordCursor> cursor, ByteView bound, bool reverse)
+        : cursor_(std::move(cursor)), bound_(bound), reverse_(reverse) {
+        settle();
     }
-    ByteView key() const override { return at_end_ ? ByteView{} : cursor_.entry()->key; }
-    std::optional<ByteView> content() const override { return cursor_.entry()->content; }
+
+    ByteView key() const override { return key_; }
+    std::optional<ByteView> content() const override { return cursor_->content(); }
     Result<void> advance() override {
-        return cursor_.advance().map([this] { settle(); });
+        return cursor_->advance().map([this] { settle(); });
     }
 
  private:
-    // What stands behind the bound was checked like any other record: nothing is hidden in front of it.
     void settle() {
-        at_end_ = !cursor_.entry() || (reverse_ ? key_less(cursor_.entry()->key, bound_)
-                                                : !bound_.empty() && !key_less(cursor_.entry()->key, bound_));
+        key_ = cursor_->key();
+        if (reverse_ ? key_less(key_, bound_) : !bound_.empty() && !key_less(key_, bound_)) {
+            key_ = {};
+        }
     }
 
-    LinkedCursor cursor_;
+    std::unique_ptr<RecordCursor> cursor_;
     ByteView bound_;  // exclusive end, or in reverse the inclusive begin
     bool reverse_;
-    bool at_end_ = true;
+    ByteView key_;
 };
 
 // The next key over all sources; at equal keys the first source wins. Null at the end.
@@ -112,13 +112,6 @@ Source* next_of(const std::array<Source*, 3>& sources, bool reverse) {
 }
 
 }  // namespace
-
-Result<const ReadTxn*> StateView::transaction() {
-    if (!transaction_) {
-        transaction_ = TRY(store_.begin_read());
-    }
-    return transaction_.get();
-}
 
 void StateView::count_read(std::uint64_t units, std::size_t bytes) {
     meter_.add(units + bytes / price::bytes_per_unit);
@@ -143,8 +136,7 @@ Result<std::optional<ByteView>> StateView::look_up(StateTable table, ByteView ke
             return *content ? std::optional<ByteView>(**content) : std::optional<ByteView>();
         }
     }
-    const auto txn = TRY(transaction());
-    return linked_table(table).find(*txn, key);
+    return stored().find(table, key);
 }
 
 Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKey& key) {
@@ -158,8 +150,7 @@ Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKe
             return found->second ? Pointer(Pointer(), &*found->second) : Pointer();
         }
     }
-    const auto txn = TRY(transaction());
-    const auto content = TRY(linked_table(StateTable::sessions).find(*txn, encode_session_key(key)));
+    const auto content = TRY(stored().find(StateTable::sessions, encode_session_key(key)));
     if (!content) {
         return Pointer();
     }
@@ -223,12 +214,11 @@ Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, boo
 
 Result<std::optional<Bytes>> StateView::walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
                                                   const Visitor& visit, MarkerRun& markers) {
-    const auto txn = TRY(transaction());
     GenerationSource active(&overlay_.active(), table, begin, end, reverse);
     GenerationSource frozen(overlay_.frozen(), table, begin, end, reverse);
-    StoreSource stored(*txn, table, reverse ? begin : end, reverse);
-    TRY(stored.start(reverse ? end : begin));
-    const std::array<Source*, 3> sources{&active, &frozen, &stored};
+    auto cursor = TRY(stored().scan(table, reverse ? end : begin, reverse));
+    StoreSource flushed(std::move(cursor), reverse ? begin : end, reverse);
+    const std::array<Source*, 3> sources{&active, &frozen, &flushed};
     while (Source* best = next_of(sources, reverse)) {
         const ByteView key = best->key();
         if (const auto content = best->content()) {

@@ -4,11 +4,8 @@
 // because the flushed changes stay in the buffer until after the commit. StateView treats records as opaque bytes;
 // key_reader.h and others interpret them.
 //
-// Each stored record carries a hash that links it to the preceding one (linked_table.h). Scans and unsuccessful lookups
-// verify these links. If corruption hides a record, the read therefore fails instead of reporting "not found".
-//
-// Reads fail with Errc::corrupted if a record does not match its checksum or its neighbors, and with Errc::io on an I/O
-// error. The class is not thread-safe.
+// Reads fail with Errc::corrupted if a record is corrupt or corruption hides it, and with Errc::io on an I/O error.
+// The class is not thread-safe.
 #pragma once
 
 #include <functional>
@@ -17,16 +14,21 @@
 
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/overlay.h"
+#include "kvstore/state/state_engine.h"
 #include "kvstore/state/work_meter.h"
-#include "kvstore/store/store.h"
-#include "kvstore/tables/kv_tables.h"
 
 namespace loyal::kvstore {
 
 class StateView {
  public:
-    // The store and the overlay must outlive the view.
-    StateView(Store& store, const Overlay& overlay) : store_(store), overlay_(overlay) {}
+    // The engine and the overlay must outlive the view.
+    StateView(const StateEngine& engine, const Overlay& overlay) : overlay_(overlay), access_(engine.access(*this)) {}
+    StateView(const StateView&) = delete;
+    StateView& operator=(const StateView&) = delete;
+
+    [[nodiscard]] KeyLayout& layout() { return *access_.layout; }
+    [[nodiscard]] StoredRecords& stored() { return *access_.stored; }
+    [[nodiscard]] const Overlay& overlay() const { return overlay_; }
 
     // Returns the content of a record, or nullopt if there is none. The bytes are valid until that record is modified
     // or the StateView is destroyed.
@@ -35,7 +37,8 @@ class StateView {
     [[nodiscard]] Result<std::shared_ptr<const ExecutedWindow>> session(const SessionKey& key);
 
     // walk() calls a Visitor for each record in [begin, end), in ascending or reverse order. An empty `end` means no
-    // upper bound. The Visitor returns false to stop the scan. The overlay must not change during the scan.
+    // upper bound. The Visitor returns false to stop the scan. The overlay must not change during the scan, and a key
+    // is valid only during its visit.
     using Visitor = std::function<Result<bool>(ByteView key, ByteView content)>;
     [[nodiscard]] Result<void> walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit);
     // Returns the number of records that this view's scans have visited. Before cluster feature version 6, this count
@@ -46,6 +49,8 @@ class StateView {
     // Returns the work meter that find() and walk() charge their work to.
     [[nodiscard]] WorkMeter& meter() { return meter_; }
     [[nodiscard]] const ReadCounts& reads() const { return reads_; }
+    // Charges one read of `bytes` to the meter, in addition to its fixed cost of `units`.
+    void count_read(std::uint64_t units, std::size_t bytes);
 
  private:
     class MarkerRun;
@@ -55,12 +60,9 @@ class StateView {
     // range. Returns the key at which the caller should resume the scan, or nullopt if the scan is complete.
     [[nodiscard]] Result<std::optional<Bytes>> walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
                                                          const Visitor& visit, MarkerRun& markers);
-    void count_read(std::uint64_t units, std::size_t bytes);
-    [[nodiscard]] Result<const ReadTxn*> transaction();
 
-    Store& store_;
     const Overlay& overlay_;
-    std::unique_ptr<ReadTxn> transaction_;
+    StateEngine::Access access_;
     std::uint64_t scanned_ = 0;
     WorkMeter meter_;
     ReadCounts reads_;

@@ -9,15 +9,6 @@
 
 namespace loyal::kvstore {
 
-namespace {
-
-// Records of the history that a block drops at most; it makes fewer than that in the long run.
-constexpr std::size_t dropped_per_block_max = 512;
-// With its predecessor hash, checksum and LMDB's header, a record of this size fills whole pages exactly.
-constexpr std::size_t group_in_pages_bytes = limits::history_group_bytes - 48;
-
-}  // namespace
-
 StateWriter::StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, LeaseDirectory& leases,
                          ClientDirectory& clients, std::uint8_t rules, Changes changes)
     : view_(view),
@@ -26,6 +17,7 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, StateMeta& meta, Lea
       leases_(leases),
       clients_(clients),
       reader_(view, meta),
+      recorder_(view.layout().recorder(overlay, meta, rules)),
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
@@ -47,21 +39,28 @@ ChangeId StateWriter::next_change() {
 
 // ---- Keys
 
+Result<std::optional<ByteView>> StateWriter::read_previous(ChangeView& change) {
+    const auto content = TRY(view_.find(StateTable::keys, change.key));
+    if (content) {
+        change.previous = TRY(view_.layout().version_in(*content));
+    }
+    return content;
+}
+
 Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease) {
-    const auto before = TRY(reader_.record(key));
-    const bool existed = before && !before->deleted();
-    const LeaseId old_lease = existed ? before->lease : LeaseId();
     ChangeView change;
     change.key = key;
+    const auto replaced = TRY(read_previous(change));
+    const std::optional<KeyView>& before = change.previous;
+    const bool existed = before && !before->deleted();
+    const LeaseId old_lease = existed ? before->lease : LeaseId();
     change.now.id = next_change();
     change.now.created = existed ? before->created : change.now.id.revision;
     change.now.version = existed ? before->version + 1 : 1;
     change.now.timestamp = meta_.hlc;
     change.now.lease = lease;
     change.now.value = value;
-    change.previous = before;
-    record(change);
-    overlay_.put(StateTable::keys, key, encode_key_record(change.now));
+    TRY(record(change, replaced));
     if (old_lease == lease) {
         return {};
     }
@@ -73,18 +72,16 @@ Result<void> StateWriter::put_key(ByteView key, ByteView value, LeaseId lease) {
 }
 
 Result<bool> StateWriter::delete_key(ByteView key) {
-    const auto before = TRY(reader_.find(key));
-    if (!before) {
-        return false;
-    }
-    const LeaseId lease = before->lease;
     ChangeView change;
     change.key = key;
+    const auto replaced = TRY(read_previous(change));
+    if (!change.previous || change.previous->deleted()) {
+        return false;
+    }
+    const LeaseId lease = change.previous->lease;
     change.now.id = next_change();
     change.now.timestamp = meta_.hlc;
-    change.previous = before;
-    record(change);
-    overlay_.put(StateTable::keys, key, encode_key_record(change.now));
+    TRY(record(change, replaced));
     return lease.value == 0 ? Result<bool>(true) : detach(lease, LeaseItem::key, key).map([] { return true; });
 }
 
@@ -173,7 +170,7 @@ void StateWriter::remove_client(const consensus::ClientId& id) {
 
 // ---- History
 
-void StateWriter::record(ChangeView change) {
+Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced) {
     view_.meter().add(price::change);
     change.author = view_of(author_);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
@@ -184,39 +181,10 @@ void StateWriter::record(ChangeView change) {
     } else {
         replaced_bytes_ += previous_bytes;
     }
-    if (change.previous && previous_bytes > limits::history_group_bytes) {
-        change.previous_apart = true;
-        flush_history();
-        overlay_.put(StateTable::history, previous_value_key(change.now.id),
-                     Bytes(change.previous->value.begin(), change.previous->value.end()));
-        meta_.history_bytes += previous_bytes;
-    }
-    if (rules_ >= consensus::execution_rules_lean_results &&
-        group_.size() + change_bytes_max(change) > group_in_pages_bytes) {
-        flush_history();
-    }
-    if (!group_first_) {
-        group_first_ = change.now.id;
-        group_ = encode_history_head(meta_.hlc);
-    }
-    append_change(group_, change);
     if (changes_) {
         changes_->push_back(to_change(change));
     }
-    if (group_.size() >= limits::history_group_bytes) {
-        flush_history();
-    }
-}
-
-void StateWriter::flush_history() {
-    if (!group_first_) {
-        return;
-    }
-    meta_.history_bytes += group_.size();
-    // Copy the buffer to drop its spare capacity.
-    overlay_.put(StateTable::history, history_key(*group_first_), Bytes(group_.begin(), group_.end()));
-    group_.clear();
-    group_first_.reset();
+    return recorder_->record(change, replaced);
 }
 
 void StateWriter::forget_before(Revision revision, consensus::Hlc at, bool keeps_changes) {
@@ -233,6 +201,7 @@ struct StateWriter::Dropped {
     std::uint64_t bytes = 0;     // of their contents
     // The last deletion of each key in them. Only that one can still be the key's record, which may be large.
     std::map<Bytes, ChangeId, KeyLess> deletions;
+    std::vector<ChangeId> releases;
 };
 
 Result<void> StateWriter::drop(const Dropped& dropped) {
@@ -240,11 +209,15 @@ Result<void> StateWriter::drop(const Dropped& dropped) {
     for (const Bytes& key : dropped.records) {
         overlay_.erase(StateTable::history, key);
     }
+    for (const ChangeId& id : dropped.releases) {
+        recorder_->release(id);
+    }
     for (const auto& [key, deletion] : dropped.deletions) {
         // Remove the key's tombstone once the history no longer refers to it.
         const auto record = TRY(reader_.record(key));
         if (record && record->id == deletion) {
             overlay_.erase(StateTable::keys, key);
+            recorder_->release(deletion);
         }
     }
     return {};
@@ -261,26 +234,26 @@ Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
     Dropped dropped;
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
         const auto at = TRY(parse_history_key(key));
+        std::uint64_t bytes = content.size();
         if (!at.apart) {
             meta_.history_first = at.first;
             const bool too_many_bytes = meta_.history_bytes - dropped.bytes > limits::history_bytes_max;
             const bool may_go = too_many_bytes || at.first.revision <= std::max(wanted, meta_.discarded());
-            if (!may_go || dropped.records.size() >= dropped_per_block_max) {
+            if (!may_go || dropped.records.size() >= recorder_->deletable_records()) {
                 return false;
             }
-            const auto changes = TRY(decode_history(content));
-            const KeyVersion& last = changes.back().now;
-            if (!too_many_bytes && last.id.revision > std::max(wanted, meta_.discarded())) {
+            auto summary = TRY(view_.layout().summarize(content));
+            if (!too_many_bytes && summary.last.revision > std::max(wanted, meta_.discarded())) {
                 return false;
             }
-            forget_before(last.id.revision, last.timestamp);
-            for (const ChangeView& change : changes) {
-                if (change.now.deleted()) {
-                    dropped.deletions[Bytes(change.key.begin(), change.key.end())] = change.now.id;
-                }
+            forget_before(summary.last.revision, summary.timestamp);
+            for (auto& [deleted, deletion] : summary.deletions) {
+                dropped.deletions[std::move(deleted)] = deletion;
             }
+            dropped.releases.insert(dropped.releases.end(), summary.releases.begin(), summary.releases.end());
+            bytes = summary.bytes;
         }
-        dropped.bytes += content.size();
+        dropped.bytes += bytes;
         dropped.records.emplace_back(key.begin(), key.end());
         return true;
     };

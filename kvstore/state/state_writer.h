@@ -71,7 +71,7 @@ class StateWriter {
         return rules_ == 0 || bytes <= limits::replaced_bytes_max;
     }
     // Writes buffered changes to the `history` table, so that reads at older revisions can see them.
-    void flush_history();
+    void flush_history() { recorder_->flush(); }
     // Compacts the history at `revision`, whose timestamp is `at`, unless it is already compacted further. See
     // Compact::keep_changes.
     void forget_before(Revision revision, consensus::Hlc at, bool keeps_changes = false);
@@ -93,7 +93,9 @@ class StateWriter {
 
  private:
     [[nodiscard]] ChangeId next_change();
-    void record(ChangeView change);
+    // Reads the key's record into `change.previous`, and returns the record's content.
+    [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);
+    [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced);
     struct Dropped;
     [[nodiscard]] Result<void> drop(const Dropped& dropped);
 
@@ -107,9 +109,7 @@ class StateWriter {
     bool in_operation_ = false;
     std::string author_;
     std::uint32_t next_part_ = 0;
-    // The ID of the first change in the history record that is currently being filled.
-    std::optional<ChangeId> group_first_;
-    Bytes group_;
+    std::unique_ptr<ChangeRecorder> recorder_;
     std::uint8_t rules_;
     std::size_t replaced_bytes_ = 0;  // Total size of the values that this block has overwritten or deleted.
     std::shared_ptr<std::vector<Change>> changes_;

@@ -18,7 +18,7 @@ class MemoryStore final : public Store {
     using Table = std::map<Bytes, Bytes, KeyLess>;
     using Tables = std::vector<Table>;
 
-    MemoryStore() : tables(StateMachine::state_tables().size()) {}
+    MemoryStore() : tables(StateMachine::state_tables(StateFormat::tree).size()) {}
 
     Result<std::unique_ptr<ReadTxn>> begin_read() override { return std::make_unique<Txn>(*this); }
     Result<std::unique_ptr<WriteTxn>> begin_write() override { return std::make_unique<Txn>(*this); }

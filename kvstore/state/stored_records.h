@@ -1,0 +1,39 @@
+// StoredRecords is the port through which execution reads the records that have been flushed to the store. Each state
+// format implements it (state_engine.h). An object serves one block or one read, and holds a read transaction from its
+// first access onward.
+//
+// Corruption never hides a record: a read fails with Errc::corrupted instead. The class is not thread-safe.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "kvstore/tables/kv_tables.h"
+
+namespace loyal::kvstore {
+
+// Iterates over the records of one table.
+class RecordCursor {
+ public:
+    virtual ~RecordCursor() = default;
+    // Returns the current key, which is valid until the cursor moves. It is empty at the end, which no key is.
+    [[nodiscard]] virtual ByteView key() const = 0;
+    [[nodiscard]] virtual ByteView content() const = 0;
+    [[nodiscard]] virtual Result<void> advance() = 0;
+};
+
+class StoredRecords {
+ public:
+    virtual ~StoredRecords() = default;
+
+    // Returns the state's metadata, or nullopt if nothing has been flushed yet. Fails with Errc::unavailable if a state
+    // transfer or a restore into the store is incomplete.
+    [[nodiscard]] virtual Result<std::optional<StateMeta>> meta() = 0;
+    // Contents, from here or from a cursor, are valid as long as this object.
+    [[nodiscard]] virtual Result<std::optional<ByteView>> find(StateTable table, ByteView key) = 0;
+    // Returns a forward cursor at the first key >= `from`, or a reverse cursor at the last key < `from`. A reverse
+    // cursor starts at the table's last key if `from` is empty.
+    [[nodiscard]] virtual Result<std::unique_ptr<RecordCursor>> scan(StateTable table, ByteView from, bool reverse) = 0;
+};
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,84 @@
+// Implements StateEngine for state format 3, which keeps all records in one Merkle B+tree (kvstore/tree/).
+#include <algorithm>
+#include <deque>
+
+#include "kvstore/state/state_engine.h"
+#include "kvstore/state/tree_layout.h"
+#include "kvstore/tree/tree_commit.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// The changes of a generation in the order of the tree.
+class SortedChanges {
+ public:
+    explicit SortedChanges(const Generation& generation) {
+        for (const RootedTable& rooted : rooted_tables) {
+            const std::size_t first = changes_.size();
+            for (const ChangedRecords::Record* record : generation.table(rooted.id).ordered()) {
+                changes_.push_back({rooted.id, record->key, record->content});
+            }
+            const std::size_t sorted_end = changes_.size();
+            add_decoded(generation, rooted.id);
+            if (changes_.size() > sorted_end) {
+                std::sort(changes_.begin() + static_cast<std::ptrdiff_t>(first), changes_.end(),
+                          [](const TreeChange& a, const TreeChange& b) { return key_less(a.key, b.key); });
+            }
+        }
+    }
+
+    [[nodiscard]] std::span<const TreeChange> changes() const { return changes_; }
+
+ private:
+    // Adds the records that a generation holds in decoded form.
+    void add_decoded(const Generation& generation, StateTable table) {
+        if (table == StateTable::meta) {
+            changes_.push_back({table, view_of(meta_key), keep(encode_meta(generation.meta))});
+        } else if (table == StateTable::sessions) {
+            for (const auto& [key, session] : generation.sessions) {
+                const auto content = session ? std::optional(keep(encode_session(*session))) : std::nullopt;
+                changes_.push_back({table, keep(encode_session_key(key)), content});
+            }
+        }
+    }
+
+    ByteView keep(Bytes bytes) { return encoded_.emplace_back(std::move(bytes)); }
+
+    std::deque<Bytes> encoded_;
+    std::vector<TreeChange> changes_;
+};
+
+class TreeEngine final : public StateEngine {
+ public:
+    TreeEngine(Store& store, consensus::CheckpointGrid grid) : store_(store), grid_(std::move(grid)) {}
+
+    Access access(StateView& view) const override {
+        auto stored = std::make_unique<TreeRecords>(store_, cache_);
+        auto layout = tree_layout(view, *stored);
+        return {std::move(stored), std::move(layout)};
+    }
+
+    // `sparing` is ignored, because a tree commit copies no old values.
+    Result<void> write(const Generation& generation, consensus::Height, Durability durability, bool) override {
+        const SortedChanges sorted(generation);
+        const StateMeta& meta = generation.meta;
+        return commit_tree(store_,
+                           {meta.height, meta.revision, sorted.changes(), generation.versions.segments(),
+                            generation.released, is_kept_state(grid_, meta)},
+                           durability);
+    }
+
+ private:
+    Store& store_;
+    consensus::CheckpointGrid grid_;
+    mutable InnerNodeCache cache_;  // Only reads use it, and they all run on one thread.
+};
+
+}  // namespace
+
+std::unique_ptr<StateEngine> tree_engine(Store& store, const CheckpointOptions& options) {
+    return std::make_unique<TreeEngine>(store, options.grid);
+}
+
+}  // namespace loyal::kvstore

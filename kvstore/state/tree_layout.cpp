@@ -1,0 +1,211 @@
+#include "kvstore/state/tree_layout.h"
+
+#include "base/limits.h"
+#include "crypto/canonical.h"
+#include "kvstore/operation/operation.h"
+#include "kvstore/state/state_view.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// With this many entries, a history record nearly fills one leaf of the tree.
+constexpr std::size_t history_entries_max = 40;
+// The work units for counting a range: two descents of the tree, and binary searches in the overlay.
+constexpr std::uint64_t count_units = 4 * price::seek;
+
+class TreeRecorder final : public ChangeRecorder {
+ public:
+    TreeRecorder(Overlay& overlay, StateMeta& meta) : overlay_(overlay), meta_(meta) {}
+
+    Result<void> record(const ChangeView& change, std::optional<ByteView> replaced) override {
+        using Kind = HistoryEntry::Kind;
+        HistoryEntry entry;
+        entry.kind = change.now.deleted() ? Kind::deleted : change.now.version == 1 ? Kind::created : Kind::updated;
+        Version version{change.key, change.now, {}, change.author};
+        if (replaced) {
+            const KeyEntry before = TRY(decode_key_entry(*replaced));
+            version.previous = before.version.id;
+            entry.previous = before.version;
+            entry.previous_bytes =
+                static_cast<std::uint32_t>(change.key.size() + (change.previous ? change.previous->value.size() : 0));
+        }
+        entry.version = overlay_.add_version(version);
+        overlay_.put(StateTable::keys, change.key, encode_key_entry({entry.version, !change.now.deleted()}));
+        if (entry.kind != Kind::updated) {
+            overlay_.count_key(change.key, entry.kind == Kind::created);
+        }
+        add_to_history(entry, version_bytes(version));
+        return {};
+    }
+
+    void flush() override {
+        if (entries_ == 0) {
+            return;
+        }
+        meta_.history_bytes += content_.size();
+        overlay_.put(StateTable::history, history_key(first_), Bytes(content_.begin(), content_.end()));
+        entries_ = 0;
+        ++records_;
+    }
+
+    void release(const ChangeId& id) override { overlay_.release_version(id); }
+    // A block deletes more records than it adds, so that no sequence of blocks outruns compaction.
+    [[nodiscard]] std::size_t deletable_records() const override { return deleted_history_records + records_; }
+
+ private:
+    // A watch reads all versions of a record, so their size is limited as well as their number.
+    void add_to_history(const HistoryEntry& entry, std::size_t version_bytes) {
+        if (entries_++ == 0) {
+            const auto head = crypto::little_endian(meta_.hlc.packed);
+            content_.assign(head.begin(), head.end());
+            first_ = entry.version.id;
+            versions_bytes_ = 0;
+        }
+        append_history_entry(content_, entry);
+        meta_.history_bytes += entry.previous_bytes;
+        versions_bytes_ += version_bytes;
+        if (entries_ == history_entries_max || versions_bytes_ >= limits::history_group_bytes) {
+            flush();
+        }
+    }
+
+    Overlay& overlay_;
+    StateMeta& meta_;
+    std::size_t records_ = 0;  // The number of history records that this block has added.
+    // The history record that is being filled.
+    std::size_t entries_ = 0, versions_bytes_ = 0;
+    ChangeId first_;
+    Bytes content_;
+};
+
+class TreeLayout final : public KeyLayout {
+ public:
+    TreeLayout(StateView& view, TreeRecords& stored) : view_(view), stored_(stored) {}
+
+    Result<KeyView> version_in(ByteView key_record) override {
+        const KeyEntry entry = TRY(decode_key_entry(key_record));
+        return read(entry.version.id).map([](const Version& version) { return version.now; });
+    }
+
+    Result<ChangeView> change(const ChangeId& id) override {
+        TRY(view_.meter().check());
+        view_.count_scanned(1);
+        const Version version = TRY(read(id));
+        ChangeView change = change_of(version);
+        return fill_previous(change).map([&] { return change; });
+    }
+
+    Result<std::vector<ChangeView>> changes_in(ByteView history_record) override {
+        const auto entries = TRY(decode_history_entries(history_record));
+        std::vector<ChangeView> changes;
+        for (const HistoryEntry& entry : entries) {
+            const Version version = TRY(read(entry.version.id));
+            changes.push_back(change_of(version));
+        }
+        return changes;
+    }
+
+    Result<void> fill_previous(ChangeView& change) override {
+        if (std::exchange(change.previous_apart, false)) {
+            const Version previous = TRY(read(change.previous->id));
+            change.previous = previous.now;
+        }
+        return {};
+    }
+
+    Result<HistorySummary> summarize(ByteView history_record) override {
+        const auto entries = TRY(decode_history_entries(history_record));
+        const auto timestamp = TRY(decode_history_time(history_record));
+        HistorySummary summary{entries.back().version.id, timestamp, history_record.size()};
+        for (const HistoryEntry& entry : entries) {
+            summary.bytes += entry.previous_bytes;
+            if (entry.previous) {
+                summary.releases.push_back(entry.previous->id);
+            }
+            if (entry.kind == HistoryEntry::Kind::deleted) {
+                const Version tombstone = TRY(read(entry.version.id));
+                summary.deletions.emplace_back(Bytes(tombstone.key.begin(), tombstone.key.end()), entry.version.id);
+            }
+        }
+        return summary;
+    }
+
+    Result<std::optional<std::uint64_t>> count(ByteView begin, ByteView end, Revision at,
+                                               std::uint64_t changes_since) override {
+        if (!end.empty() && !key_less(begin, end)) {
+            return std::optional<std::uint64_t>(0);
+        }
+        TRY(view_.meter().check());
+        view_.count_read(count_units, 0);
+        std::uint64_t keys = TRY(stored_.count_keys(begin, end));
+        const consensus::Height stored_height = TRY(stored_.height());
+        const Generation* frozen = view_.overlay().frozen();
+        for (const Generation* each :
+             {frozen != nullptr && frozen->meta.height > stored_height ? frozen : nullptr, &view_.overlay().active()}) {
+            keys += each == nullptr ? 0 : each->created.count(begin, end) - each->deleted.count(begin, end);
+        }
+        if (changes_since == 0) {
+            return std::optional(keys);
+        }
+        const bool is_scan_cheaper = keys < changes_since / price::entries_per_unit;
+        return is_scan_cheaper ? std::optional<std::uint64_t>() : count_back(begin, end, at, keys);
+    }
+
+    std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta, std::uint8_t) override {
+        return std::make_unique<TreeRecorder>(overlay, meta);
+    }
+
+ private:
+    // The previous version has only its ID, until fill_previous() reads it.
+    static ChangeView change_of(const Version& version) {
+        ChangeView change{version.key, version.now, {}, false, version.previous.has_value(), version.author};
+        if (version.previous) {
+            change.previous.emplace().id = *version.previous;
+        }
+        return change;
+    }
+
+    Result<Version> read(const ChangeId& id) {
+        std::optional<ByteView> encoded = view_.overlay().find_version(id);
+        if (!encoded) {
+            encoded = TRY(stored_.encoded_version(id));
+        }
+        view_.count_read(price::row, encoded->size());
+        return decode_version(*encoded);
+    }
+
+    // Undoes the creations and deletions after revision `at` in the current number of keys. It gives up after half of
+    // the work allowance, so that a scan can still make progress.
+    Result<std::optional<std::uint64_t>> count_back(ByteView begin, ByteView end, Revision at, std::uint64_t keys) {
+        WorkMeter& meter = view_.meter();
+        const std::optional<Bytes> range_end = Bytes(end.begin(), end.end());
+        bool gave_up = false;
+        const auto visit = [&](ByteView, ByteView content) -> Result<bool> {
+            const auto entries = TRY(decode_history_entries(content));
+            meter.add(entries.size() / price::entries_per_unit);
+            for (const HistoryEntry& entry : entries) {
+                if (entry.version.id.revision > at && entry.kind != HistoryEntry::Kind::updated) {
+                    const Version version = TRY(read(entry.version.id));
+                    const std::uint64_t counted = covers(begin, range_end, version.key) ? 1 : 0;
+                    keys = version.now.deleted() ? keys + counted : keys - counted;
+                }
+            }
+            gave_up = meter.used() > meter.limit() / 2;
+            return !gave_up && entries.front().version.id.revision > at;
+        };
+        TRY(view_.walk(StateTable::history, {}, {}, true, visit));
+        return gave_up ? std::nullopt : std::optional(keys);
+    }
+
+    StateView& view_;
+    TreeRecords& stored_;
+};
+
+}  // namespace
+
+std::unique_ptr<KeyLayout> tree_layout(StateView& view, TreeRecords& stored) {
+    return std::make_unique<TreeLayout>(view, stored);
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,82 @@
+#include "kvstore/state/tree_records.h"
+
+#include "kvstore/tree/segments.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// Returns the tree key for an upper bound in a table. An empty bound stands for the table's end.
+Bytes tree_bound(StateTable table, ByteView end) {
+    return end.empty() ? Bytes{static_cast<std::uint8_t>(static_cast<unsigned>(table) + 1)} : tree_key(table, end);
+}
+
+class TreeRecordCursor final : public RecordCursor {
+ public:
+    TreeRecordCursor(const ReadTxn& txn, const NodeRef& root, StateTable table, bool reverse)
+        : cursor_(txn, root, reverse), table_(static_cast<std::uint8_t>(table)) {}
+
+    Result<void> start(ByteView from) { return cursor_.start(from); }
+    [[nodiscard]] ByteView key() const override {
+        return cursor_.at_end() || cursor_.key().front() != table_ ? ByteView() : cursor_.key().subspan(1);
+    }
+    [[nodiscard]] ByteView content() const override { return cursor_.content(); }
+    Result<void> advance() override { return cursor_.advance(); }
+
+ private:
+    TreeCursor cursor_;
+    std::uint8_t table_;
+};
+
+}  // namespace
+
+Result<void> TreeRecords::open() {
+    if (!txn_) {
+        auto txn = TRY(store_.begin_read());
+        const TreeRoots roots = TRY(read_tree_roots(*txn));
+        root_ = roots.current;
+        txn_ = std::move(txn);
+    }
+    return {};
+}
+
+Result<std::optional<StateMeta>> TreeRecords::meta() {
+    const auto content = TRY(find(StateTable::meta, view_of(meta_key)));
+    if (root_.node.number == 0) {
+        return std::optional<StateMeta>();
+    }
+    return decode_meta(content.value_or(ByteView())).map([](StateMeta&& meta) {
+        return std::optional(std::move(meta));
+    });
+}
+
+Result<std::optional<ByteView>> TreeRecords::find(StateTable table, ByteView key) {
+    TRY(open());
+    return find_in_tree(*txn_, root_.node, tree_key(table, key), cache_);
+}
+
+Result<std::unique_ptr<RecordCursor>> TreeRecords::scan(StateTable table, ByteView from, bool reverse) {
+    TRY(open());
+    auto cursor = std::make_unique<TreeRecordCursor>(*txn_, root_.node, table, reverse);
+    TRY(cursor->start(reverse ? tree_bound(table, from) : tree_key(table, from)));
+    return cursor;
+}
+
+Result<ByteView> TreeRecords::encoded_version(const ChangeId& id) {
+    TRY(open());
+    return read_encoded_version(*txn_, id);
+}
+
+Result<consensus::Height> TreeRecords::height() {
+    TRY(open());
+    return root_.height;
+}
+
+Result<std::uint64_t> TreeRecords::count_keys(ByteView begin, ByteView end) {
+    TRY(open());
+    const std::uint64_t before = TRY(keys_below(*txn_, root_.node, tree_key(StateTable::keys, begin)));
+    const std::uint64_t up_to = TRY(keys_below(*txn_, root_.node, tree_bound(StateTable::keys, end)));
+    return up_to - before;
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,34 @@
+// TreeRecords reads the flushed state in format 3: the records of the current tree, and the versions that they name.
+#pragma once
+
+#include "kvstore/state/stored_records.h"
+#include "kvstore/tree/tree_reader.h"
+#include "kvstore/tree/tree_roots.h"
+
+namespace loyal::kvstore {
+
+class TreeRecords final : public StoredRecords {
+ public:
+    // Both arguments must outlive this object.
+    TreeRecords(Store& store, InnerNodeCache& cache) : store_(store), cache_(cache) {}
+
+    [[nodiscard]] Result<std::optional<StateMeta>> meta() override;
+    [[nodiscard]] Result<std::optional<ByteView>> find(StateTable table, ByteView key) override;
+    [[nodiscard]] Result<std::unique_ptr<RecordCursor>> scan(StateTable table, ByteView from, bool reverse) override;
+
+    [[nodiscard]] Result<ByteView> encoded_version(const ChangeId& id);
+    // Returns the height of the last block whose changes this object sees.
+    [[nodiscard]] Result<consensus::Height> height();
+    // Returns the number of existing user keys in [begin, end). An empty `end` means no upper bound.
+    [[nodiscard]] Result<std::uint64_t> count_keys(ByteView begin, ByteView end);
+
+ private:
+    [[nodiscard]] Result<void> open();
+
+    Store& store_;
+    InnerNodeCache& cache_;
+    std::unique_ptr<ReadTxn> txn_;
+    TreeRoot root_;
+};
+
+}  // namespace loyal::kvstore
