@@ -39,3 +39,9 @@ loyal_test(differential_test
     SOURCES state/block_generator.cpp state/differential_test.cpp state/operation_generator.cpp
     LINK loyal_state_transfer rapidcheck
     LABELS unit)
+
+# Tests of state format 3.
+loyal_test(tree_test
+    SOURCES tree/tree_test.cpp tree/tree_state_test.cpp state/block_generator.cpp state/operation_generator.cpp
+    LINK loyal_kvstore rapidcheck
+    LABELS unit memory)

@@ -1,0 +1,342 @@
+// The state machine on state format 3, with generated blocks. It must give the same responses as on format 2, and the
+// same responses and roots whenever it is flushed, restarted and cleaned.
+//
+// LOYAL_TREE_SEEDS=N runs N seeds instead of the usual few.
+#include <gtest/gtest.h>
+
+#include "kvstore/state/block_budget.h"
+#include "tests/unit/kvstore/state/block_generator.h"
+#include "tests/unit/kvstore/tree/tree_support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Height;
+using test::must;
+
+std::uint64_t seed_count() {
+    const char* wanted = std::getenv("LOYAL_TREE_SEEDS");
+    return wanted != nullptr ? std::stoull(wanted) : 12;
+}
+
+// A state machine whose flushes advance one step at a time.
+class SteppedState {
+ public:
+    SteppedState(StateMachineOptions options, StateFormat format) : options_(std::move(options)) {
+        options_.format = format;
+        open();
+    }
+
+    StateMachine* operator->() { return machine_.get(); }
+    StateMachine& operator*() { return *machine_; }
+
+    ExecutedBlock execute(const consensus::Block& block) {
+        while (machine_->freeze_due()) {
+            advance_flush();
+        }
+        return must(machine_->execute(block));
+    }
+
+    void advance_flush() {
+        if (step_ == 1) {
+            must(machine_->write_frozen(Durability::lazy));
+        } else if (step_ == 2) {
+            machine_->drop_frozen();
+        }
+        step_ = step_ == 0 && !machine_->freeze() ? 0 : (step_ + 1) % 3;
+    }
+
+    void flush() {
+        for (int round = 0; round < 2; ++round) {
+            do {
+                advance_flush();
+            } while (step_ != 0);
+        }
+        must(store.sync());
+    }
+
+    bool thaw() {
+        if (step_ != 1 || !machine_->may_thaw()) {
+            return false;
+        }
+        machine_->thaw();
+        step_ = 0;
+        return true;
+    }
+
+    void open() {
+        machine_ = must(StateMachine::open(store, options_));
+        step_ = 0;
+    }
+
+    test::MemoryStore store;
+
+ private:
+    StateMachineOptions options_;
+    std::unique_ptr<StateMachine> machine_;
+    int step_ = 0;  // 1 once a generation is frozen, and 2 once it is written.
+};
+
+void expect_same_block(const ExecutedBlock& actual, const ExecutedBlock& expected) {
+    EXPECT_EQ(actual.digest, expected.digest);  // It covers all responses.
+    EXPECT_TRUE(*actual.changes == *expected.changes);
+}
+
+std::vector<Change> history_of(const StateMachine& machine) {
+    std::vector<Change> changes;
+    ChangeQuery query{{machine.compacted(), UINT32_MAX}, {}, Bytes()};
+    for (bool more = true; more;) {
+        const ChangePage page = must(machine.changes(query));
+        changes.insert(changes.end(), page.changes.begin(), page.changes.end());
+        query.after = page.upto;
+        more = page.more;
+    }
+    return changes;
+}
+
+void expect_same_reads(const StateMachine& actual, const StateMachine& expected, test::BlockGenerator& generate) {
+    Range count = test::between("", "");
+    count.count_only = true;
+    Range earlier = count;
+    earlier.revision = std::max(expected.compacted(), expected.revision().minus(5));
+    for (const Query& query : {generate.query(expected), generate.query(expected), Query(count), Query(earlier)}) {
+        EXPECT_TRUE(must(actual.read(query)).result == must(expected.read(query)).result);
+    }
+}
+
+// The formats charge different amounts of work, and trim the history in records of different sizes. The comparison
+// therefore uses limits that the blocks do not reach, and ends if a membership change shortens the history.
+TEST(TreeState, gives_the_same_responses_as_format_2) {
+    std::uint64_t blocks = 0;
+    for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
+        test::BlockGenerator generate(seed);
+        StateMachineOptions options = generate.options();
+        options.work_limits = {1'000'000'000, 1'000'000'000, 1'000'000'000};
+        options.history_revisions = limits::history_revisions_default;
+        SteppedState linked(options, StateFormat::linked_tables), tree(options, StateFormat::tree);
+        const auto has_long_history = [&] {
+            const auto& decision = linked->governance()->decision;
+            return !decision || decision->roster.history_revisions >= options.history_revisions;
+        };
+        for (int height = 1; height <= 64 && has_long_history() && !HasFailure(); ++height, ++blocks) {
+            SCOPED_TRACE("seed " + std::to_string(seed) + ", height " + std::to_string(height));
+            const consensus::BlockPtr block = generate.next_block(*linked);
+            expect_same_block(tree.execute(*block), linked.execute(*block));
+            tree.advance_flush();
+            expect_same_reads(*tree, *linked, generate);
+        }
+        EXPECT_TRUE(history_of(*tree) == history_of(*linked)) << "seed " << seed;
+    }
+    EXPECT_GT(blocks, 32 * seed_count());
+}
+
+class DisturbedRun {
+ public:
+    explicit DisturbedRun(std::uint64_t seed) : dice_(~seed), generate_(seed) {}
+
+    void step(std::map<std::string, int>& events) {
+        const consensus::BlockPtr block = generate_.next_block(*steady_);
+        chain_.emplace_back(block, steady_.execute(*block));
+        EXPECT_TRUE(is_work_bounded(*block, chain_.back().second.work, generate_.options().work_limits));
+        catch_up();
+        events["thaw"] += dice_.one_in(2) && disturbed_.thaw() ? 1 : 0;
+        for (std::uint64_t steps = dice_.below(3); steps > 0; --steps) {
+            disturbed_.advance_flush();
+        }
+        note_roots(disturbed_.store);
+        must(release_tree_roots(disturbed_.store, disturbed_->executed().minus(dice_.below(40))));
+        events["collection"] +=
+            must(collect_garbage(disturbed_.store, {1 + dice_.below(9'000), dice_.one_in(3)})) ? 1 : 0;
+        if (dice_.one_in(8)) {
+            disturbed_.store.crash(dice_.below(4));
+            disturbed_.open();
+            ++events["restart"];
+            (void)test::TreeContents::needed_in(disturbed_.store);
+        }
+        catch_up();
+        expect_same_reads(*disturbed_, *steady_, generate_);
+    }
+
+    void finish() {
+        steady_.flush();
+        disturbed_.flush();
+        note_roots(disturbed_.store);
+        note_roots(steady_.store);
+        EXPECT_TRUE(history_of(*disturbed_) == history_of(*steady_));
+        must(release_tree_roots(disturbed_.store, disturbed_->executed()));
+        EXPECT_TRUE(test::holds_only_what_is_needed(disturbed_.store));
+    }
+
+ private:
+    void catch_up() {
+        while (disturbed_->executed().value < chain_.size()) {
+            const auto& [block, expected] = chain_[disturbed_->executed().value];
+            const ExecutedBlock actual = disturbed_.execute(*block);
+            expect_same_block(actual, expected);
+            EXPECT_EQ(actual.due, expected.due);
+            EXPECT_EQ(actual.work.total.rows, expected.work.total.rows);
+            EXPECT_EQ(actual.work.total.bytes, expected.work.total.bytes);
+        }
+    }
+
+    void note_roots(Store& store) {
+        TreeRoots roots = test::roots_in(store);
+        roots.kept.push_back(roots.current);
+        for (const TreeRoot& root : roots.kept) {
+            EXPECT_EQ(roots_.emplace(root.height, root.node.digest).first->second, root.node.digest)
+                << root.height.value;
+        }
+    }
+
+    test::Dice dice_;
+    test::BlockGenerator generate_;
+    SteppedState steady_{generate_.options(), StateFormat::tree};
+    SteppedState disturbed_{generate_.options(), StateFormat::tree};
+    std::vector<std::pair<consensus::BlockPtr, ExecutedBlock>> chain_;
+    std::map<Height, crypto::Digest> roots_;
+};
+
+TEST(TreeState, flushes_restarts_and_garbage_collection_change_no_response_and_no_root) {
+    std::map<std::string, int> events;
+    for (std::uint64_t seed = 1; seed <= seed_count() && !HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        DisturbedRun run(seed);
+        for (int height = 1; height <= 64 && !HasFailure(); ++height) {
+            run.step(events);
+        }
+        run.finish();
+    }
+    for (const char* event : {"thaw", "collection", "restart"}) {
+        EXPECT_GT(events[event], 0) << event;
+    }
+}
+
+// A state in format 3 that a test fills with operations.
+class TreeStateTest : public testing::Test {
+ protected:
+    void execute(std::vector<Operation> operations) {
+        test::Submission submission{test::key_of('o'), 1, next_seq_, std::move(operations)};
+        submission.ack_low = next_seq_;
+        next_seq_ += submission.operations.size();
+        last_ = test::block_on(last_, {test::envelope_of(submission)}, test::start_ms + next_seq_);
+        const ExecutedBlock executed = state_.execute(*last_);
+        for (const Outcome& outcome : executed.replies.at(0).outcomes) {
+            ASSERT_EQ(outcome.status, Status::ok);
+        }
+    }
+
+    void put_keys(int begin, int end, const std::string& value) {
+        for (int first = begin; first < end; first += 200) {
+            std::vector<Operation> puts;
+            for (int i = first; i < std::min(end, first + 200); ++i) {
+                puts.emplace_back(test::put("k" + std::to_string(100'000 + i), value));
+            }
+            execute(std::move(puts));
+        }
+    }
+
+    RangeResult count(Range range, std::optional<Revision> at = {}) {
+        range.count_only = true;
+        range.revision = at;
+        return must(decode_range_result(must(decode_query_answer(must(state_->read(range)).result)).result));
+    }
+
+    static StateMachineOptions with_little_work() {
+        StateMachineOptions options = test::two_clients();
+        options.work_limits.operation = 500;
+        return options;
+    }
+
+    SteppedState state_{with_little_work(), StateFormat::tree};
+    consensus::BlockPtr last_;
+    std::uint64_t next_seq_ = 1;
+};
+
+TEST_F(TreeStateTest, a_count_does_not_scan_its_range) {
+    put_keys(0, 3'000, "v");
+    state_.flush();
+    put_keys(2'000, 4'000, "w");
+    const Revision before = state_->revision();
+    state_.advance_flush();
+    execute({test::del("k100500"), test::del("k103500"), test::put("k2", ""), test::put("k100600", "x")});
+    for (int step = 0; step < 3; ++step, state_.advance_flush()) {
+        EXPECT_EQ(count(test::between("k", "")), (RangeResult{{}, false, 3'999}));
+        EXPECT_EQ(count(test::between("k100100", "k103600")), (RangeResult{{}, false, 3'498}));
+        EXPECT_EQ(count(test::between("k100100", "k103600"), before), (RangeResult{{}, false, 3'500}));
+        EXPECT_EQ(count(test::between("k", ""), before.minus(50)), (RangeResult{{}, false, 3'950}));
+    }
+    EXPECT_TRUE(count(test::between("k", ""), Revision(3'000)).more) << "too far back: it scans, and can be continued";
+}
+
+TEST(TreeState, compaction_keeps_up_with_the_largest_blocks) {
+    StateMachineOptions options = test::two_clients();
+    options.history_revisions = 1;
+    SteppedState state(options, StateFormat::tree);
+    Txn txn;
+    for (std::size_t i = 0; i < limits::txn_parts_max; ++i) {
+        txn.then.emplace_back(test::put(std::to_string(i), ""));
+    }
+    const test::Submission submission{test::key_of('a'), 1, 1, std::vector<Operation>(180, txn)};
+    (void)state.execute(*test::block_on(nullptr, {test::envelope_of(submission)}, test::start_ms));
+    ASSERT_EQ(state->revision(), Revision(180)) << "23,040 changes fill 576 history records";
+    EXPECT_GE(state->compacted(), Revision(178));
+}
+
+TEST_F(TreeStateTest, a_value_is_stored_once_and_leaves_the_store_after_its_deletion_is_compacted) {
+    const std::string secret = "to-be-forgotten-4711";
+    const auto copies = [&] {
+        state_.flush();
+        EXPECT_TRUE(test::holds_only_what_is_needed(state_.store));
+        int found = 0;
+        for (const auto& table : state_.store.tables) {
+            for (const auto& [key, value] : table) {
+                for (auto at = text_of(value).find(secret); at != std::string::npos;
+                     at = text_of(value).find(secret, at + 1)) {
+                    ++found;
+                }
+            }
+        }
+        return found;
+    };
+    execute({test::put("a", secret), test::put("b", "stays")});
+    EXPECT_EQ(copies(), 1);
+    execute({test::del("a")});
+    EXPECT_EQ(copies(), 1);
+    execute({Compact{state_->revision()}});
+    EXPECT_EQ(copies(), 0);
+    EXPECT_EQ(test::TreeContents::stored_in(state_.store).versions.size(), 1U);
+}
+
+TEST_F(TreeStateTest, a_flipped_bit_or_a_lost_record_never_changes_a_response) {
+    put_keys(0, 100, "first");
+    state_.flush();
+    put_keys(50, 150, "second");
+    state_.flush();
+    const auto read_all = [&]() -> Result<std::pair<Bytes, std::vector<Change>>> {
+        StateMachineOptions options = test::two_clients();
+        options.format = StateFormat::tree;
+        const auto machine = TRY(StateMachine::open(state_.store, options));
+        const auto keys = TRY(machine->read(test::between("", "")));
+        const auto page = TRY(machine->changes({{Revision(), UINT32_MAX}, {}, Bytes()}));
+        return std::pair(keys.result, page.changes);
+    };
+    ASSERT_TRUE(test::holds_only_what_is_needed(state_.store));
+    const auto expected = must(read_all());
+    const test::MemoryStore::Tables intact = state_.store.tables;
+    test::Dice dice(1);
+    for (int round = 0; round < 400; ++round, state_.store.tables = intact) {
+        auto& table = state_.store.tables[dice.any_of<TreeTable>({tree_nodes, tree_versions, tree_roots}).index];
+        const auto record = std::next(table.begin(), static_cast<std::ptrdiff_t>(dice.below(table.size())));
+        const bool is_lost = dice.one_in(5);
+        if (is_lost) {
+            table.erase(record);
+        } else {
+            record->second[dice.below(record->second.size())] ^= static_cast<std::uint8_t>(1U << dice.below(8));
+        }
+        const auto actual = read_all();
+        ASSERT_TRUE(actual ? *actual == expected && !is_lost : actual.error().code == Errc::corrupted) << round;
+    }
+}
+
+}  // namespace
+}  // namespace loyal::kvstore

@@ -1,0 +1,92 @@
+// Helpers that examine a store in state format 3.
+#pragma once
+
+#include <set>
+
+#include "base/big_endian.h"
+#include "kvstore/tree/garbage.h"
+#include "kvstore/tree/segments.h"
+#include "kvstore/tree/tree_tables.h"
+#include "tests/unit/kvstore/memory_store.h"
+#include "tests/unit/kvstore/support.h"
+
+namespace loyal::kvstore::test {
+
+inline TreeRoots roots_in(Store& store) {
+    return must(read_tree_roots(*must(store.begin_read())));
+}
+
+// The nodes and versions in a store, or those that some roots need.
+struct TreeContents {
+    std::set<std::uint64_t> nodes;
+    std::set<ChangeId> versions;
+
+    static TreeContents stored_in(const MemoryStore& store) {
+        TreeContents contents;
+        for (const auto& [key, value] : store.tables[tree_nodes.index]) {
+            contents.nodes.insert(read_big_endian<std::uint64_t>(key));
+        }
+        for (const auto& [key, value] : store.tables[tree_versions.index]) {
+            const SegmentView segment = must(SegmentView::parse({key, value}));
+            for (std::size_t i = 0; i < segment.size(); ++i) {
+                contents.versions.insert(segment.id(i));
+            }
+        }
+        return contents;
+    }
+
+    // Throws if a node or a version is missing, or does not have the digest by which it is named.
+    static TreeContents needed_in(Store& store) {
+        TreeContents contents;
+        const auto txn = must(store.begin_read());
+        const TreeRoots roots = roots_in(store);
+        contents.add(*txn, roots.current.node);
+        for (const TreeRoot& root : roots.kept) {
+            contents.add(*txn, root.node);
+        }
+        return contents;
+    }
+
+ private:
+    void add(const ReadTxn& txn, const NodeRef& ref) {
+        if (ref.number == 0 || !nodes.insert(ref.number).second) {
+            return;
+        }
+        const NodeView node = must(read_tree_node(txn, ref));
+        if (node.compute_digest() != ref.digest || node.keys_before(node.size()) != ref.keys) {
+            throw std::runtime_error("a node does not match its parent's entry");
+        }
+        Bytes key;
+        for (std::size_t i = 0; i < node.size(); ++i) {
+            node.copy_key(i, key);
+            if (!node.is_leaf()) {
+                add(txn, node.child(i));
+            } else if (StateTable(key.front()) == StateTable::keys) {
+                add(txn, must(decode_key_entry(node.content(i))).version);
+            } else if (StateTable(key.front()) == StateTable::history) {
+                for (const HistoryEntry& entry : must(decode_history_entries(node.content(i)))) {
+                    add(txn, entry.version);
+                    add(txn, entry.previous.value_or(entry.version));
+                }
+            }
+        }
+    }
+
+    void add(const ReadTxn& txn, const VersionRef& ref) {
+        if (versions.insert(ref.id).second && version_digest(must(read_encoded_version(txn, ref.id))) != ref.digest) {
+            throw std::runtime_error("a version does not match its digest");
+        }
+    }
+};
+
+// Collects all garbage. Returns true if the store then holds exactly what its roots need. The store must not hold the
+// records of an interrupted commit.
+inline bool holds_only_what_is_needed(MemoryStore& store) {
+    while (must(collect_garbage(store, {.is_thorough = true}))) {
+    }
+    const TreeContents stored = TreeContents::stored_in(store);
+    const TreeContents needed = TreeContents::needed_in(store);
+    return stored.nodes == needed.nodes && stored.versions == needed.versions;
+}
+
+}  // namespace loyal::kvstore::test

@@ -1,0 +1,295 @@
+// The tree of state format 3 against a plain map: the same records, the same root however they were written, and no
+// loss or leak when a commit or the garbage collection is interrupted.
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "kvstore/state/key_tally.h"
+#include "kvstore/tree/tree_commit.h"
+#include "kvstore/tree/tree_reader.h"
+#include "tests/unit/kvstore/state/block_generator.h"
+#include "tests/unit/kvstore/tree/tree_support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Height;
+using test::MemoryStore;
+using test::must;
+using test::roots_in;
+
+using Records = std::map<Bytes, Bytes, KeyLess>;               // by tree key
+using Batch = std::map<Bytes, std::optional<Bytes>, KeyLess>;  // by tree key
+
+Result<void> commit(Store& store, const Batch& batch, TreeCommit commit = {}) {
+    std::vector<TreeChange> changes;
+    for (const auto& [key, content] : batch) {
+        changes.push_back({StateTable(key.front()), ByteView(key).subspan(1), content});
+    }
+    commit.height = roots_in(store).current.height.next();
+    commit.changes = changes;
+    return commit_tree(store, commit, Durability::lazy);
+}
+
+crypto::Digest bulk_loaded_root(const Records& records) {
+    MemoryStore store;
+    must(commit(store, Batch(records.begin(), records.end())));
+    return roots_in(store).current.node.digest;
+}
+
+Records scan(Store& store, const NodeRef& root, ByteView from, bool reverse) {
+    const auto txn = must(store.begin_read());
+    Records found;
+    TreeCursor cursor(*txn, root, reverse);
+    for (must(cursor.start(from)); !cursor.at_end(); must(cursor.advance())) {
+        const Bytes key(cursor.key().begin(), cursor.key().end());
+        EXPECT_TRUE(found.empty() || (reverse ? key < found.begin()->first : found.rbegin()->first < key));
+        found[key].assign(cursor.content().begin(), cursor.content().end());
+    }
+    return found;
+}
+
+// Generates batches of changes to the tables `keys` and `locks`, with their versions, and applies them to a map.
+class TreeModel {
+ public:
+    explicit TreeModel(std::uint64_t seed) : dice_(seed), shape_(seed % 4) {}
+
+    Bytes key() {
+        const std::uint64_t number = dice_.below(600);
+        const std::string digits = std::to_string(number);
+        const std::array<std::string, 4> shapes{digits, std::string(300, 'p') + digits,
+                                                digits + std::string(number * 37 % 4093, 's'),
+                                                std::string(number % 3 * 900, '\xff') + digits};
+        return tree_key(number % 5 == 0 ? StateTable::locks : StateTable::keys, view_of(shapes.at(shape_)));
+    }
+
+    void draw_batch() {
+        batch_.clear();
+        released_.clear();
+        versions_ = {};
+        revision_ = revision_.next();
+        if (dice_.one_in(4)) {
+            const Bytes from = dice_.one_in(3) ? Bytes() : key(), to = dice_.one_in(3) ? Bytes{0xff} : key();
+            for (auto at = records.lower_bound(from); at != records.end() && at->first < to; ++at) {
+                batch_[at->first] = std::nullopt;
+            }
+        }
+        std::uint32_t part = 0;
+        for (std::uint64_t left = dice_.any_of<std::uint64_t>({0, 1, 3, 30, 300}); left > 0; --left) {
+            if (const Bytes each = key(); !batch_.contains(each)) {
+                batch_[each] = dice_.one_in(5) ? std::nullopt : std::optional(content_for(each, part++));
+            }
+        }
+        for (const auto& [each, content] : batch_) {
+            if (const auto old = records.find(each); old != records.end() && each.front() == 1) {
+                released_.push_back(must(decode_key_entry(old->second)).version.id);
+            }
+            content ? void(records[each] = *content) : void(records.erase(each));
+        }
+    }
+
+    Result<void> commit_to(Store& store, bool is_kept) const {
+        return commit(store, batch_, {{}, revision_, {}, versions_.segments(), released_, is_kept, 40'000});
+    }
+
+    Records records;
+
+ private:
+    Bytes content_for(ByteView each, std::uint32_t part) {
+        const Bytes value(dice_.one_in(30) ? 9'000 : dice_.below(300), static_cast<std::uint8_t>(dice_.next()));
+        if (StateTable(each.front()) != StateTable::keys) {
+            return value;
+        }
+        Version version{each.subspan(1), {}, {}, {}};
+        version.now.id = {revision_, part};
+        version.now.value = value;
+        return encode_key_entry({versions_.add(version), !dice_.one_in(4)});
+    }
+
+    test::Dice dice_;
+    std::size_t shape_;
+    Revision revision_;
+    Batch batch_;
+    VersionBuffer versions_;
+    std::vector<ChangeId> released_;
+};
+
+void expect_same_reads(Store& store, const Records& records, const Bytes& key) {
+    const NodeRef root = roots_in(store).current.node;
+    const auto at = records.lower_bound(key);
+    EXPECT_TRUE(scan(store, root, key, false) == Records(at, records.end()));
+    EXPECT_TRUE(scan(store, root, key, true) == Records(records.begin(), at));
+    const auto txn = must(store.begin_read());
+    InnerNodeCache cache;
+    (void)must(find_in_tree(*txn, root, key, cache));
+    const auto found = must(find_in_tree(*txn, root, key, cache));
+    ASSERT_EQ(found.has_value(), records.contains(key));
+    EXPECT_TRUE(!found || std::ranges::equal(*found, at->second));
+    const auto exists = [](const auto& record) { return record.first.front() == 1 && record.second.front() == 1; };
+    EXPECT_EQ(must(keys_below(*txn, root, key)),
+              static_cast<std::uint64_t>(std::count_if(records.begin(), at, exists)));
+}
+
+TEST(Tree, holds_the_same_records_as_a_map_and_has_the_root_of_a_bulk_load) {
+    for (std::uint64_t seed = 0; seed < 24 && !HasFailure(); ++seed) {
+        SCOPED_TRACE(seed);
+        TreeModel model(seed);
+        MemoryStore store;
+        std::map<Height, Records> kept;
+        for (std::uint64_t height = 1; height <= 24; ++height) {
+            model.draw_batch();
+            must(model.commit_to(store, height % 7 == 0));
+            if (height % 7 == 0) {
+                kept[Height(height)] = model.records;
+                must(release_tree_roots(store, Height(height - 7)));
+            }
+            ASSERT_EQ(roots_in(store).current.node.digest, bulk_loaded_root(model.records)) << height;
+            (void)must(collect_garbage(store, {.step_bytes = 5'000}));
+            expect_same_reads(store, model.records, model.key());
+            must(store.sync());
+        }
+        must(release_tree_roots(store, Height(21)));
+        while (must(collect_garbage(store))) {
+        }
+        ASSERT_EQ(roots_in(store).kept.size(), 1U);
+        EXPECT_TRUE(scan(store, roots_in(store).kept[0].node, {}, false) == kept.at(Height(21)));
+        (void)test::TreeContents::needed_in(store);
+        must(release_tree_roots(store, Height(22)));
+        EXPECT_TRUE(test::holds_only_what_is_needed(store));
+    }
+}
+
+TEST(Tree, a_crash_after_any_transaction_loses_and_leaks_nothing) {
+    std::size_t crashes = 0;
+    for (std::uint64_t seed = 0; seed < 4; ++seed) {
+        SCOPED_TRACE(seed);
+        TreeModel model(seed);
+        MemoryStore store;
+        for (int round = 0; round < 12; ++round) {
+            const Records before = model.records;
+            model.draw_batch();
+            for (std::size_t transactions = 0;; ++transactions, ++crashes) {
+                must(store.sync());
+                store.commits_left = transactions;
+                if (model.commit_to(store, false)) {
+                    break;
+                }
+                store.crash(transactions % 2);
+                ASSERT_TRUE(scan(store, roots_in(store).current.node, {}, false) == before);
+            }
+            store.commits_left.reset();
+            for (bool more = true; more; must(store.sync())) {
+                more = must(collect_garbage(store, {.step_bytes = 20'000}));
+                (void)test::TreeContents::needed_in(store);
+            }
+            ASSERT_TRUE(test::holds_only_what_is_needed(store));
+            ASSERT_EQ(roots_in(store).current.node.digest, bulk_loaded_root(model.records));
+        }
+    }
+    EXPECT_GT(crashes, 60U);
+}
+
+TEST(Tree, a_smaller_commit_erases_the_records_of_an_interrupted_one) {
+    TreeModel model(2);
+    while (model.records.size() < 100) {
+        model.records.clear();
+        model.draw_batch();
+    }
+    MemoryStore store;
+    store.commits_left = 3;
+    ASSERT_FALSE(model.commit_to(store, false));
+    ASSERT_FALSE(store.tables[tree_versions.index].empty());
+    // The erasure must stay even if the commit fails again, as it does on a disk that the first attempt has filled.
+    store.commits_left = 2;
+    ASSERT_FALSE(model.commit_to(store, false));
+    EXPECT_TRUE(store.tables[tree_versions.index].empty() && store.tables[tree_nodes.index].empty());
+    store.commits_left = 3;
+    ASSERT_FALSE(model.commit_to(store, false));
+    must(commit(store, {{tree_key(StateTable::locks, view_of("a")), Bytes{1}}}));
+    EXPECT_TRUE(test::holds_only_what_is_needed(store));
+}
+
+Bytes numbered_key(std::uint64_t number, std::size_t padding) {
+    return tree_key(StateTable::locks, view_of(std::to_string(1'000'000 + number) + std::string(padding, '.')));
+}
+
+// Entries of one size would shift through all following nodes if nodes ended only when they are full.
+TEST(Tree, an_insertion_rewrites_few_nodes_whatever_the_length_of_the_keys) {
+    for (const std::size_t padding : {0U, 100U, 900U, 1'500U, 4'000U}) {
+        const std::uint64_t keys = padding < 900 ? 6'000 : 600;
+        Batch all;
+        for (std::uint64_t i = 0; i < keys; ++i) {
+            all[numbered_key(2 * i, padding)] = Bytes(45);
+        }
+        MemoryStore store;
+        must(commit(store, all));
+        const std::uint64_t loaded = roots_in(store).current.next_node;
+        constexpr std::uint64_t insertions = 20;
+        for (std::uint64_t i = 0; i < insertions; ++i) {
+            must(commit(store, {{numbered_key(i * keys / insertions + 1, padding), Bytes(45)}}));
+            must(store.sync());
+        }
+        const std::uint64_t each = (roots_in(store).current.next_node - loaded) / insertions;
+        EXPECT_LT(each, padding < 900 ? 12U : 40U) << "padding " << padding << ", of " << loaded << " nodes";
+    }
+}
+
+// All replicas must compute this root, so it changes only with a new state format.
+TEST(Tree, has_a_fixed_root_for_fixed_records) {
+    Records records;
+    for (std::uint64_t i = 0; i < 5'000; ++i) {
+        records[numbered_key(i, i % 50)] = Bytes(i % 70, 7);
+    }
+    EXPECT_EQ(bulk_loaded_root(records).hex(), "c051ae1c89902048e451239001152ecfa229c91db1d5f34b26ed56db3587cf6d");
+    EXPECT_TRUE(bulk_loaded_root({}).is_zero());
+}
+
+TEST(Tree, a_mutated_node_is_rejected_or_has_another_digest) {
+    test::Dice dice(1);
+    for (const std::size_t level : {0U, 1U}) {
+        NodeBuilder builder(level);
+        for (std::uint64_t i = 0; i < 5; ++i) {
+            (void)(level == 0 ? builder.add(numbered_key(i, i), Bytes(i))
+                              : builder.add_child(numbered_key(i, i), {i + 1, {}, i}));
+        }
+        const Bytes stored = builder.take(1).stored;
+        for (int i = 0; i < 2'000; ++i) {
+            Bytes mutated(stored.begin() + 32, stored.end() - 16);
+            mutated[dice.below(mutated.size())] = static_cast<std::uint8_t>(dice.next());
+            const bool is_same = std::equal(mutated.begin(), mutated.end(), stored.begin() + 32);
+            const auto node = NodeView::parse(mutated);
+            const bool differs_in_body =
+                !std::equal(mutated.begin(), mutated.end() - (level == 0 ? 0 : 40), stored.begin() + 32);
+            ASSERT_TRUE(node || !is_same);
+            if (node) {
+                EXPECT_EQ(std::ranges::equal(node->compute_digest().bytes, ByteView(stored).first(32)),
+                          !differs_in_body);
+            }
+        }
+    }
+}
+
+TEST(KeyTally, counts_like_a_multiset) {
+    test::Dice dice(1);
+    std::vector<std::string> names;
+    for (int i = 0; i < 100; ++i) {
+        names.push_back(std::to_string(100 + i));
+    }
+    KeyTally tally;
+    std::multiset<std::string> expected;
+    for (int round = 0; round < 300; ++round) {
+        for (std::uint64_t left = dice.any_of<std::uint64_t>({0, 1, 2, 40}); left > 0; --left) {
+            const std::string& name = names[dice.below(names.size())];
+            tally.add(view_of(name));
+            expected.insert(name);
+        }
+        const std::string& begin = names[dice.below(50)];
+        const std::string end = dice.one_in(4) ? "" : names[50 + dice.below(50)];
+        const auto last = end.empty() ? expected.end() : expected.lower_bound(end);
+        ASSERT_EQ(tally.count(view_of(begin), view_of(end)),
+                  static_cast<std::uint64_t>(std::distance(expected.lower_bound(begin), last)));
+    }
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
