@@ -3,6 +3,14 @@ add_executable(loyal-microbench main.cpp crypto_bench.cpp wire_bench.cpp checkpo
 target_link_libraries(loyal-microbench PRIVATE loyal_crypto loyal_consensus loyal_wire loyal_kvstore
     benchmark::benchmark loyal_flags)
 
+# Compares the state formats. A full run takes minutes, so it is not a part of loyal-microbench.
+add_executable(loyal-state-bench main.cpp state_format_bench.cpp fixture.cpp)
+target_link_libraries(loyal-state-bench PRIVATE loyal_kvstore benchmark::benchmark loyal_flags)
+if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)  # as loyald does
+    target_link_options(loyal-state-bench PRIVATE LINKER:--no-as-needed)
+    target_link_libraries(loyal-state-bench PRIVATE mimalloc)
+endif()
+
 # The load generator that script/bench uses for etcd. It has the same workload and report as `loyal bench`.
 add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.cpp
     ${PROJECT_SOURCE_DIR}/cli/without_lab.cpp)

@@ -38,6 +38,11 @@ Bytes Fixture::next_envelope(std::size_t operations, std::size_t keys) {
         next_key_ = (next_key_ + 7919) % keys;
         puts.emplace_back(kvstore::Put{numbered(next_key_, key_bytes), numbered(next_seq_ + i, value_bytes)});
     }
+    return envelope_of(puts);
+}
+
+Bytes Fixture::envelope_of(const std::vector<kvstore::Operation>& puts) {
+    const std::size_t operations = puts.size();
     consensus::EnvelopeContent content;
     content.key = client.public_key();
     content.session = consensus::SessionId(1);
@@ -51,9 +56,21 @@ Bytes Fixture::next_envelope(std::size_t operations, std::size_t keys) {
 }
 
 consensus::BlockPtr Fixture::next_block(std::size_t envelopes, std::size_t operations, std::size_t keys) {
-    std::vector<consensus::Envelope> parsed;
+    std::vector<Bytes> encoded;
     for (std::size_t i = 0; i < envelopes; ++i) {
-        auto envelope = consensus::parse_envelope(std::make_shared<const Bytes>(next_envelope(operations, keys)));
+        encoded.push_back(next_envelope(operations, keys));
+    }
+    return block_of(std::move(encoded), 0);
+}
+
+consensus::BlockPtr Fixture::next_block(const std::vector<kvstore::Operation>& puts) {
+    return block_of({envelope_of(puts)}, consensus::execution_rules_newest);
+}
+
+consensus::BlockPtr Fixture::block_of(std::vector<Bytes> envelopes, std::uint8_t rules) {
+    std::vector<consensus::Envelope> parsed;
+    for (Bytes& encoded : envelopes) {
+        auto envelope = consensus::parse_envelope(std::make_shared<const Bytes>(std::move(encoded)));
         LOYAL_ASSERT(envelope.has_value(), "a benchmark's own envelope parses");
         parsed.push_back(std::move(*envelope));
     }
@@ -63,7 +80,8 @@ consensus::BlockPtr Fixture::next_block(std::size_t envelopes, std::size_t opera
     header.parent = head_.id;
     header.body_root = consensus::body_root_of(*body);
     header.body_bytes = static_cast<std::uint32_t>(body->size());
-    header.envelopes = static_cast<std::uint32_t>(envelopes);
+    header.envelopes = static_cast<std::uint32_t>(envelopes.size());
+    header.execution_rules = rules;
     header.hlc = consensus::Hlc(++wall_ms_, 0);
     const crypto::Digest id = consensus::header_id(context, header);
     const auto signature = leader.sign(consensus::signed_bytes(context, consensus::SignDomain::propose, id.view()));

@@ -6,6 +6,7 @@
 
 #include "consensus/messages.h"
 #include "crypto/identity.h"
+#include "kvstore/operation/operation.h"
 
 namespace loyal::bench {
 
@@ -24,8 +25,13 @@ struct Fixture {
     // The next block of a chain, with `envelopes` of them.
     [[nodiscard]] consensus::BlockPtr next_block(std::size_t envelopes, std::size_t operations,
                                                  std::size_t keys = 100'000);
+    // The next block of the chain, with one envelope, at the newest cluster feature version.
+    [[nodiscard]] consensus::BlockPtr next_block(const std::vector<kvstore::Operation>& puts);
 
  private:
+    [[nodiscard]] Bytes envelope_of(const std::vector<kvstore::Operation>& puts);
+    [[nodiscard]] consensus::BlockPtr block_of(std::vector<Bytes> envelopes, std::uint8_t rules);
+
     std::uint64_t next_seq_ = 1;
     std::uint64_t next_key_ = 0;
     consensus::BlockRef head_;
