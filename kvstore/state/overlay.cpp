@@ -11,6 +11,7 @@ namespace {
 // What a record takes besides key and value.
 constexpr std::size_t record_bytes = 150;
 constexpr std::size_t version_slot_bytes = 32;
+constexpr std::size_t tally_entry_bytes = 16;
 constexpr std::size_t session_node_bytes = 160;
 constexpr std::size_t session_operation_bytes = 120;
 
@@ -49,7 +50,7 @@ void Overlay::release_version(const ChangeId& id) {
 void Overlay::count_key(ByteView key, bool is_created) {
     const ChangedRecords::Entry entry = active_.table(StateTable::keys).at(HashedKey(key));
     LOYAL_ASSERT(!entry.is_new, "a key must be put before it is counted");
-    active_.bytes += sizeof key;
+    active_.bytes += tally_entry_bytes;
     (is_created ? active_.created : active_.deleted).add(entry.key);
 }
 
