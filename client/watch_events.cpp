@@ -2,6 +2,8 @@
 #include <functional>
 #include <utility>
 
+#include <tuple>
+
 #include "client/watch_table_state.h"
 
 namespace loyal::client {
@@ -43,7 +45,10 @@ void WatchTable::note(Link& link, std::uint64_t number) const {
 
 void WatchTable::apply_progress(Link& link) const {
     while (!link.due.empty() && link.due.front().sent <= link.contiguous) {
-        link.progress = std::max(link.progress, link.due.front().upto);
+        const wire::WatchProgress& report = link.due.front();
+        if (std::tie(report.sent, report.upto) > std::tie(link.progress.sent, link.progress.upto)) {
+            link.progress = report;
+        }
         link.due.pop_front();
         link.due_since_ms = now_ms_;
     }
@@ -52,8 +57,11 @@ void WatchTable::apply_progress(Link& link) const {
     }
 }
 
+// A progress report covers only the watches that were live when it was sent. It can be ahead of a watch that became
+// live later, because a replica that rebuilds its state returns to an older revision.
 ChangeId WatchTable::reach(const Stream& stream, std::size_t replica) const {
-    return stream.live ? std::max(stream.upto, links_[replica].progress) : stream.upto;
+    const wire::WatchProgress& progress = links_[replica].progress;
+    return stream.live && progress.sent >= stream.number ? std::max(stream.upto, progress.upto) : stream.upto;
 }
 
 void WatchTable::receive(ReplicaId from, const wire::WatchEvents& events, std::uint64_t now_ms) {

@@ -58,7 +58,7 @@ struct WatchTable::Link {
     // The replica's progress reports that the client cannot process yet, because earlier messages are still missing.
     std::deque<wire::WatchProgress> due;
     std::uint64_t due_since_ms = 0;
-    kvstore::ChangeId progress;
+    wire::WatchProgress progress;  // The newest report that the client has processed.
     std::uint64_t heard_ms = 0;
     unsigned silences = 0, losses = 0;
     // The schedule of watch requests to send to this replica, as pairs of send time and watch ID. An entry is ignored

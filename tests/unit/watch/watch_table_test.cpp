@@ -190,6 +190,18 @@ TEST_F(WatchTableTest, progress_counts_only_when_everything_before_it_has_come) 
     EXPECT_EQ(asking[0].after, end_of(Revision(4)));
 }
 
+TEST_F(WatchTableTest, progress_from_before_a_replica_fell_back_to_an_older_state_skips_no_change) {
+    begin(Revision(4));
+    for (std::uint16_t replica = 0; replica < 2; ++replica) {
+        say(replica, wire::WatchProgress{end_of(Revision(9)), numbers[replica]});  // for other watches
+        say(replica, events(replica, 3, 3));                                       // from the rebuilt state
+        say(replica, wire::WatchProgress{end_of(Revision(3)), numbers[replica]});
+    }
+    say(0, events(0, 3, 10));
+    say(1, events(1, 3, 10));
+    EXPECT_EQ(revisions(), list({4, 5, 7, 8, 10}));
+}
+
 TEST_F(WatchTableTest, a_position_moves_with_the_progress_of_w) {
     begin(Revision(1));
     for (std::uint16_t replica = 0; replica < 3; ++replica) {
