@@ -1,8 +1,7 @@
 // The part of WatchTable that processes the replicas' watch messages and decides which changes to accept.
 #include <functional>
-#include <utility>
-
 #include <tuple>
+#include <utility>
 
 #include "client/watch_table_state.h"
 

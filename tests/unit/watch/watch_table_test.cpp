@@ -195,8 +195,8 @@ TEST_F(WatchTableTest, progress_from_before_a_replica_fell_back_to_an_older_stat
     for (std::uint16_t replica = 0; replica < 2; ++replica) {
         say(replica, wire::WatchProgress{end_of(Revision(9)), numbers[replica]});  // for other watches
         say(replica, events(replica, 3, 3));                                       // from the rebuilt state
-        say(replica, wire::WatchProgress{end_of(Revision(3)), numbers[replica]});
     }
+    say(1, wire::WatchProgress{end_of(Revision(3)), numbers[1]});
     say(0, events(0, 3, 10));
     say(1, events(1, 3, 10));
     EXPECT_EQ(revisions(), list({4, 5, 7, 8, 10}));
