@@ -26,7 +26,8 @@ struct Parties {
 };
 
 // Builds and validates a cluster from the replica and client descriptions in `parties`. Of `options`, it uses only the
-// fault model, crash mode, experiments flag, checkpoint interval and history length. Fails with Errc::invalid_argument.
+// fault model, crash mode, experiments flag, checkpoint interval, history length, timers and state format. Fails with
+// Errc::invalid_argument.
 [[nodiscard]] Result<Cluster> assemble_cluster(const Parties& parties, const InitOptions& options);
 
 // Copies the replicas and clients described in `parties` into `cluster`, which must not have any yet. It also derives

@@ -115,6 +115,7 @@ consensus::Membership Cluster::membership() const {
     membership.founders = std::make_shared<const consensus::Roster>(founders_of(*this));
     membership.context = {cluster_id, consensus::Epoch(epoch)};
     membership.fault_model = fault_model;
+    membership.first_state_format = first_state_format();
     membership.window = window;
     membership.checkpoint_interval = checkpoint_interval;
     for (const auto& replica : replicas) {

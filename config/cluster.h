@@ -81,7 +81,8 @@ struct Cluster {
     std::filesystem::path directory;  // The directory of cluster.toml, which also holds keys/, data/ and run/.
     // Hash of the fields that define the cluster (see compute_cluster_id). It is verified when cluster.toml is loaded.
     crypto::Digest cluster_id;
-    std::string instance;  // A random hex string that makes the cluster ID unique.
+    // A random hex string that makes the cluster ID unique. It also records the first state format (instance_with).
+    std::string instance;
     std::uint32_t epoch = 0;
     consensus::FaultModel fault_model = consensus::FaultModel::byzantine;
     CrashMode crash_mode = CrashMode::recovery;
@@ -116,6 +117,8 @@ struct Cluster {
 
     [[nodiscard]] const Cluster& founded() const { return as_founded ? *as_founded : *this; }
     [[nodiscard]] consensus::Membership membership() const;
+    // Returns the format of the state at genesis. Membership::state_formats() also knows of a later conversion.
+    [[nodiscard]] consensus::StateFormat first_state_format() const;
     // Returns the member with this replica ID, or null if there is none.
     [[nodiscard]] const ReplicaEntry* replica(std::uint16_t id) const;
     // Returns the cluster ID that the state's hashes are salted with (kvstore::salt_of). For a restored cluster this is
@@ -129,6 +132,10 @@ struct Cluster {
     [[nodiscard]] std::filesystem::path pid_path(std::uint16_t id) const;
     [[nodiscard]] std::filesystem::path log_path(std::uint16_t id) const;
 };
+
+// Returns the `instance` of a new cluster, given 32 random hexadecimal digits. For state format 3, a fixed tag replaces
+// the first 12 of them. Clients of older releases would reject a field of its own in cluster.toml.
+[[nodiscard]] std::string instance_with(consensus::StateFormat format, std::string random);
 
 using consensus::client_id_of;
 // Computes the cluster ID, which is a hash of exactly these fields:
@@ -175,6 +182,7 @@ struct InitOptions {
     crypto::Digest genesis_cluster;
     std::function<Result<void>(const Cluster& cluster, std::uint16_t id)> fill_data;
     Timers timers = {};
+    consensus::StateFormat state_format = consensus::StateFormat::linked_tables;
 };
 struct InitReport {
     Cluster cluster;

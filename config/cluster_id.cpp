@@ -1,10 +1,28 @@
-// Implements compute_cluster_id (cluster.h), which hashes the immutable fields of a cluster.
+// Implements the functions of cluster.h that concern the identity of a cluster: its instance and its ID.
 #include <algorithm>
 
 #include "config/cluster.h"
 #include "crypto/canonical.h"
 
 namespace loyal::config {
+
+namespace {
+
+constexpr std::string_view tree_instance_tag = "6c6b76736633";  // "lkvsf3" in ASCII
+
+}  // namespace
+
+std::string instance_with(consensus::StateFormat format, std::string random) {
+    if (format == consensus::StateFormat::tree) {
+        random.replace(0, tree_instance_tag.size(), tree_instance_tag);
+    }
+    return random;
+}
+
+consensus::StateFormat Cluster::first_state_format() const {
+    return instance.starts_with(tree_instance_tag) ? consensus::StateFormat::tree
+                                                   : consensus::StateFormat::linked_tables;
+}
 
 crypto::Digest compute_cluster_id(const Cluster& cluster, const ProtocolRules& rules) {
     crypto::CanonicalWriter out;

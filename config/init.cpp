@@ -170,7 +170,7 @@ class Initializer {
     void fill_in_options() {
         std::array<std::uint8_t, 16> instance{};
         crypto::fill_random(instance);
-        cluster_.instance = to_hex(instance);
+        cluster_.instance = instance_with(options_.state_format, to_hex(instance));
         cluster_.fault_model = options_.fault_model;
         cluster_.crash_mode = options_.crash_mode;
         cluster_.experiments = options_.experiments;

@@ -43,6 +43,16 @@ CheckpointGrid Membership::grid() const {
     return heights;
 }
 
+StateFormats Membership::state_formats() const {
+    StateFormats formats = StateFormats::always(first_state_format);
+    for (const auto& handover : handovers) {
+        if (!formats.tree_from && handover->decision.roster.starts_tree) {
+            formats.tree_from = handover->last.height.next();
+        }
+    }
+    return formats;
+}
+
 std::optional<Timers> Membership::agreed_timers(Epoch of) const {
     for (std::size_t count = std::min<std::size_t>(of.value, handovers.size()); count > 0; --count) {
         if (const std::optional<TimerChange>& change = handovers[count - 1]->decision.roster.timers) {

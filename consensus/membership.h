@@ -41,12 +41,14 @@ struct Membership {
     // The certificates that prove each membership change so far. Entry i proves the change from epoch i to epoch i+1.
     std::vector<std::shared_ptr<const Handover>> handovers = {};
     std::vector<crypto::PublicKey> leavers = {};  // Public keys of the members removed in the last epoch change.
+    StateFormat first_state_format = StateFormat::linked_tables;  // The format of the state at genesis.
 
     [[nodiscard]] Quorum quorum() const { return Quorum::of(fault_model, replicas.size()); }
     [[nodiscard]] Epoch epoch() const { return context.changes; }
     // Returns the last block of the previous epoch, which acts as this epoch's genesis block (protocol rule G7).
     [[nodiscard]] BlockRef first_block() const;
     [[nodiscard]] CheckpointGrid grid() const;
+    [[nodiscard]] StateFormats state_formats() const;
     // Returns the timers that the membership changes up to epoch `of` have agreed on, or nullopt if the timers in
     // cluster.toml apply (protocol rule G18).
     [[nodiscard]] std::optional<Timers> agreed_timers(Epoch of) const;

@@ -112,15 +112,18 @@ Result<void> check_settings(const Roster& roster, const Roster& next) {
                          limits::checkpoint_interval_max);
 }
 
-// The encoding carries the timers as one more approver, whose key is zero (roster_codec.cpp).
-Result<void> check_timer_change(const Roster& next) {
-    if (!next.timers) {
+// The encoding carries the timers or the conversion as one more approver, whose key is zero (roster_codec.cpp).
+Result<void> check_packed_setting(const Roster& next) {
+    if (!next.timers && !next.starts_tree) {
         return {};
     }
-    TRY(demand_within("the number of approvers in a change that sets timers", next.approvers.size(), 1,
-                      limits::approvers_max - 1));
+    TRY(demand(!next.timers || !next.starts_tree,
+               "one change cannot set both timers and the state format; make two changes"));
+    TRY(demand_within(
+        std::string("the number of approvers in a change that sets ") + (next.timers ? "timers" : "the state format"),
+        next.approvers.size(), 1, limits::approvers_max - 1));
     TRY(demand(next.approver(crypto::PublicKey()) == nullptr, "an approver's key is zero; remove that approver"));
-    return next.timers->agreed ? check_agreed_timers(*next.timers->agreed) : Result<void>();
+    return next.timers && next.timers->agreed ? check_agreed_timers(*next.timers->agreed) : Result<void>();
 }
 
 }  // namespace
@@ -152,6 +155,7 @@ Roster Roster::successor() const {
     next.epoch = epoch.next();
     next.previous = id();
     next.timers.reset();
+    next.starts_tree = false;
     next.approvals = static_cast<std::uint8_t>(approvals_needed());
     return next;
 }
@@ -161,7 +165,7 @@ Result<void> check_successor(FaultModel model, const Roster& roster, const Roste
                "the proposed configuration is not a successor of epoch " + std::to_string(roster.epoch.value)));
     TRY(check_members(model, roster, next));
     TRY(check_approvers(next));
-    TRY(check_timer_change(next));
+    TRY(check_packed_setting(next));
     return check_settings(roster, next);
 }
 

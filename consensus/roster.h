@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "consensus/messages.h"
+#include "consensus/state_format.h"
 #include "consensus/timers.h"
 
 namespace loyal::consensus {
@@ -49,6 +50,9 @@ struct Approver {
 // The prefix of the name under which a configuration encodes its timers, as if they were an approver.
 inline constexpr std::string_view timers_prefix = "timers.";
 
+// The name under which a configuration encodes the conversion of the state, as if it were an approver.
+inline constexpr std::string_view conversion_name = "state_format.3";
+
 // Replaces all timers, from the epoch of the configuration that contains it (protocol rule G18).
 struct TimerChange {
     std::optional<Timers> agreed = {};  // If nullopt, each replica uses the timers in its cluster.toml.
@@ -72,6 +76,8 @@ struct Roster {
     // If nullopt, the timers stay as they are, so a change that release 0.2.0 proposes does not reset them.
     // Membership::agreed_timers returns the timers in force.
     std::optional<TimerChange> timers = {};
+    // If true, the state has format 3 from this epoch on (protocol rule G19). A successor does not inherit it.
+    bool starts_tree = false;
     friend bool operator==(const Roster&, const Roster&) = default;
 
     [[nodiscard]] crypto::Digest id() const;

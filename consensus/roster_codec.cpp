@@ -13,13 +13,13 @@ constexpr std::uint16_t roster_format = 1;
 constexpr std::size_t entries_max = 32;  // Maximum number of entries in any encoded list.
 static_assert(limits::replicas_max <= entries_max && limits::approvers_max <= entries_max);
 
-// ---- Timers (protocol rule G18)
+// ---- Timers and the conversion of the state (protocol rules G18 and G19)
 //
-// Clients of release 0.2.0 must be able to verify a change that sets timers, so the timers use the existing fields:
+// Clients of release 0.2.0 must be able to verify a change that sets either, so both use the existing fields:
 // - The first approver has the key zero, which verifies no signature, and its name holds the values.
 // - The highest bit of `expires` is set. Replicas of that release reject such a distant deadline, so no configuration
 //   that they accepted has the bit. Clients do not check the deadline.
-constexpr std::uint64_t sets_timers_bit = std::uint64_t{1} << 63U;
+constexpr std::uint64_t packed_setting_bit = std::uint64_t{1} << 63U;
 constexpr std::string_view timers_of_file = "timers.file";
 constexpr std::string_view timer_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 constexpr std::size_t digits_per_timer = 5, bits_per_digit = 6;
@@ -60,23 +60,25 @@ std::optional<TimerChange> timers_in_name(const std::string& name) {
     return name_for_timers(change) == name ? std::optional(change) : std::nullopt;
 }
 
-Roster with_timers_packed(Roster roster) {
-    if (roster.timers) {
-        roster.expires.packed |= sets_timers_bit;
-        roster.approvers.insert(roster.approvers.begin(), Approver{name_for_timers(*roster.timers), {}});
+Roster with_setting_packed(Roster roster) {
+    if (roster.timers || roster.starts_tree) {
+        roster.expires.packed |= packed_setting_bit;
+        const std::string name = roster.timers ? name_for_timers(*roster.timers) : std::string(conversion_name);
+        roster.approvers.insert(roster.approvers.begin(), Approver{name, {}});
     }
     return roster;
 }
 
-// A configuration with the bit but without well-formed timers stays as it is, and its deadline makes it invalid.
-void unpack_timers(Roster& roster) {
-    if ((roster.expires.packed & sets_timers_bit) == 0 || roster.approvers.empty() ||
+// A configuration with the bit but without a well-formed setting stays as it is, and its deadline makes it invalid.
+void unpack_setting(Roster& roster) {
+    if ((roster.expires.packed & packed_setting_bit) == 0 || roster.approvers.empty() ||
         roster.approvers.front().key != crypto::PublicKey()) {
         return;
     }
     roster.timers = timers_in_name(roster.approvers.front().name);
-    if (roster.timers) {
-        roster.expires.packed &= ~sets_timers_bit;
+    roster.starts_tree = roster.approvers.front().name == conversion_name;
+    if (roster.timers || roster.starts_tree) {
+        roster.expires.packed &= ~packed_setting_bit;
         roster.approvers.erase(roster.approvers.begin());
     }
 }
@@ -128,7 +130,7 @@ struct LayoutWriter {
 
     void put(const std::string& text) { out.sized(view_of(text)); }
     void put(const Roster& roster) {
-        const Roster packed = with_timers_packed(roster);
+        const Roster packed = with_setting_packed(roster);
         lay_out(*this, packed);
     }
     void put(const Header& header) { out.raw(encode_header(header)); }
@@ -183,7 +185,7 @@ struct LayoutReader {
     void take(std::string& text) { text = string_of(in.sized(limits::host_bytes_max)); }
     void take(Roster& roster) {
         lay_out(*this, roster);
-        unpack_timers(roster);
+        unpack_setting(roster);
     }
     void take(Header& header) { adopt(decode_header(in.raw(header_bytes)), header); }
     void take(Certificate& certificate) {

@@ -112,16 +112,17 @@ Status Governor::propose(const consensus::Approval& approval, ByteView encoded) 
     if (next && next->previous != roster().id()) {
         return Status::mismatch;
     }
-    // Release 0.2.0 gives the same status, because it reads the timers' encoding as a deadline that is too distant.
-    if (next && next->timers && writer_.rules() < consensus::execution_rules_timers) {
+    // Release 0.2.0 gives the same status, because it reads these settings as a deadline that is too distant.
+    if (next && (next->timers || next->starts_tree) && writer_.rules() < consensus::execution_rules_timers) {
         return Status::invalid;
     }
-    // Release 0.2.0 shows a change of timers as an approver with such a name, so a real one could pass for harmless.
-    const auto imitates_timers = [this](const consensus::Approver& each) {
-        return each.name.starts_with(consensus::timers_prefix) && roster().approver(each.key) == nullptr;
+    // Release 0.2.0 shows these settings as an approver with such a name, so a real one could pass for harmless.
+    const auto imitates_setting = [this](const consensus::Approver& each) {
+        return (each.name.starts_with(consensus::timers_prefix) || each.name == consensus::conversion_name) &&
+               roster().approver(each.key) == nullptr;
     };
     if (next && writer_.rules() >= consensus::execution_rules_timers &&
-        std::any_of(next->approvers.begin(), next->approvers.end(), imitates_timers)) {
+        std::any_of(next->approvers.begin(), next->approvers.end(), imitates_setting)) {
         return Status::invalid;
     }
     const consensus::Hlc now = writer_.meta().hlc;
