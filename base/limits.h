@@ -51,6 +51,9 @@ inline constexpr std::size_t delete_keys_max = 10'000;  // Maximum number of key
 // Maximum key length in any storage table, within LMDB's limit of 511 bytes. It is larger than the limit on user keys
 // (key_bytes_max), because the lease index prefixes each user key with the lease ID.
 inline constexpr std::size_t table_key_bytes_max = 500;
+// The same two limits in state format 3, whose keys are not LMDB keys.
+inline constexpr std::size_t tree_key_bytes_max = 4096;
+inline constexpr std::size_t tree_table_key_bytes_max = tree_key_bytes_max + table_key_bytes_max - key_bytes_max;
 
 // ---- Leases and locks
 inline constexpr std::uint64_t lease_ttl_ms_min = 1'000;

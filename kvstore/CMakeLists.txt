@@ -1,5 +1,6 @@
 # loyal_data: the parts that clients need too, namely operations, the format of the state, and state proofs.
-file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp)
+file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp
+    tree/*.cpp)
 loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus PRIVATE PkgConfig::xxhash)
 
 # loyal_kvstore: the replicated state, its storage and the consensus log. It uses the block, envelope and record types
@@ -16,9 +17,7 @@ loyal_library(loyal_kvstore
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
         state/key_layout.cpp state/key_tally.cpp state/linked_engine.cpp state/linked_layout.cpp state/tree_engine.cpp
-        state/tree_layout.cpp state/tree_records.cpp
-        tree/garbage.cpp tree/segments.cpp tree/tree_commit.cpp tree/tree_entries.cpp tree/tree_merge.cpp
-        tree/tree_node.cpp tree/tree_reader.cpp tree/tree_roots.cpp
+        state/tree_layout.cpp state/tree_records.cpp state/conversion.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp
         store/lmdb_transactions.cpp store/page_walk.cpp store/readable_map.cpp
         store/lmdb_version.cpp store/reader_table.cpp store/store_check.cpp
@@ -31,4 +30,5 @@ set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INC
 loyal_library(loyal_state_transfer
     SOURCES transfer/fetch_answers.cpp transfer/fetch_peers.cpp transfer/fetch_requests.cpp transfer/log_release.cpp
         transfer/old_state.cpp transfer/serve_queue.cpp transfer/serve_state.cpp transfer/state_fetch.cpp transfer/target_tree.cpp
+        transfer/state_fetcher.cpp transfer/tree_builder.cpp transfer/tree_fetch.cpp transfer/tree_parts.cpp transfer/tree_sweep.cpp
     PUBLIC loyal_consensus loyal_kvstore)

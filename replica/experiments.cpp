@@ -366,8 +366,8 @@ Result<std::string> Experiments::rot(std::uint64_t bits) {
     if (!data_.state.store) {
         return fail(Errc::unavailable, "this replica is recovering its state; try again later");
     }
-    const auto in_state =
-        rot_bits(*data_.state.store, kvstore::StateMachine::state_tables().size(), bits - bits / 2, seed);
+    const auto tables = kvstore::StateMachine::state_tables(node_.standing().membership.state_formats().newest());
+    const auto in_state = rot_bits(*data_.state.store, tables.size(), bits - bits / 2, seed);
     const auto in_log =
         TRY(in_state.and_then([&](std::uint64_t) { return rot_bits(*data_.log_records, bits / 2, seed + 1); }));
     rotten_bits_ += *in_state + in_log;

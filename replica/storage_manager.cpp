@@ -39,7 +39,8 @@ void StorageManager::adopt_state() {
         clients_.set_clients(data_.state.machine->clients());
         workers_.open_state(data_.state);
     }
-    workers_.background.submit(KeepState{data_.state.generation, std::move(data_.state.checkpoints)});
+    workers_.background.submit(
+        KeepState{data_.state.generation, data_.state.store, std::move(data_.state.checkpoints)});
 }
 
 // ---- Effects of the node

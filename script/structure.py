@@ -31,11 +31,11 @@ kvstore             : base crypto consensus
 kvstore/operation   :
 kvstore/store       :
 kvstore/tables      : kvstore/operation kvstore/store
-kvstore/checkpoint  : kvstore/store kvstore/tables
 kvstore/tree        : kvstore/operation kvstore/store kvstore/tables
+kvstore/checkpoint  : kvstore/operation kvstore/store kvstore/tables kvstore/tree
 kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 kvstore/log         : kvstore/store
-kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint
+kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults

@@ -142,14 +142,15 @@ std::string text_of(const PlannedFault& planned) {
 std::string describe(const Scenario& s) {
     const auto q = s.quorum();
     std::string text = fmt::format(
-        "seed {}: {} timing{}, {} failures, n={} (f={}, q={}), window {}, checkpoints every {}\n"
+        "seed {}: {} timing{}, {} failures, n={} (f={}, q={}), window {}, checkpoints every {}, state format {}{}\n"
         "  timers     {}, tick {} ms, heartbeat {} ms, progress {}..{} ms, precision {} ms, primary rotation {} ms\n"
         "  network    {}..{} us{}, disk sync {}..{} us, write-back every {} ms\n"
         "  workload   {} clients{}, {} operations each, {} outstanding, {} watches each, {} keys, "
         "{} % transactions, {} % leases and locks, timeout {} ms\n",
         s.seed, name_of(s.timing), name_of(s.scheming), name_of(s.failures), s.n, q.f, q.q, s.window,
-        s.checkpoint_interval, s.core.adaptive ? "adaptive" : "fixed", s.core.tick_ms, s.core.heartbeat_ms,
-        s.core.progress_min_ms, s.core.progress_max_ms, s.core.precision_ms, s.core.tenure_ms, s.quality.delay_min_us,
+        s.checkpoint_interval, static_cast<unsigned>(s.state_format), s.converts_state ? " and then 3" : "",
+        s.core.adaptive ? "adaptive" : "fixed", s.core.tick_ms, s.core.heartbeat_ms, s.core.progress_min_ms,
+        s.core.progress_max_ms, s.core.precision_ms, s.core.tenure_ms, s.quality.delay_min_us,
         s.quality.delay_min_us + s.quality.delay_spread_us, s.quality.ordered ? "" : ", unordered", s.disk.sync_min_us,
         s.disk.sync_min_us + s.disk.sync_spread_us, s.disk.write_back_us / ms, s.workload.clients,
         s.workload.shared_key ? " (two share a key)" : "",

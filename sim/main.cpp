@@ -284,6 +284,12 @@ void add_mix(CLI::App& app, Arguments& arguments) {
                  "Use the same cluster size, timers and workload for all seeds, as `loyal lab matrix` does");
     app.add_flag("--too-many-traitors", mix.too_many_traitors,
                  "Run more colluding Byzantine replicas than the cluster tolerates; safety violations are expected");
+    app.add_option_function<unsigned>(
+           "--state-format",
+           [&mix](unsigned format) { mix.state_format = static_cast<consensus::StateFormat>(format); },
+           "State format at genesis: 2 or 3. With 2, the first membership change converts the state to format 3 "
+           "(default: chosen by the seed)")
+        ->check(CLI::Range(2, 3));
     app.add_option("--watches", mix.watches, "Number of watches per client (default: 0 to 2, chosen by the seed)");
     app.add_option(
         "--members", mix.members_every,

@@ -118,6 +118,10 @@ void RandomChanges::change() {
         next.checkpoint_interval = next.checkpoint_interval == 0 ? 0 : 4 * next.window + random_.below(6);
     }
     next.timers = random_timer_change(world_.scenario(), timers_random_);
+    if (world_.scenario().converts_state && !world_.membership().state_formats().tree_from) {
+        next.starts_tree = true;
+        next.timers.reset();
+    }
     world_.propose(next);
 }
 

@@ -19,6 +19,7 @@ enum Stream : std::uint64_t {
     checkpoint_stream = 3,
     watch_shape_stream = 4,
     model_shape_stream = 5,
+    state_format_stream = 2903,
     clocks_stream = 6,
     endurance_stream = 7,
     newcomer_stream = 8,
@@ -239,6 +240,19 @@ void begin_with_old_release(Scenario& s) {
     }
 }
 
+// Old releases know only format 2.
+void choose_state_format(Scenario& s, const Mix& mix) {
+    if (!mix.state_format && (mix.basic || mix.uniform || mix.kind == MixKind::load)) {
+        return;
+    }
+    Random random(s.seed, state_format_stream);
+    const bool is_tree = mix.state_format ? mix.state_format == consensus::StateFormat::tree
+                                          : s.core.execution_rules == consensus::execution_rules_newest &&
+                                                random.one_in(s.is_reconfigurable() ? 3 : 2);
+    s.state_format = is_tree ? consensus::StateFormat::tree : consensus::StateFormat::linked_tables;
+    s.converts_state = !is_tree && s.changes_of_members > 0 && (mix.state_format || random.one_in(2));
+}
+
 void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
     if (s.timing == Timing::asynchronous) {
         const bool starve = random.one_in(2);
@@ -381,7 +395,9 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind != MixKind::steady && !mix.basic && !mix.uniform && !mix.too_many_traitors) {
         add_hostile_client(scenario, mix);
         add_all_operations(scenario);
-        begin_with_old_release(scenario);
+        if (mix.state_format != consensus::StateFormat::tree) {
+            begin_with_old_release(scenario);
+        }
     }
     return scenario;
 }
@@ -418,11 +434,14 @@ const char* conflicting_option(const Mix& mix) {
 
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind == MixKind::load) {
-        return make_load_scenario(seed, mix);
+        Scenario scenario = make_load_scenario(seed, mix);
+        choose_state_format(scenario, mix);
+        return scenario;
     }
     Scenario scenario =
         mix.kind == MixKind::mutate ? make_mutating_scenario(seed, mix) : make_faulty_scenario(seed, mix);
     add_geography(scenario, mix);
+    choose_state_format(scenario, mix);
     return scenario;
 }
 

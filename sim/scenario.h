@@ -240,6 +240,8 @@ struct Scenario {
     std::size_t n = 4;
     std::uint64_t window = 8;
     std::uint64_t checkpoint_interval = 0;  // Blocks between two checkpoints; 0 disables checkpoints.
+    consensus::StateFormat state_format = consensus::StateFormat::linked_tables;  // The format at genesis.
+    bool converts_state = false;  // If true, a random membership change converts the state to format 3.
     // The consensus options that all simulated replicas use. Only the field `self` differs: each replica sets it to its
     // own index.
     consensus::Options core;
@@ -369,6 +371,9 @@ struct Mix {
     // - replicas that run old releases;
     // - the check for needless view changes.
     bool basic = false;
+    // The state format at genesis. With format 2, every run with membership changes converts its state. By default,
+    // the seed chooses, except that `basic` and `uniform` scenarios and measurements use format 2.
+    std::optional<consensus::StateFormat> state_format = {};
     std::optional<std::size_t> watches;  // Number of watches per client.
     // How often runs include random membership changes (see random_changes.h): a value of N means one seed in N.
     std::optional<std::uint64_t> members_every = {};

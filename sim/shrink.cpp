@@ -91,6 +91,7 @@ std::string Reduction::command(std::uint64_t seed) const {
     text += mix.members_every && (*mix.members_every != Mix::members_every_default || mix.kind == MixKind::mutate)
                 ? fmt::format(" --members {}", *mix.members_every)
                 : "";
+    text += mix.state_format ? fmt::format(" --state-format {}", static_cast<unsigned>(*mix.state_format)) : "";
     text += mix.watches ? fmt::format(" --watches {}", *mix.watches) : "";
     text += geography_options(mix);
     for (const std::string& rule : rules_off) {

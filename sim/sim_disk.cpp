@@ -2,11 +2,10 @@
 // data loss.
 #include <fmt/format.h>
 
-#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
-#include "kvstore/tables/kv_tables.h"
+#include "sim/disk/false_value.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {
@@ -92,8 +91,8 @@ Result<consensus::Recovered> SimReplica::recover_data() {
 Result<std::shared_ptr<kvstore::Store>> SimReplica::open(std::uint64_t generation) {
     LOYAL_ASSERT(generation == active_generation_ + 1, "recovery builds only the next generation");
     if (!next_store_) {
-        next_store_ =
-            std::make_shared<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random_.next(), 2));
+        next_store_ = std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(),
+                                                 Random(random_.next(), 2));
         next_store_->set_faults(log_store_.faults());
     }
     return next_store_;
@@ -318,30 +317,11 @@ bool SimReplica::roll_back(DiskPart part) {
     return true;
 }
 
-// Changes one value but keeps its checksum and predecessor hash valid, as if memory had failed before the write.
+// Changes one value but keeps its checksums valid, as if memory had failed before the write.
 bool SimReplica::diverge() {
-    const kvstore::LinkedTable& keys = kvstore::linked_table(kvstore::StateTable::keys);
-    const SimStore::Table& table = kv_store_->table(keys.index());
-    if (table.size() < 2) {  // nothing but its end
-        return false;
-    }
-    const auto victim = std::next(table.begin(), static_cast<std::ptrdiff_t>(random_.below(table.size() - 1)));
-    const Bytes key = victim->first;
-    const auto entry = keys.open({victim->first, victim->second});
-    const auto old =
-        entry ? kvstore::decode_key_record(entry->content) : Result<kvstore::KeyView>(fail(Errc::corrupted, ""));
-    if (!old) {
-        return false;
-    }
-    kvstore::KeyRecord record{static_cast<const kvstore::KeyVersion&>(*old),
-                              Bytes(old->value.begin(), old->value.end())};
-    record.value.push_back('!');
-    const kvstore::Link link = entry->link;
     const DiskFaults faults = kv_store_->faults();
     kv_store_->set_faults({});
-    auto txn = kv_store_->begin_write();
-    const bool done = txn && keys.overwrite(**txn, key, link, kvstore::encode_key_record(record.view())) &&
-                      (*txn)->commit(kvstore::Durability::lazy);
+    const bool done = falsify_value(*kv_store_, random_);
     kv_store_->set_faults(faults);
     disk_touched_ = disk_touched_ || done;
     return done;

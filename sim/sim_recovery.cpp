@@ -20,8 +20,10 @@ constexpr TimeUs recovery_poll_us = 10 * ms;
 }  // namespace
 
 replica::StateOptions SimReplica::state_options() const {
-    return {context_.state_options,
-            {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()}};
+    replica::StateOptions options{
+        context_.state_options, {kvstore::salt_of(context_.membership.context.cluster_id), context_.membership.grid()}};
+    options.machine.formats = options.checkpoints.formats = context_.membership.state_formats();
+    return options;
 }
 
 void SimReplica::start_recovery() {
@@ -33,6 +35,12 @@ void SimReplica::start_recovery() {
     options.peers.timeout_max_ms = 1'000;
     options.peers.ask_again_ms = 200;
     options.retry_ms = 50;
+    // Small enough that the states of a scenario need several transactions, windows and batches.
+    options.tree_limits = {.transaction_bytes = 8'000,
+                           .window_bytes = 4'000,
+                           .window_versions = 64,
+                           .version_batch = 64,
+                           .parts_per_step = 16};
     options.replay_witness = this;
     replica::StateStorage& storage = *this;
     replica::RecoveryListener& listener = *this;
@@ -46,7 +54,7 @@ void SimReplica::start_recovery() {
 void SimReplica::adopt_state() {
     // The core has these roots in Recovered.
     roots_told_ = state_.checkpoints ? state_.checkpoints->roots() : std::vector<kvstore::StateRoot>();
-    recovery_->adopt(state_.generation, std::move(state_.checkpoints));
+    recovery_->adopt(state_.generation, state_.store, std::move(state_.checkpoints));
 }
 
 // ---- Checkpoints

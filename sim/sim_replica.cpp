@@ -22,7 +22,8 @@ SimReplica::SimReplica(ReplicaId id, const ReplicaContext& context, const SimSig
       random_(random),
       clock_(context.scenario.clocks.at(id.value).offset_ms, context.scenario.clocks.at(id.value).drift_ppm),
       log_store_(kvstore::ConsensusLog::log_tables().size(), Random(random.next(), 1)),
-      kv_store_(std::make_shared<SimStore>(kvstore::StateMachine::state_tables().size(), Random(random.next(), 2))) {}
+      kv_store_(std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(),
+                                           Random(random.next(), 2))) {}
 
 SimReplica::~SimReplica() = default;
 

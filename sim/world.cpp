@@ -39,6 +39,7 @@ consensus::Membership make_membership(const Scenario& scenario, const std::vecto
     membership.context.cluster_id = crypto::digest_of("sim-cluster", view_of("cluster"));
     membership.fault_model = scenario.fault_model;
     membership.window = scenario.window;
+    membership.first_state_format = scenario.state_format;
     membership.checkpoint_interval = scenario.checkpoint_interval;
     for (const SimSigner& signer : replicas) {
         membership.replicas.push_back(signer.public_key());

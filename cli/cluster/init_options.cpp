@@ -66,6 +66,13 @@ std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOption
                           "Allow fault injection (`loyal fault`, `loyal net` and others). Any admin key can then make "
                           "a replica crash or misbehave, so do not use this in production"),
         command
+            ->add_option("--state-format", options.state_format,
+                         "Storage format of the state: 3 is faster and allows longer keys, and 2 is the format of "
+                         "release 0.2.0 (default: 2)")
+            ->type_name("N")
+            ->transform(choice(std::map<std::string, consensus::StateFormat>{
+                {"2", consensus::StateFormat::linked_tables}, {"3", consensus::StateFormat::tree}})),
+        command
             ->add_option(
                 "--history-revisions", options.history_revisions,
                 fmt::format("Number of past revisions to keep for `loyal get --rev` and `loyal history`, from {} to {}",

@@ -43,12 +43,7 @@ Result<void> CheckpointTaker::load() {
                     "the state has no checkpoints yet, because its transfer or restore is incomplete");
     }
     auto progress = TRY(read_progress(*txn, options_.grid.first_interval()));
-    if (progress.interval != options_.grid.first_interval()) {
-        return fail(Errc::conflict, "checkpoint_interval is " + std::to_string(options_.grid.first_interval()) +
-                                        ", but this state was created with " + std::to_string(progress.interval) +
-                                        ", and only `loyal members set` can change it; set it back to " +
-                                        std::to_string(progress.interval) + " in cluster.toml");
-    }
+    TRY(check_first_interval(options_, progress.interval));
     progress_ = std::move(progress);
     trees_.clear();
     std::vector<Height> heights;

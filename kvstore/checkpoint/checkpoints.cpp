@@ -1,11 +1,9 @@
+// Chooses the implementation of Checkpoints, and combines both while a cluster converts its state.
 #include "kvstore/checkpoint/checkpoints.h"
 
-#include <algorithm>
-
-#include "kvstore/checkpoint/checkpoint_reader.h"
-#include "kvstore/checkpoint/checkpoint_taker.h"
-#include "kvstore/checkpoint/snapshot_taker.h"
-#include "kvstore/checkpoint/state_scrubber.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/tree/tree_tables.h"
+#include "kvstore/tree/tree_writer.h"
 
 namespace loyal::kvstore {
 
@@ -13,172 +11,142 @@ namespace {
 
 using consensus::Height;
 
-class StoredCheckpoints final : public Checkpoints {
+// The last checkpoints of format 2 become stable only after the conversion, and a lagging peer may still fetch them.
+// They are kept until a checkpoint of format 3 is stable. The tables of format 2 are then erased.
+class ConvertingCheckpoints final : public Checkpoints {
  public:
-    StoredCheckpoints(Store& store, const CheckpointOptions& options)
-        : store_(store),
-          taker_(store, options),
-          snapshots_(store, taker_),
-          snapshot_rest_(options.snapshot_rest),
-          scrubber_(store, options.salt, taker_) {}
+    // `linked` is null if the store has no checkpoints of format 2 any more.
+    ConvertingCheckpoints(Store& store, StateFormats formats, std::unique_ptr<Checkpoints> linked,
+                          std::unique_ptr<Checkpoints> tree)
+        : store_(store), formats_(formats), linked_(std::move(linked)), tree_(std::move(tree)) {}
 
-    [[nodiscard]] Result<void> load() { return taker_.load(); }
-
-    Result<bool> work(std::size_t records_max) override;
-    std::optional<Snapshot> snapshot() const override {
-        snapshots_.note_served();  // whoever asks waits for other replicas, and reads it then
-        return snapshots_.snapshot();
-    }
-    std::vector<StateRoot> roots() const override {
-        std::vector<StateRoot> roots = taker_.kept();
-        if (roots.front().height == Height(0)) {
-            roots.erase(roots.begin());
+    Result<bool> work(std::size_t records_max) override {
+        if (linked_ && (is_tree_stable_ || tree_->roots().size() > 1)) {
+            TRY(update_tree_roots(store_, [](TreeRoots& roots) { roots.phase = TreePhase::normal; }));
+            linked_.reset();
         }
+        if (linked_) {  // It goes first, because roots must become known in the order of their heights.
+            const bool worked = TRY(linked_->work(records_max));
+            return worked ? true : tree_->work(records_max);
+        }
+        const bool worked = TRY(tree_->work(records_max));
+        return worked ? true : erase_linked_tables(records_max);
+    }
+
+    std::vector<StateRoot> roots() const override {
+        std::vector<StateRoot> roots = linked_ ? linked_->roots() : std::vector<StateRoot>();
+        const std::vector<StateRoot> newer = tree_->roots();
+        roots.insert(roots.end(), newer.begin(), newer.end());
+        roots.erase(roots.begin(), roots.end() - std::min<std::ptrdiff_t>(std::ssize(roots), 2));
         return roots;
     }
-    void release_below(Height height) override { taker_.release_below(height); }
-    Result<std::uint64_t> give_back_room() override {
-        snapshots_.spare_room(snapshot_rest_);
-        return store_.give_back_room();
-    }
-    Result<ScrubStep> scrub(std::size_t records_max) override { return scrubber_.step(records_max); }
 
-    Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override;
-    Result<std::vector<Leaf>> leaves(Height checkpoint, Bucket bucket) const override;
+    void release_below(Height height) override {
+        is_tree_stable_ = is_tree_stable_ || (formats_.at(height) == StateFormat::tree && !tree_->roots().empty());
+        tree_->release_below(height);
+        if (linked_) {
+            linked_->release_below(height);
+        }
+    }
+
+    std::optional<Snapshot> snapshot() const override {
+        const auto newer = tree_->snapshot();
+        return newer || !linked_ ? newer : linked_->snapshot();
+    }
+
+    std::optional<crypto::Digest> genesis_root() const override {
+        return linked_ ? linked_->genesis_root() : std::nullopt;
+    }
+    StateFormat format_at(Height height) const override { return formats_.at(height); }
+    Result<KeptTree> tree(Height height) const override { return tree_->tree(height); }
+
+    Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override {
+        return for_format_2().subtree(checkpoint, index);
+    }
+    Result<std::vector<Leaf>> leaves(Height checkpoint, Bucket bucket) const override {
+        return for_format_2().leaves(checkpoint, bucket);
+    }
     Result<std::vector<StateRecord>> records(Height checkpoint, const std::vector<LeafName>& names,
-                                             std::size_t bytes_max) const override;
+                                             std::size_t bytes_max) const override {
+        return for_format_2().records(checkpoint, names, bytes_max);
+    }
+
+    Result<std::uint64_t> give_back_room() override {
+        const std::uint64_t bytes = TRY(tree_->give_back_room());
+        return linked_ ? linked_->give_back_room().map([&](std::uint64_t more) { return bytes + more; }) : bytes;
+    }
+
+    Result<ScrubStep> scrub(std::size_t records_max) override {
+        ScrubStep step = TRY((linked_ && scrubs_linked_ ? linked_ : tree_)->scrub(records_max));
+        if (step.wrapped && linked_) {
+            step.wrapped = std::exchange(scrubs_linked_, !scrubs_linked_);
+        }
+        return step;
+    }
 
  private:
-    struct Reading {
-        std::unique_ptr<ReadTxn> txn;
-        CheckpointReader reader;
-        const DigestTree& tree;
-        // Leaves that give the bucket's digest.
-        [[nodiscard]] Result<BucketLeaves> leaves(Bucket bucket) const;
-    };
-    [[nodiscard]] Result<Reading> begin(Height checkpoint) const;
-    [[nodiscard]] const DigestTree* readable(Height checkpoint) const;
+    [[nodiscard]] const Checkpoints& for_format_2() const { return linked_ ? *linked_ : *tree_; }
 
-    Store& store_;
-    mutable CheckpointTaker taker_;  // these two remember what was read
-    mutable SnapshotTaker snapshots_;
-    std::chrono::milliseconds snapshot_rest_;
-    StateScrubber scrubber_;
-};
-
-tl::unexpected<Error> no_checkpoint(Height checkpoint) {
-    return fail(Errc::not_found, "this replica has no checkpoint at height " + std::to_string(checkpoint.value));
-}
-
-// A snapshot first: somebody waits for it, and no checkpoint may be taken meanwhile. Unless it gives way itself.
-Result<bool> StoredCheckpoints::work(std::size_t records_max) {
-    if (!taker_.grid().any()) {
+    [[nodiscard]] Result<bool> erase_linked_tables(std::size_t records_max) {
+        constexpr std::size_t erased_per_record = 16;  // Erasing in key order is much cheaper than hashing.
+        while (next_erased_ < tree_tables.front().index) {
+            const auto txn = TRY(store_.begin_write());
+            const std::size_t erased = TRY(erase_from(*txn, next_erased_, {}, records_max * erased_per_record));
+            if (erased > 0) {
+                return txn->commit(Durability::lazy).map([] { return true; });
+            }
+            ++next_erased_;
+        }
         return false;
     }
-    const auto taken = TRY(snapshots_.take(records_max));
-    const auto worked = taken ? Result<bool>(true) : taker_.work(records_max);
-    return worked && !*worked ? snapshots_.forget(records_max) : worked;
-}
 
-const DigestTree* StoredCheckpoints::readable(Height checkpoint) const {
-    const DigestTree* snapshot = snapshots_.tree(checkpoint);
-    if (snapshot != nullptr) {
-        snapshots_.note_served();
-    }
-    const DigestTree* tree = !taker_.grid().any() ? nullptr : taker_.tree(checkpoint);
-    if (tree != nullptr) {
-        taker_.note_served(checkpoint);
-    }
-    return tree != nullptr ? tree : snapshot;
-}
+    Store& store_;
+    StateFormats formats_;
+    std::unique_ptr<Checkpoints> linked_, tree_;
+    bool is_tree_stable_ = false;
+    bool scrubs_linked_ = false;
+    TableIndex next_erased_ = 0;  // The tables before this one are empty.
+};
 
-Result<StoredCheckpoints::Reading> StoredCheckpoints::begin(Height checkpoint) const {
-    const DigestTree* tree = readable(checkpoint);
-    if (tree == nullptr) {
-        return no_checkpoint(checkpoint);
-    }
-    auto txn = TRY(store_.begin_read());
-    const auto meta = TRY(read_meta(*txn));
-    const bool is_snapshot = tree == snapshots_.tree(checkpoint);
-    if (is_snapshot) {
-        // From the moment on that the store keeps a newer one, what this one was is overwritten.
-        const auto kept = TRY(read_snapshot(*txn));
-        if (kept != checkpoint) {
-            return no_checkpoint(checkpoint);
-        }
-    }
-    const CheckpointReader reader =
-        is_snapshot ? snapshots_.reader(*txn)
-                    : CheckpointReader(*txn, checkpoint, meta ? meta->height : Height(0), taker_.grid());
-    return Reading{std::move(txn), reader, *tree};
-}
-
-Result<BucketLeaves> StoredCheckpoints::Reading::leaves(Bucket bucket) const {
-    auto found = reader.leaves(bucket);
-    if (found && digest_of_bucket(*found) != tree.at(bucket_level, bucket)) {
-        return fail(Errc::corrupted, "the leaves of bucket " + std::to_string(bucket) +
-                                         " of the state do not match the bucket's digest");
-    }
-    return found;
-}
-
-Result<std::vector<crypto::Digest>> StoredCheckpoints::subtree(Height checkpoint, std::uint32_t index) const {
-    const DigestTree* tree = readable(checkpoint);
-    if (tree == nullptr) {
-        return no_checkpoint(checkpoint);
-    }
-    if (index > subtree_digests) {
-        return fail(Errc::invalid_argument, "the state's Merkle tree has no subtree " + std::to_string(index));
-    }
-    return tree->subtree(index);
-}
-
-Result<std::vector<Leaf>> StoredCheckpoints::leaves(Height checkpoint, Bucket bucket) const {
-    if (bucket >= buckets) {
-        return fail(Errc::invalid_argument, "the state's Merkle tree has no bucket " + std::to_string(bucket));
-    }
-    const auto reading = TRY(begin(checkpoint));
-    return reading.leaves(bucket).map([](const BucketLeaves& leaves) { return leaves_of(leaves); });
-}
-
-Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, const std::vector<LeafName>& names,
-                                                            std::size_t bytes_max) const {
-    const auto reading = TRY(begin(checkpoint));
-    std::vector<StateRecord> records;
-    std::size_t bytes = 0;
-    std::optional<Bucket> bucket;
-    BucketLeaves leaves;
-    for (const LeafName& name : names) {
-        if (bucket != bucket_of(name)) {
-            bucket = bucket_of(name);
-            leaves = TRY(reading.leaves(*bucket));
-        }
-        const auto leaf =
-            std::lower_bound(leaves.begin(), leaves.end(), name,
-                             [](const LeafRecord& record, const LeafName& at) { return record.leaf.name < at; });
-        if (leaf == leaves.end() || leaf->leaf.name != name) {
-            continue;
-        }
-        const auto content = TRY(reading.reader.content(name, leaf->table, leaf->key));
-        if (!content || leaf_digest(leaf->table, leaf->key, *content) != leaf->leaf.digest) {
-            return linked_table(leaf->table)
-                .damaged(leaf->key, "the record does not match its digest in the checkpoint");
-        }
-        bytes += 9 + leaf->key.size() + content->size();
-        if (bytes > bytes_max && !records.empty()) {
-            break;
-        }
-        records.push_back(
-            {leaf->table, Bytes(leaf->key.begin(), leaf->key.end()), Bytes(content->begin(), content->end())});
-    }
-    return records;
+Result<bool> has_linked_checkpoints(Store& state) {
+    const auto txn = TRY(state.begin_read());
+    const TreeRoots roots = TRY(read_tree_roots(*txn));
+    return roots.current.node.number == 0 || roots.phase == TreePhase::converted;
 }
 
 }  // namespace
 
+Result<void> check_first_interval(const CheckpointOptions& options, std::uint64_t stored) {
+    if (stored == options.grid.first_interval()) {
+        return {};
+    }
+    return fail(Errc::conflict, "checkpoint_interval is " + std::to_string(options.grid.first_interval()) +
+                                    ", but this state was created with " + std::to_string(stored) +
+                                    ", and only `loyal members set` can change it; set it back to " +
+                                    std::to_string(stored) + " in cluster.toml");
+}
+
 Result<std::unique_ptr<Checkpoints>> Checkpoints::open(Store& state, CheckpointOptions options) {
-    auto checkpoints = std::make_unique<StoredCheckpoints>(state, options);
-    return checkpoints->load().map([&] { return std::unique_ptr<Checkpoints>(std::move(checkpoints)); });
+    if (options.formats.newest() == StateFormat::linked_tables) {
+        return open_linked_checkpoints(state, options);
+    }
+    auto tree = TRY(open_tree_checkpoints(state, options));
+    if (options.formats.at(Height(0)) == StateFormat::tree) {
+        return tree;
+    }
+    std::unique_ptr<Checkpoints> linked;
+    if (TRY(has_linked_checkpoints(state))) {
+        linked = TRY(open_linked_checkpoints(state, options));
+    }
+    return std::make_unique<ConvertingCheckpoints>(state, options.formats, std::move(linked), std::move(tree));
+}
+
+tl::unexpected<Error> Checkpoints::no_checkpoint(Height height) {
+    return fail(Errc::not_found, "this replica has no checkpoint at height " + std::to_string(height.value));
+}
+
+Result<KeptTree> Checkpoints::tree(Height height) const {
+    return no_checkpoint(height);
 }
 
 }  // namespace loyal::kvstore

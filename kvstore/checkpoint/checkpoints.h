@@ -1,16 +1,9 @@
-// Checkpoints computes the state's Merkle root at every checkpoint height, that is, every C blocks, and keeps the state
+// Checkpoints provides the state's Merkle root at every checkpoint height, that is, every C blocks, and keeps the state
 // at that height readable until it is no longer needed (protocol.md §13 S2 to S4). Its data is in the same store as the
-// state, so that both can be updated in the same transactions (docs/internals/storage.md). The work is divided as
-// follows:
+// state. Each state format has an implementation (linked_checkpoints.cpp, tree_checkpoints.h).
 //
-// - StateMachine freezes its in-memory changes exactly at each checkpoint height c. After that, the first transaction
-//   to change a record also saves the record's content at c (or its absence) in the table `pre`, as pre[c].
-// - Checkpoints runs in the background, in bounded transactions. pre[c - C] lists exactly the records that changed
-//   between the two checkpoints. Updating their leaves and buckets yields the root at c.
-//
-// The state at c is therefore the live tables overridden by `pre`, and it survives a restart. Two checkpoints are kept:
-// the newest stable one and its successor. If the interval is short, an older checkpoint that a peer is still fetching
-// stays readable for a few more intervals.
+// Two checkpoints are kept: the newest stable one and its successor. An older checkpoint that a peer is still fetching
+// can stay readable for a few more intervals.
 //
 // Only the background thread may use this class, while the executor's threads use the same Store. Methods fail with
 // Errc::disk_full, Errc::io, or Errc::corrupted, which means that this replica's state is corrupt and needs repair.
@@ -22,17 +15,26 @@
 #include <vector>
 
 #include "consensus/checkpoint_grid.h"
+#include "consensus/state_format.h"
 #include "kvstore/store/store.h"
 #include "kvstore/tables/state_digest.h"
 
 namespace loyal::kvstore {
+
+using consensus::StateFormat;
+using consensus::StateFormats;
+struct KeptTree;  // Defined in tree_checkpoints.h.
 
 struct CheckpointOptions {
     Salt salt;
     consensus::CheckpointGrid grid = {};
     // When disk space is low, a snapshot is discarded if no client has requested or read it for this long.
     std::chrono::milliseconds snapshot_rest{10'000};
+    StateFormats formats = {};
 };
+
+// Fails with Errc::conflict if the state was created with another checkpoint interval than `options` has.
+[[nodiscard]] Result<void> check_first_interval(const CheckpointOptions& options, std::uint64_t stored);
 
 class Checkpoints {
  public:
@@ -61,30 +63,44 @@ class Checkpoints {
     };
     [[nodiscard]] virtual std::optional<Snapshot> snapshot() const { return std::nullopt; }
 
+    // Returns the root of the state at height 0, or nullopt once that state has been released.
+    [[nodiscard]] virtual std::optional<crypto::Digest> genesis_root() const { return std::nullopt; }
+
     // ---- Reading the state at one of roots() or at the snapshot. These fail with Errc::not_found for any other
-    // height.
+    // height. tree() reads format 3, and the other three methods read format 2.
+    [[nodiscard]] virtual StateFormat format_at(consensus::Height) const { return StateFormat::linked_tables; }
+    [[nodiscard]] virtual Result<KeptTree> tree(consensus::Height height) const;
     [[nodiscard]] virtual Result<std::vector<crypto::Digest>> subtree(consensus::Height checkpoint,
-                                                                      std::uint32_t index) const = 0;
-    [[nodiscard]] virtual Result<std::vector<Leaf>> leaves(consensus::Height checkpoint, Bucket bucket) const = 0;
+                                                                      std::uint32_t /*index*/) const {
+        return no_checkpoint(checkpoint);
+    }
+    [[nodiscard]] virtual Result<std::vector<Leaf>> leaves(consensus::Height checkpoint, Bucket) const {
+        return no_checkpoint(checkpoint);
+    }
     // Returns the records with the given leaf names, in that order, skipping names that do not exist. It stops before
     // exceeding `bytes_max`, but always includes the first record.
     [[nodiscard]] virtual Result<std::vector<StateRecord>> records(consensus::Height checkpoint,
-                                                                   const std::vector<LeafName>& names,
-                                                                   std::size_t bytes_max) const = 0;
+                                                                   const std::vector<LeafName>& /*names*/,
+                                                                   std::size_t /*bytes_max*/) const {
+        return no_checkpoint(checkpoint);
+    }
 
     // Returns unused disk space to the file system (Store::give_back_room), and lets an idle snapshot be discarded.
     [[nodiscard]] virtual Result<std::uint64_t> give_back_room() { return 0; }
 
     // ---- Scrubbing
     // The result of one call to scrub(), which verifies up to `records_max` records, continuing where the previous call
-    // stopped and starting over at the end. It checks each record's checksum and predecessor hash and, if the record is
-    // unchanged since the last checkpoint, its Merkle leaf.
+    // stopped and starting over at the end. It checks each record's checksum, that no record is missing, and
+    // that the records match the Merkle tree.
     struct ScrubStep {
         std::uint64_t records = 0;
         bool wrapped = false;               // True if this step reached the end of the store.
         std::optional<std::string> damage;  // A description of the corruption found, if any.
     };
     [[nodiscard]] virtual Result<ScrubStep> scrub(std::size_t records_max) = 0;
+
+ protected:
+    [[nodiscard]] static tl::unexpected<Error> no_checkpoint(consensus::Height height);
 };
 
 }  // namespace loyal::kvstore

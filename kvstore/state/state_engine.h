@@ -10,11 +10,6 @@
 
 namespace loyal::kvstore {
 
-enum class StateFormat : std::uint8_t {
-    linked_tables = 2,
-    tree = 3,  // Only tests and benchmarks select it, because it has no state transfer, backups or proofs.
-};
-
 class StateEngine {
  public:
     virtual ~StateEngine() = default;

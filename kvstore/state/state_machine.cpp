@@ -6,6 +6,7 @@
 #include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/sorted_runs.h"
 #include "kvstore/state/block_executor.h"
+#include "kvstore/state/conversion.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/state_view.h"
@@ -41,11 +42,19 @@ bool approvers_wait(const LiveState& live) {
 Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachineOptions options) {
     // A killed process may have left its last batch in the page cache only; from here on it counts as durable.
     TRY(kv.sync());
-    const auto open_engine = options.format == StateFormat::tree ? tree_engine : linked_tables_engine;
-    auto engine = open_engine(kv, {options.salt, options.checkpoints});
-    const Overlay empty;
-    auto live = TRY(load_state(StateView(*engine, empty).stored(), options.clients, options.session_bounds));
-    return std::unique_ptr<StateMachine>(new StateMachine(std::move(engine), std::move(options), std::move(live)));
+    const StateFormat format = TRY(stored_format(kv, options.formats));
+    std::unique_ptr<StateMachine> machine(new StateMachine(kv, format, std::move(options)));
+    const StateMachineOptions& given = machine->options_;
+    machine->live_ =
+        TRY(load_state(StateView(*machine->engine_, machine->overlay_).stored(), given.clients, given.session_bounds));
+    const Height height = machine->executed();
+    if (given.formats.at(height) == StateFormat::tree && format != StateFormat::tree) {
+        return fail(Errc::corrupted,
+                    "the state at height " + std::to_string(height.value) + " should have format 3, but has format 2");
+    }
+    machine->frozen_height_ = machine->stored_height_ = height;
+    machine->durable_height_ = height.value;
+    return machine;
 }
 
 std::vector<std::string> StateMachine::state_tables(StateFormat format) {
@@ -70,13 +79,9 @@ std::vector<std::string> StateMachine::state_tables(StateFormat format) {
     return names;
 }
 
-StateMachine::StateMachine(std::unique_ptr<StateEngine> engine, StateMachineOptions options, LiveState live)
-    : engine_(std::move(engine)),
-      options_(std::move(options)),
-      live_(std::move(live)),
-      frozen_height_(live_.meta.height),
-      stored_height_(live_.meta.height),
-      durable_height_(live_.meta.height.value) {
+StateMachine::StateMachine(Store& store, StateFormat format, StateMachineOptions options)
+    : store_(store), options_(std::move(options)), live_{{}, SessionDirectory(options_.session_bounds), {}, {}} {
+    use_format(format);
     const auto is_off = [&](std::string_view rule) {
         return std::find(options_.rules_off.begin(), options_.rules_off.end(), rule) != options_.rules_off.end();
     };
@@ -85,6 +90,12 @@ StateMachine::StateMachine(std::unique_ptr<StateEngine> engine, StateMachineOpti
     rights_at_door_ = is_off("C6");
     rules_.margin = !is_off("H5-margin");
     rules_.lean = !is_off("S1-lean");
+}
+
+void StateMachine::use_format(StateFormat format) {
+    format_ = format;
+    const auto open_engine = format == StateFormat::tree ? tree_engine : linked_tables_engine;
+    engine_ = open_engine(store_, {options_.salt, options_.checkpoints});
 }
 
 Result<ExecutedBlock> StateMachine::execute(const consensus::Block& block, Changes changes) {
@@ -282,15 +293,21 @@ bool StateMachine::has_work_behind(consensus::Hlc next) const {
 // ---- Background writing
 
 bool StateMachine::ends_generation(const StateMeta& meta) const {
-    return is_kept_state(options_.checkpoints, meta);
+    return is_kept_state(options_.checkpoints, meta) || is_conversion_due(meta);
+}
+
+bool StateMachine::is_conversion_due(const StateMeta& meta) const {
+    return format_ == StateFormat::linked_tables && options_.formats.converts_after(meta.height);
 }
 
 bool StateMachine::freeze_due() const {
-    return !failed_ && frozen_height_ != live_.meta.height && ends_generation(live_.meta);
+    return !failed_ &&
+           ((frozen_height_ != live_.meta.height && ends_generation(live_.meta)) || is_conversion_due(live_.meta));
 }
 
 bool StateMachine::freeze() {
-    if (failed_ || overlay_.frozen() != nullptr || frozen_height_ == live_.meta.height) {
+    if (failed_ || overlay_.frozen() != nullptr ||
+        (frozen_height_ == live_.meta.height && !is_conversion_due(live_.meta))) {
         return false;
     }
     overlay_.freeze(live_.meta);
@@ -302,11 +319,16 @@ bool StateMachine::freeze() {
 Result<void> StateMachine::write_frozen(Durability durability, bool sparing) {
     const Generation* frozen = overlay_.frozen();
     LOYAL_ASSERT(frozen != nullptr, "freeze() must be called before write_frozen()");
-    TRY(engine_->write(*frozen, stored_height_, durability, sparing));
-    if (durability == Durability::synced) {
-        durable_height_ = frozen->meta.height.value;
+    if (stored_height_ != frozen->meta.height) {
+        TRY(engine_->write(*frozen, stored_height_, durability, sparing));
+        if (durability == Durability::synced) {
+            durable_height_ = frozen->meta.height.value;
+        }
+        stored_height_ = frozen->meta.height;
     }
-    stored_height_ = frozen->meta.height;
+    if (is_conversion_due(frozen->meta)) {
+        converted_ = TRY(convert_to_tree(store_));
+    }
     written_ = true;
     return {};
 }
@@ -327,6 +349,11 @@ void StateMachine::thaw() {
 void StateMachine::drop_frozen() {
     LOYAL_ASSERT(written_, "a generation must be written to the store before it is dropped");
     overlay_.drop_frozen();
+    if (converted_) {
+        live_.meta = *std::exchange(converted_, std::nullopt);
+        overlay_ = Overlay();  // It holds no changes, but remembers empty ranges of the old history table.
+        use_format(StateFormat::tree);
+    }
 }
 
 }  // namespace loyal::kvstore

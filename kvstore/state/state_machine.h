@@ -79,7 +79,7 @@ struct StateMachineOptions {
     crypto::Digest salt;  // The salt for the hashes in the state's Merkle tree (see state_digest.h).
     Charter charter = {};
     WorkLimits work_limits = {};
-    StateFormat format = StateFormat::linked_tables;
+    StateFormats formats = {};
 };
 
 class StateMachine {
@@ -89,6 +89,7 @@ class StateMachine {
     // is incomplete (state_builder.h), and with Errc::corrupted if a record that is loaded at startup, such as a
     // session or the meta record, is corrupt. Corruption elsewhere is detected when the record is read.
     [[nodiscard]] static Result<std::unique_ptr<StateMachine>> open(Store& kv, StateMachineOptions options);
+    // Pass StateFormats::newest(). The tables of format 3 include those of format 2.
     [[nodiscard]] static std::vector<std::string> state_tables(StateFormat format = StateFormat::linked_tables);
 
     // Executes a block. Asserts that it directly follows the last executed block and that freeze_due() is false.
@@ -115,6 +116,8 @@ class StateMachine {
     }
 
     [[nodiscard]] const std::shared_ptr<const consensus::Governance>& governance() const { return live_.governance; }
+    // Returns the format of the state that reads currently use.
+    [[nodiscard]] StateFormat format() const { return format_; }
     [[nodiscard]] consensus::Height executed() const { return live_.meta.height; }
     // Returns the height and ID of the last executed block. The ID is zero at height 0.
     [[nodiscard]] consensus::BlockRef executed_block() const { return {live_.meta.height, live_.meta.block}; }
@@ -142,7 +145,8 @@ class StateMachine {
     // ---- Methods for flushing the in-memory write buffer (overlay) to the store in the background
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_.bytes(); }
     // Returns true if freeze() must be called before the next block, because the last executed block is at a checkpoint
-    // or requested a snapshot.
+    // or requested a snapshot. If the state must be converted to format 3 before the next block, it returns true until
+    // drop_frozen(), and write_frozen() does the conversion.
     [[nodiscard]] bool freeze_due() const;
     // Closes the current batch of buffered changes so that it can be written to disk, and starts a new one. Call it
     // between blocks. Returns false if there is nothing to write, or if the previous batch has not been released with
@@ -166,15 +170,19 @@ class StateMachine {
     void thaw();
 
  private:
-    StateMachine(std::unique_ptr<StateEngine> engine, StateMachineOptions options, LiveState live);
+    StateMachine(Store& store, StateFormat format, StateMachineOptions options);
 
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
     [[nodiscard]] bool ends_generation(const StateMeta& meta) const;
+    [[nodiscard]] bool is_conversion_due(const StateMeta& meta) const;
+    void use_format(StateFormat format);
     [[nodiscard]] AdmissionResult judge(const consensus::Envelope& envelope, const ExecutedWindow* session) const;
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
 
+    Store& store_;
+    StateFormat format_ = StateFormat::linked_tables;
     std::unique_ptr<StateEngine> engine_;
     StateMachineOptions options_;
     ExecutionRules rules_;
@@ -189,11 +197,12 @@ class StateMachine {
     // The height of the last block whose changes have been handed over for writing to the store (frozen). The write may
     // still be in progress.
     consensus::Height frozen_height_;
-    consensus::Height stored_height_;  // All blocks up to this height are in the store. Owned by the writer thread.
+    consensus::Height stored_height_;     // All blocks up to this height are in the store. Owned by the writer thread.
+    std::optional<StateMeta> converted_;  // The result of a conversion, from write_frozen() until drop_frozen().
     std::optional<Error> failed_;
     // True once the batch of changes closed by freeze() has been written to the store.
     std::atomic<bool> written_{false};
-    std::atomic<std::uint64_t> durable_height_;
+    std::atomic<std::uint64_t> durable_height_{0};
 };
 
 }  // namespace loyal::kvstore

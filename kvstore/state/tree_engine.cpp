@@ -59,13 +59,13 @@ class TreeEngine final : public StateEngine {
         return {std::move(stored), std::move(layout)};
     }
 
-    // `sparing` is ignored, because a tree commit copies no old values.
+    // `sparing` is ignored, because a tree commit copies no old values. Checkpoints::give_back_room() evicts them.
     Result<void> write(const Generation& generation, consensus::Height, Durability durability, bool) override {
         const SortedChanges sorted(generation);
         const StateMeta& meta = generation.meta;
-        return commit_tree(store_,
-                           {meta.height, meta.revision, sorted.changes(), generation.versions.segments(),
-                            generation.released, is_kept_state(grid_, meta)},
+        const bool is_kept = is_kept_state(grid_, meta);
+        const TreeLabel label{meta.height, meta.revision, is_kept, is_kept && meta.snapshot == meta.hlc};
+        return commit_tree(store_, {label, sorted.changes(), generation.versions.segments(), generation.released},
                            durability);
     }
 

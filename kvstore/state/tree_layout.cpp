@@ -1,7 +1,5 @@
 #include "kvstore/state/tree_layout.h"
 
-#include "base/limits.h"
-#include "crypto/canonical.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_view.h"
 
@@ -9,8 +7,6 @@ namespace loyal::kvstore {
 
 namespace {
 
-// With this many entries, a history record nearly fills one leaf of the tree.
-constexpr std::size_t history_entries_max = 40;
 // The work units for counting a range: two descents of the tree, and binary searches in the overlay.
 constexpr std::uint64_t count_units = 4 * price::seek;
 
@@ -19,33 +15,33 @@ class TreeRecorder final : public ChangeRecorder {
     TreeRecorder(Overlay& overlay, StateMeta& meta) : overlay_(overlay), meta_(meta) {}
 
     Result<void> record(const ChangeView& change, std::optional<ByteView> replaced) override {
-        using Kind = HistoryEntry::Kind;
-        HistoryEntry entry;
-        entry.kind = change.now.deleted() ? Kind::deleted : change.now.version == 1 ? Kind::created : Kind::updated;
         Version version{change.key, change.now, {}, change.author};
+        KeyEntry before;
         if (replaced) {
-            const KeyEntry before = TRY(decode_key_entry(*replaced));
+            before = TRY(decode_key_entry(*replaced));
             version.previous = before.version.id;
-            entry.previous = before.version;
-            entry.previous_bytes =
-                static_cast<std::uint32_t>(change.key.size() + (change.previous ? change.previous->value.size() : 0));
         }
-        entry.version = overlay_.add_version(version);
-        overlay_.put(StateTable::keys, change.key, encode_key_entry({entry.version, !change.now.deleted()}));
-        if (entry.kind != Kind::updated) {
-            overlay_.count_key(change.key, entry.kind == Kind::created);
+        const HistoryEntry entry =
+            history_entry_of(version, change.previous ? change.previous->value.size() : 0, before.version.digest);
+        const VersionRef added = overlay_.add_version(version);
+        overlay_.put(StateTable::keys, change.key, encode_key_entry({added, !change.now.deleted()}));
+        if (entry.kind != HistoryEntry::Kind::updated) {
+            overlay_.count_key(change.key, entry.kind == HistoryEntry::Kind::created);
         }
-        add_to_history(entry, version_bytes(version));
+        meta_.history_bytes += entry.previous_bytes;
+        if (group_.add(meta_.hlc, entry, version_bytes(version))) {
+            flush();
+        }
         return {};
     }
 
     void flush() override {
-        if (entries_ == 0) {
+        if (group_.empty()) {
             return;
         }
-        meta_.history_bytes += content_.size();
-        overlay_.put(StateTable::history, history_key(first_), Bytes(content_.begin(), content_.end()));
-        entries_ = 0;
+        HistoryGroup::Record record = group_.take();
+        meta_.history_bytes += record.content.size();
+        overlay_.put(StateTable::history, record.key, std::move(record.content));
         ++records_;
     }
 
@@ -54,29 +50,10 @@ class TreeRecorder final : public ChangeRecorder {
     [[nodiscard]] std::size_t deletable_records() const override { return deleted_history_records + records_; }
 
  private:
-    // A watch reads all versions of a record, so their size is limited as well as their number.
-    void add_to_history(const HistoryEntry& entry, std::size_t version_bytes) {
-        if (entries_++ == 0) {
-            const auto head = crypto::little_endian(meta_.hlc.packed);
-            content_.assign(head.begin(), head.end());
-            first_ = entry.version.id;
-            versions_bytes_ = 0;
-        }
-        append_history_entry(content_, entry);
-        meta_.history_bytes += entry.previous_bytes;
-        versions_bytes_ += version_bytes;
-        if (entries_ == history_entries_max || versions_bytes_ >= limits::history_group_bytes) {
-            flush();
-        }
-    }
-
     Overlay& overlay_;
     StateMeta& meta_;
     std::size_t records_ = 0;  // The number of history records that this block has added.
-    // The history record that is being filled.
-    std::size_t entries_ = 0, versions_bytes_ = 0;
-    ChangeId first_;
-    Bytes content_;
+    HistoryGroup group_;
 };
 
 class TreeLayout final : public KeyLayout {
@@ -100,7 +77,7 @@ class TreeLayout final : public KeyLayout {
         const auto entries = TRY(decode_history_entries(history_record));
         std::vector<ChangeView> changes;
         for (const HistoryEntry& entry : entries) {
-            const Version version = TRY(read(entry.version.id));
+            const Version version = TRY(read(entry.id));
             changes.push_back(change_of(version));
         }
         return changes;
@@ -117,15 +94,15 @@ class TreeLayout final : public KeyLayout {
     Result<HistorySummary> summarize(ByteView history_record) override {
         const auto entries = TRY(decode_history_entries(history_record));
         const auto timestamp = TRY(decode_history_time(history_record));
-        HistorySummary summary{entries.back().version.id, timestamp, history_record.size()};
+        HistorySummary summary{entries.back().id, timestamp, history_record.size()};
         for (const HistoryEntry& entry : entries) {
             summary.bytes += entry.previous_bytes;
             if (entry.previous) {
                 summary.releases.push_back(entry.previous->id);
             }
             if (entry.kind == HistoryEntry::Kind::deleted) {
-                const Version tombstone = TRY(read(entry.version.id));
-                summary.deletions.emplace_back(Bytes(tombstone.key.begin(), tombstone.key.end()), entry.version.id);
+                const Version tombstone = TRY(read(entry.id));
+                summary.deletions.emplace_back(Bytes(tombstone.key.begin(), tombstone.key.end()), entry.id);
             }
         }
         return summary;
@@ -185,14 +162,14 @@ class TreeLayout final : public KeyLayout {
             const auto entries = TRY(decode_history_entries(content));
             meter.add(entries.size() / price::entries_per_unit);
             for (const HistoryEntry& entry : entries) {
-                if (entry.version.id.revision > at && entry.kind != HistoryEntry::Kind::updated) {
-                    const Version version = TRY(read(entry.version.id));
+                if (entry.id.revision > at && entry.kind != HistoryEntry::Kind::updated) {
+                    const Version version = TRY(read(entry.id));
                     const std::uint64_t counted = covers(begin, range_end, version.key) ? 1 : 0;
                     keys = version.now.deleted() ? keys + counted : keys - counted;
                 }
             }
             gave_up = meter.used() > meter.limit() / 2;
-            return !gave_up && entries.front().version.id.revision > at;
+            return !gave_up && entries.front().id.revision > at;
         };
         TRY(view_.walk(StateTable::history, {}, {}, true, visit));
         return gave_up ? std::nullopt : std::optional(keys);

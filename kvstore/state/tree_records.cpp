@@ -33,7 +33,7 @@ class TreeRecordCursor final : public RecordCursor {
 Result<void> TreeRecords::open() {
     if (!txn_) {
         auto txn = TRY(store_.begin_read());
-        const TreeRoots roots = TRY(read_tree_roots(*txn));
+        const TreeRoots roots = TRY(read_complete_tree_roots(*txn));
         root_ = roots.current;
         txn_ = std::move(txn);
     }

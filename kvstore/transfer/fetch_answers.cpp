@@ -170,14 +170,11 @@ bool StateFetch::is_missing(const Leaf& leaf) const {
 }
 
 void StateFetch::drop(ReplicaId peer, const std::string& why) {
-    peers_.drop(peer);
-    dropped_.push_back({peer, why});
     for (auto at = outstanding_.lower_bound({peer, StatePart{}, 0});
          at != outstanding_.end() && at->first.peer == peer;) {
         peers_.forgotten(retire(at++, peer).ticket);
     }
-    // Not all peers can be Byzantine, so retry all of them rather than never recovering.
-    peers_.forgive_if_all_are_dropped();
+    drop_peer(peer, why);
 }
 
 }  // namespace loyal::kvstore

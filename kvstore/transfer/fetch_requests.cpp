@@ -21,11 +21,6 @@ constexpr std::size_t upper_requests_max = 3;
 // against a peer.
 constexpr std::size_t late_max = 512, given_up_max = 4'096;
 
-// Returns how many items of `item_bytes` each fit into `bytes`, from 1 to `count_max`.
-std::size_t fitting_items(std::size_t bytes, double item_bytes, std::size_t count_max) {
-    return std::clamp<std::size_t>(static_cast<std::size_t>(static_cast<double>(bytes) / item_bytes), 1, count_max);
-}
-
 }  // namespace
 
 std::vector<std::pair<ReplicaId, StateRequest>> StateFetch::take_requests() {

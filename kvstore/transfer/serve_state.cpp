@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/transfer/tree_parts.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -28,6 +29,10 @@ Result<Bytes> read_leaves(const Checkpoints& checkpoints, const StateRequest& re
 }
 
 Result<Bytes> read_part(const Checkpoints& checkpoints, const StateRequest& request) {
+    if (request.part == StatePart::records && checkpoints.format_at(request.checkpoint) == StateFormat::tree) {
+        const KeptTree tree = TRY(checkpoints.tree(request.checkpoint));
+        return read_tree_parts(tree, request.names, limits::state_chunk_bytes_max);
+    }
     switch (request.part) {
         case StatePart::subtree:
             return checkpoints.subtree(request.checkpoint, request.index).map([](const auto& digests) {

@@ -20,10 +20,8 @@ namespace {
 
 // Limits on the buckets whose leaves are not requested yet, and on those whose records are incomplete.
 constexpr std::size_t wanted_buckets_max = 4'096, gathering_max = 16'384;
-// The most time that passes for the transfer between two calls of tick().
-constexpr std::uint64_t tick_ms_max = 100;
-// The number of samples that a mean remembers, and how many of them it keeps when the target changes.
-constexpr double mean_weight_max = 4'096, mean_weight_kept = 16;
+// The number of samples that a mean keeps when the target changes.
+constexpr double mean_weight_kept = 16;
 
 // In strictly ascending order, of that bucket, and not none.
 bool is_of(Bucket bucket, const std::vector<Leaf>& leaves) {
@@ -35,42 +33,11 @@ bool is_of(Bucket bucket, const std::vector<Leaf>& leaves) {
 }  // namespace
 
 StateFetch::StateFetch(const FetchOptions& options, const StateRoot& target, StateBuilder& builder, LocalState& local)
-    : options_(options),
-      builder_(builder),
-      local_(local),
-      peers_(options.self, options.replicas, options.peers, options.is_linked),
-      target_(target) {
+    : StateFetcher(options, target), builder_(builder), local_(local) {
     begin();
 }
 
-void StateFetch::Mean::add(std::size_t sum, std::size_t count) {
-    const double total = weight + static_cast<double>(count);
-    value = (value * weight + static_cast<double>(sum)) / total;
-    weight = std::min(total, mean_weight_max);
-}
-
 // ---- Its driver
-
-void StateFetch::want(const StateRoot& newer) {
-    if (newer.height > (newer_ ? *newer_ : target_).height) {
-        newer_ = newer;
-    }
-}
-
-void StateFetch::tick(std::uint64_t now_ms) {
-    if (now_ms > ticked_ms_ + tick_ms_max) {
-        peers_.stalled();
-    }
-    if (now_ms > ticked_ms_) {
-        now_ms_ += std::min(now_ms - std::exchange(ticked_ms_, now_ms), tick_ms_max);
-    }
-}
-
-void StateFetch::on_arriving(ReplicaId from) {
-    if (peers_.known(from)) {
-        peers_.arriving(from, now_ms_);
-    }
-}
 
 bool StateFetch::work() {
     if (failed_ || finished_) {
@@ -86,15 +53,9 @@ bool StateFetch::work() {
     return more && !failed_;
 }
 
-bool StateFetch::stale() const {
-    return !failed_ && !finished_ && !newer_ && !wanted_.nothing() && peers_.nobody_has_it();
-}
-
 FetchProgress StateFetch::progress() const {
-    FetchProgress result = counts_;
+    FetchProgress result = StateFetcher::progress();
     result.buckets_done = buckets_done_;
-    result.unasked = peers_.unasked_count();
-    result.peers_dropped = peers_.dropped_count();
     return result;
 }
 
@@ -179,10 +140,7 @@ bool StateFetch::complete() {
         }
         return !failed_;  // what came meanwhile is looked at first
     }
-    // Under load a newer one comes meanwhile every time. Peers keep the blocks above what is fetched for a while, so
-    // the state is taken as it is as soon as moving on does not bring it closer to the newest one.
-    if (newer_ && newer_->height.minus(target_.height.value) < behind_) {
-        behind_ = newer_->height.minus(target_.height.value);
+    if (prefers_newer()) {
         move_on();
         return !failed_;
     }

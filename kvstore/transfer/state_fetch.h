@@ -1,14 +1,7 @@
-// StateFetch is the receiving side of state transfer. It fetches a certified checkpoint from the other replicas and
-// assembles it with a StateBuilder (protocol.md §13 S6; PBFT's hierarchical state transfer, Castro's thesis §5.3.2).
+// StateFetch is the StateFetcher for state format 2. It assembles the checkpoint with a StateBuilder.
 // The state's Merkle tree groups records into hash buckets. StateFetch descends that tree and verifies each piece
 // against the level above it: first subtrees, then each bucket's leaves, then the records. Records that the old local
 // state holds with the right digest are reused. The rest is requested from all peers in parallel.
-//
-// A peer that sends an invalid response is reported and dropped for the rest of the transfer. A slow peer gets fewer
-// requests, and its late responses are still used. A peer that no longer has the checkpoint is retried later.
-//
-// The class is single-threaded and does no network I/O. The caller passes in received chunks and the time, calls work()
-// until it returns false, and sends the requests returned by take_requests().
 //
 // Memory use is the sum of the following parts, plus at most one bucket and one response:
 // - the tree's lowest level: 2 MiB, or twice that after switching to a newer checkpoint
@@ -28,7 +21,7 @@
 #include "consensus/messages.h"
 #include "kvstore/checkpoint/state_builder.h"
 #include "kvstore/tables/state_digest.h"
-#include "kvstore/transfer/fetch_peers.h"
+#include "kvstore/transfer/state_fetcher.h"
 #include "kvstore/transfer/target_tree.h"
 
 namespace loyal::kvstore {
@@ -55,76 +48,15 @@ class NoLocalState final : public LocalState {
     [[nodiscard]] std::vector<StateRecord> records(const std::vector<Leaf>&) override { return {}; }
 };
 
-struct FetchOptions {
-    consensus::ReplicaId self;
-    std::size_t replicas = 0;
-    Salt salt;
-    FetchPeerLimits peers;
-    FetchPeers::IsLinked is_linked = {};
-    // The most records that one request fetches. At most limits::state_names_max.
-    std::size_t names_per_request = 512;
-    std::size_t buckets_per_step = 64;  // The number of buckets that one call to work() examines.
-    std::size_t gathered_bytes_max = std::size_t{16} << 20;
-};
-
-struct FetchProgress {
-    std::size_t buckets_done = 0;
-    std::size_t buckets_total = buckets;
-    std::uint64_t records_fetched = 0;
-    std::uint64_t records_local = 0;  // Records reused from this replica's previous state.
-    // Records that were already in the destination store when the transfer began or resumed.
-    std::uint64_t records_kept = 0;
-    std::uint64_t bytes = 0;  // Total size of the valid chunks received.
-    std::uint64_t requests = 0;
-    std::uint64_t late = 0;     // Number of requests that timed out.
-    std::uint64_t unasked = 0;  // Number of chunks received that matched no request.
-    std::size_t peers_dropped = 0;
-};
-
-struct DroppedPeer {
-    consensus::ReplicaId peer;
-    std::string why;
-};
-
-class StateFetch {
+class StateFetch final : public StateFetcher {
  public:
     // `builder` and `local` must outlive this object. `builder` must have been started with the same `target`.
     StateFetch(const FetchOptions& options, const StateRoot& target, StateBuilder& builder, LocalState& local);
-    StateFetch(const StateFetch&) = delete;
-    StateFetch& operator=(const StateFetch&) = delete;
 
-    // Offers a newer certified checkpoint as the transfer's next target, replacing any earlier offer. The transfer does
-    // not switch immediately, because under load newer checkpoints appear constantly. It switches in two cases:
-    // - Too few peers still serve the current target: all of the remaining ones could be faulty.
-    // - The current target is complete. The transfer then fetches only the differences, which reduces the replica's
-    //   lag.
-    void want(const StateRoot& newer);
-
-    void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk);
-    // Reports that a part of a large message, presumably a chunk, has arrived from a peer.
-    void on_arriving(consensus::ReplicaId from);
-    // Sets the current monotonic time. Call it before the first work(), and then at least ten times per second. A
-    // longer pause is taken for a stall of this process, and does not count against the peers.
-    void tick(std::uint64_t now_ms);
-    // Does one step of the transfer's local processing, and returns true if it should be called again. Each step is
-    // short, except the one that merges and verifies the whole state (StateBuilder::settle).
-    [[nodiscard]] bool work();
-    // Handles timeouts and returns the requests to send. Pass in all received chunks first.
-    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests();
-
-    [[nodiscard]] const StateRoot& target() const { return target_; }
-    [[nodiscard]] bool done() const { return finished_; }
-    // Returns the StateBuilder error that aborted the transfer, if any. Errc::corrupted means that the assembled state
-    // does not match the target.
-    [[nodiscard]] const std::optional<Error>& failed() const { return failed_; }
-    // Returns true if no usable peer has the target checkpoint and no newer checkpoint is known. The transfer keeps
-    // retrying the peers in the meantime.
-    [[nodiscard]] bool stale() const;
-    // Returns true if all peers that still serve the target checkpoint could be faulty and stall the transfer.
-    [[nodiscard]] bool needs_newer() const { return !wanted_.nothing() && peers_.too_few_serve(); }
-    [[nodiscard]] FetchProgress progress() const;
-    // Returns the peers that were dropped since the last call, with the reason for each.
-    [[nodiscard]] std::vector<DroppedPeer> take_dropped() { return std::exchange(dropped_, {}); }
+    void on_chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) override;
+    [[nodiscard]] bool work() override;
+    [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> take_requests() override;
+    [[nodiscard]] FetchProgress progress() const override;
 
  private:
     using PeerChoice = std::optional<consensus::ReplicaId>;
@@ -164,15 +96,10 @@ class StateFetch {
         std::set<consensus::LeafName> missing;
         std::size_t bytes = 0;  // Total size of the records collected so far for this bucket.
     };
-    // The mean of recent samples, starting from a guess. Names are hashes, so each response is a random sample.
-    struct Mean {
-        double value = 0;
-        double weight = 1;
-        void add(std::size_t sum, std::size_t count);
-    };
     enum class BucketState : std::uint8_t { unknown, wanted, gathering, done };
 
     // ---- Functions that decide which checkpoint to fetch, and when to switch to a newer one
+    [[nodiscard]] bool has_unrequested() const override { return !wanted_.nothing(); }
     void begin();
     void move_on();
     // Finishes the transfer or switches to a newer checkpoint, once all data of the current checkpoint has arrived.
@@ -220,23 +147,9 @@ class StateFetch {
     [[nodiscard]] bool is_missing(const Leaf& leaf) const;
     void drop(consensus::ReplicaId peer, const std::string& why);
 
-    const FetchOptions options_;
     StateBuilder& builder_;
     LocalState& local_;
-    FetchPeers peers_;
-    std::uint64_t ticked_ms_ = 0;  // The caller's time.
-    std::uint64_t now_ms_ = 0;     // The transfer's time, which omits stalls of this process.
-
-    StateRoot target_;
-    // A newer checkpoint to switch to when the current target is complete or unavailable.
-    std::optional<StateRoot> newer_;
     bool settled_ = false;
-    // After fetching a checkpoint completely, the transfer may continue with a newer one. This is the distance in
-    // blocks between the two checkpoints the last time it did so. The transfer continues again only if the distance is
-    // smaller.
-    consensus::Height behind_{~std::uint64_t{0}};
-    bool finished_ = false;
-    std::optional<Error> failed_;
 
     TargetTree tree_;
     std::vector<BucketState> bucket_states_;
@@ -248,8 +161,8 @@ class StateFetch {
     std::map<Bucket, Gathering> gathering_;
     std::size_t gathered_bytes_ = 0;
     // The first guess is high, so that the first requests do not fill the line for long if the records are large.
-    Mean record_bytes_{32 << 10};
-    Mean bucket_leaves_{16};  // The number of leaves in a bucket that is not empty.
+    RunningMean record_bytes_{32 << 10};
+    RunningMean bucket_leaves_{16};  // The number of leaves in a bucket that is not empty.
 
     Wanted wanted_;
     Requests outstanding_;
@@ -260,8 +173,6 @@ class StateFetch {
     // The number of timeouts for each key. That many responses with the key may fail to match the latest request.
     std::map<RequestKey, std::size_t> given_up_;
     std::vector<std::pair<consensus::ReplicaId, consensus::StateRequest>> requests_;
-    std::vector<DroppedPeer> dropped_;
-    FetchProgress counts_;
 };
 
 }  // namespace loyal::kvstore

@@ -106,7 +106,7 @@ class GarbageCollector {
     // Returns false if there was nothing to do.
     Result<bool> run() {
         const TreeRoots roots = TRY(read_tree_roots(txn_));
-        const consensus::Height oldest = roots.kept.empty() ? roots.current.height : roots.kept.front().height;
+        const consensus::Height oldest = roots.oldest_readable();
         for (bool more = true; more && !is_spent();) {
             more = TRY(collect_chunk(oldest));
         }
@@ -205,6 +205,27 @@ Result<void> write_garbage(WriteTxn& txn, consensus::Height height, const std::v
         std::lower_bound(garbage.versions.begin(), garbage.versions.end(), ChangeId{newest.revision.next(), 0});
     TRY(put_garbage_list(txn, height, height, {{garbage.nodes.begin(), nodes}, {garbage.versions.begin(), versions}}));
     return put_garbage_list(txn, {}, height, {{nodes, garbage.nodes.end()}, {versions, garbage.versions.end()}});
+}
+
+Result<bool> has_free_garbage(const ReadTxn& txn, const CollectOptions& options) {
+    const TreeRoots roots = TRY(read_tree_roots(txn));
+    const auto first = TRY(txn.seek(tree_garbage.index, {}));
+    if (first && (first->key.size() != garbage_key_bytes ||
+                  read_big_endian<std::uint64_t>(first->key) <= roots.oldest_readable().value)) {
+        return true;
+    }
+    const auto marked = TRY(txn.seek(tree_dead.index, {}));
+    return options.is_thorough && marked.has_value();
+}
+
+Result<void> verify_garbage_list(const RawEntry& entry) {
+    TRY(open_garbage_chunk(entry));
+    return {};
+}
+
+Result<void> verify_dead_marks(const ReadTxn& txn, const SegmentView& segment) {
+    TRY(DeadMarks::read(txn, segment));
+    return {};
 }
 
 Result<bool> collect_garbage(Store& store, const CollectOptions& options) {

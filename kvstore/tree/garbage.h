@@ -11,6 +11,7 @@
 
 #include <vector>
 
+#include "kvstore/tree/segments.h"
 #include "kvstore/tree/tree_roots.h"
 
 namespace loyal::kvstore {
@@ -30,6 +31,13 @@ struct CollectOptions {
     // If true, every segment with a dead version is rewritten, however few it has.
     bool is_thorough = false;
 };
+
+// Returns true if collect_garbage() has something to do. Unlike that function, it does not wait for the store's writer.
+[[nodiscard]] Result<bool> has_free_garbage(const ReadTxn& txn, const CollectOptions& options = {});
+// Verifies the checksum of a record of the table `tree_garbage`.
+[[nodiscard]] Result<void> verify_garbage_list(const RawEntry& entry);
+// Verifies the checksum of a segment's record in the table `tree_dead`, if it has one.
+[[nodiscard]] Result<void> verify_dead_marks(const ReadTxn& txn, const SegmentView& segment);
 
 // Does one transaction of the work, and returns false if there was nothing to do. It may run on another thread than
 // commit_tree() and the readers.

@@ -52,7 +52,7 @@ ChangeId SegmentView::id(std::size_t index) const {
     return {revision, in.number<std::uint32_t>()};
 }
 
-Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
+std::optional<std::size_t> SegmentView::find(const ChangeId& wanted) const {
     std::size_t low = 0;
     for (std::size_t high = size_; low < high;) {
         if (const std::size_t middle = (low + high) / 2; id(middle) < wanted) {
@@ -61,10 +61,12 @@ Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
             high = middle;
         }
     }
-    if (low == size_ || id(low) != wanted) {
-        return missing_version(wanted);
-    }
-    return low;
+    return low < size_ && id(low) == wanted ? std::optional(low) : std::nullopt;
+}
+
+Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
+    const auto found = find(wanted);
+    return found ? Result<std::size_t>(*found) : missing_version(wanted);
 }
 
 ByteView SegmentView::stored(std::size_t index) const {
@@ -75,6 +77,10 @@ ByteView SegmentView::stored(std::size_t index) const {
     const std::size_t begin = index == 0 ? 0 : end_of(index - 1);
     const std::size_t end = end_of(index);
     return begin <= end && end <= versions_.size() ? versions_.subspan(begin, end - begin) : ByteView();
+}
+
+Result<ByteView> SegmentView::version(std::size_t index) const {
+    return crypto::verify_checksum(version_checksum_name, checksum_key_of(id(index)), stored(index));
 }
 
 Result<SegmentView> segment_of(const ReadTxn& txn, const ChangeId& id) {
@@ -88,7 +94,20 @@ Result<SegmentView> segment_of(const ReadTxn& txn, const ChangeId& id) {
 Result<ByteView> read_encoded_version(const ReadTxn& txn, const ChangeId& id) {
     const SegmentView segment = TRY(segment_of(txn, id));
     const std::size_t position = TRY(segment.position_of(id));
-    return crypto::verify_checksum(version_checksum_name, checksum_key_of(id), segment.stored(position));
+    return segment.version(position);
+}
+
+Result<std::optional<ByteView>> find_encoded_version(const ReadTxn& txn, const ChangeId& id) {
+    const auto found = TRY(txn.seek(tree_versions.index, history_key(id)));
+    if (!found) {
+        return std::optional<ByteView>();
+    }
+    const SegmentView segment = TRY(SegmentView::parse(*found));
+    const auto position = segment.find(id);
+    if (!position) {
+        return std::optional<ByteView>();
+    }
+    return segment.version(*position).map([](ByteView encoded) { return std::optional(encoded); });
 }
 
 // ---- SegmentBuilder
@@ -106,10 +125,21 @@ ByteView SegmentBuilder::add(const Version& version) {
     LOYAL_ASSERT(fits(size) && (empty() || last() < version.now.id), "a version must fit, and follow the last one");
     versions_.reserve(std::max(segment_bytes_max, size + crypto::checksum_bytes));  // so that views stay valid
     append_version(versions_, version);
+    return end_version(version.now.id, size);
+}
+
+void SegmentBuilder::add_encoded(const ChangeId& id, ByteView encoded) {
+    LOYAL_ASSERT(fits(encoded.size()) && (empty() || last() < id), "a version must fit, and follow the last one");
+    versions_.reserve(std::max(segment_bytes_max, encoded.size() + crypto::checksum_bytes));
+    versions_.insert(versions_.end(), encoded.begin(), encoded.end());
+    (void)end_version(id, encoded.size());
+}
+
+ByteView SegmentBuilder::end_version(const ChangeId& id, std::size_t size) {
     const ByteView encoded = ByteView(versions_).last(size);
-    const auto checksum = crypto::checksum_of(version_checksum_name, checksum_key_of(version.now.id), encoded, {});
+    const auto checksum = crypto::checksum_of(version_checksum_name, checksum_key_of(id), encoded, {});
     versions_.insert(versions_.end(), checksum.begin(), checksum.end());
-    slots_.push_back({version.now.id, static_cast<std::uint32_t>(versions_.size())});
+    slots_.push_back({id, static_cast<std::uint32_t>(versions_.size())});
     return encoded;
 }
 
@@ -147,6 +177,13 @@ VersionRef VersionBuffer::add(const Version& version) {
         segments_.emplace_back();
     }
     return {version.now.id, version_digest(segments_.back().add(version))};
+}
+
+void VersionBuffer::add_encoded(const ChangeId& id, ByteView encoded) {
+    if (segments_.empty() || !segments_.back().fits(encoded.size())) {
+        segments_.emplace_back();
+    }
+    segments_.back().add_encoded(id, encoded);
 }
 
 void VersionBuffer::append(VersionBuffer&& newer) {

@@ -25,10 +25,13 @@ class SegmentView {
     [[nodiscard]] ByteView key() const { return key_; }
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] ChangeId id(std::size_t index) const;
+    [[nodiscard]] std::optional<std::size_t> find(const ChangeId& id) const;
     // Returns the position of a version in the segment. Fails if it is not there.
     [[nodiscard]] Result<std::size_t> position_of(const ChangeId& id) const;
     // Returns a version with its checksum, unverified. The result is empty if the index points outside the segment.
     [[nodiscard]] ByteView stored(std::size_t index) const;
+    // Returns an encoded version after verifying its checksum.
+    [[nodiscard]] Result<ByteView> version(std::size_t index) const;
 
  private:
     ByteView key_, index_, versions_;
@@ -40,6 +43,8 @@ class SegmentView {
 // Returns an encoded version after verifying its checksum. Only call it for a version that the tree refers to, because
 // a missing version counts as corruption.
 [[nodiscard]] Result<ByteView> read_encoded_version(const ReadTxn& txn, const ChangeId& id);
+// Works like read_encoded_version(), but returns nullopt for a version that the store does not hold.
+[[nodiscard]] Result<std::optional<ByteView>> find_encoded_version(const ReadTxn& txn, const ChangeId& id);
 
 // A segment in memory. Versions must be added in the order of their IDs.
 class SegmentBuilder {
@@ -48,6 +53,7 @@ class SegmentBuilder {
     [[nodiscard]] bool fits(std::size_t version_bytes) const;
     // Adds a version that fits, and returns its encoding, which stays valid as long as the builder.
     ByteView add(const Version& version);
+    void add_encoded(const ChangeId& id, ByteView encoded);
     // Copies a version from another segment, together with its checksum.
     void copy(const SegmentView& from, std::size_t index);
 
@@ -62,6 +68,9 @@ class SegmentBuilder {
         ChangeId id;
         std::uint32_t end = 0;
     };
+    // Completes the version that makes up the last `size` bytes of `versions_`.
+    ByteView end_version(const ChangeId& id, std::size_t size);
+
     std::vector<Slot> slots_;
     Bytes versions_;
 };
@@ -71,6 +80,7 @@ class VersionBuffer {
  public:
     // Adds a version whose ID is higher than all earlier ones.
     VersionRef add(const Version& version);
+    void add_encoded(const ChangeId& id, ByteView encoded);
     // Moves the versions of a buffer with higher IDs to the end of this one.
     void append(VersionBuffer&& newer);
     // Returns an encoded version, which stays valid as long as the buffer, or nullopt if the buffer does not hold it.

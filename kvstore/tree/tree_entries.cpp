@@ -1,5 +1,6 @@
 #include "kvstore/tree/tree_entries.h"
 
+#include "base/limits.h"
 #include "crypto/canonical.h"
 
 namespace loyal::kvstore {
@@ -9,6 +10,8 @@ namespace {
 constexpr std::size_t version_fixed_bytes = 2 + 44 + 12 + 1;
 constexpr std::size_t key_entry_bytes = 1 + 12 + sizeof(crypto::Digest);
 constexpr std::uint8_t has_previous_flag = 4;
+// With this many entries, a history record nearly fills one leaf of the tree.
+constexpr std::size_t history_entries_max = 60;
 
 void write_ref(crypto::CanonicalWriter& out, const VersionRef& ref) {
     out.numbers(ref.id.revision.value, ref.id.part).digest(ref.digest);
@@ -104,16 +107,42 @@ bool is_existing_key(ByteView tree_key, ByteView content) {
     return is_key_entry(tree_key, content) && content.front() == 1;
 }
 
-void append_history_entry(Bytes& content, const HistoryEntry& entry) {
-    crypto::CanonicalWriter out(std::move(content));
+HistoryEntry history_entry_of(const Version& version, std::size_t previous_value_bytes,
+                              const crypto::Digest& previous_digest) {
+    using Kind = HistoryEntry::Kind;
+    const Kind kind = version.now.deleted() ? Kind::deleted : version.now.version == 1 ? Kind::created : Kind::updated;
+    if (!version.previous) {
+        return {kind, version.now.id, {}, 0};
+    }
+    return {kind, version.now.id, VersionRef{*version.previous, previous_digest},
+            static_cast<std::uint32_t>(version.key.size() + previous_value_bytes)};
+}
+
+// A watch reads all versions of a record, so their size is limited as well as their number.
+bool HistoryGroup::add(consensus::Hlc timestamp, const HistoryEntry& entry, std::size_t version_bytes) {
+    crypto::CanonicalWriter out(std::move(content_));
+    if (entries_++ == 0) {
+        out.number(timestamp.packed);
+        first_ = entry.id;
+    }
     out.number(
         static_cast<std::uint8_t>(static_cast<unsigned>(entry.kind) | (entry.previous ? has_previous_flag : 0U)));
-    write_ref(out, entry.version);
+    out.numbers(entry.id.revision.value, entry.id.part);
     if (entry.previous) {
         write_ref(out, *entry.previous);
         out.number(entry.previous_bytes);
     }
-    content = out.take();
+    content_ = out.take();
+    versions_bytes_ += version_bytes;
+    return entries_ == history_entries_max || versions_bytes_ >= limits::history_group_bytes;
+}
+
+// The content is copied, so that the record has no spare capacity and the buffer is reused.
+HistoryGroup::Record HistoryGroup::take() {
+    Record record{history_key(first_), content_};
+    content_.clear();
+    entries_ = versions_bytes_ = 0;
+    return record;
 }
 
 Result<std::vector<HistoryEntry>> decode_history_entries(ByteView content) {
@@ -122,12 +151,12 @@ Result<std::vector<HistoryEntry>> decode_history_entries(ByteView content) {
     std::vector<HistoryEntry> entries;
     while (in.ok() && in.left() > 0) {
         const auto flags = in.number<std::uint8_t>();
-        HistoryEntry entry{static_cast<HistoryEntry::Kind>(flags % has_previous_flag), read_ref(in), {}, 0};
+        HistoryEntry entry{static_cast<HistoryEntry::Kind>(flags % has_previous_flag), read_change_id(in), {}, 0};
         if ((flags & has_previous_flag) != 0) {
             entry.previous = read_ref(in);
             entry.previous_bytes = in.number<std::uint32_t>();
         }
-        const bool ascends = entries.empty() || entries.back().version.id < entry.version.id;
+        const bool ascends = entries.empty() || entries.back().id < entry.id;
         if (flags % has_previous_flag == 0 || flags >= 2 * has_previous_flag || !ascends) {
             in.reject();
         }
@@ -137,6 +166,22 @@ Result<std::vector<HistoryEntry>> decode_history_entries(ByteView content) {
         return fail(Errc::corrupted, "malformed record in the key history");
     }
     return entries;
+}
+
+Result<void> append_versions_of(ByteView tree_key, ByteView content, std::vector<VersionRef>& versions) {
+    const auto table = static_cast<StateTable>(tree_key.front());
+    if (table == StateTable::keys) {
+        const KeyEntry entry = TRY(decode_key_entry(content));
+        versions.push_back(entry.version);
+    } else if (table == StateTable::history) {
+        const auto entries = TRY(decode_history_entries(content));
+        for (const HistoryEntry& entry : entries) {
+            if (entry.previous) {
+                versions.push_back(*entry.previous);
+            }
+        }
+    }
+    return {};
 }
 
 }  // namespace loyal::kvstore

@@ -51,11 +51,34 @@ struct KeyEntry {
 struct HistoryEntry {
     enum class Kind : std::uint8_t { created = 1, updated = 2, deleted = 3 };
     Kind kind = Kind::created;
-    VersionRef version;
+    ChangeId id;  // The version's digest is in the key's entry, or in the history entry of the key's next change.
     std::optional<VersionRef> previous;
     std::uint32_t previous_bytes = 0;  // The size of the previous key and value, which the history keeps on disk.
 };
-void append_history_entry(Bytes& content, const HistoryEntry& entry);
+// `previous_digest` is ignored if the version has no predecessor.
+[[nodiscard]] HistoryEntry history_entry_of(const Version& version, std::size_t previous_value_bytes,
+                                            const crypto::Digest& previous_digest);
 [[nodiscard]] Result<std::vector<HistoryEntry>> decode_history_entries(ByteView content);
+
+// Collects consecutive changes of one block into a record of the table `history`.
+class HistoryGroup {
+ public:
+    // Returns true if the record must end with this change.
+    [[nodiscard]] bool add(consensus::Hlc timestamp, const HistoryEntry& entry, std::size_t version_bytes);
+    [[nodiscard]] bool empty() const { return entries_ == 0; }
+    struct Record {
+        Bytes key, content;
+    };
+    // Returns the record, and starts the next one.
+    [[nodiscard]] Record take();
+
+ private:
+    std::size_t entries_ = 0, versions_bytes_ = 0;
+    ChangeId first_;
+    Bytes content_;
+};
+
+// Appends the versions for which a record holds the digest. Each version of a state belongs to exactly one record.
+[[nodiscard]] Result<void> append_versions_of(ByteView tree_key, ByteView content, std::vector<VersionRef>& versions);
 
 }  // namespace loyal::kvstore

@@ -1,18 +1,17 @@
 #include "kvstore/tree/tree_merge.h"
 
 #include <algorithm>
-#include <deque>
 
 namespace loyal::kvstore {
 
 namespace {
 
-// Feeds all records of the new tree to one NodeBuilder per level, except that it reuses an unchanged subtree whole
+// Feeds all records of the new tree to a TreeAssembler, except that it reuses an unchanged subtree whole
 // if a node has just ended on each of that subtree's levels.
 class TreeMerger {
  public:
     TreeMerger(const ReadTxn& txn, std::span<const TreeChange> changes, NodeSink& sink)
-        : txn_(txn), changes_(changes), sink_(sink) {
+        : txn_(txn), changes_(changes), sink_(sink), tree_(sink) {
         load_change_key();
     }
 
@@ -23,7 +22,7 @@ class TreeMerger {
         while (!changes_.empty()) {
             TRY(apply_change());
         }
-        return finish();
+        return tree_.finish();
     }
 
  private:
@@ -37,10 +36,10 @@ class TreeMerger {
             const bool is_last_child = is_last && i + 1 == node.size();
             if (node.is_leaf()) {
                 TRY(merge_record(key, node.content(i)));
-            } else if (is_last_child || has_change_up_to(key) || !are_empty_below(node.level())) {
+            } else if (is_last_child || has_change_up_to(key) || !tree_.are_empty_below(node.level())) {
                 TRY(rewrite(node.child(i), is_last_child));
             } else {
-                TRY(add_child(node.level(), key, node.child(i)));
+                TRY(tree_.add_child(node.level(), key, node.child(i)));
             }
         }
         return {};
@@ -54,14 +53,14 @@ class TreeMerger {
                 return {};
             }
         }
-        return add_record(key, content);
+        return tree_.add_record(key, content);
     }
 
     [[nodiscard]] bool has_change_up_to(ByteView key) const { return !changes_.empty() && !key_less(key, change_key_); }
 
     Result<void> apply_change() {
         if (const auto& content = changes_.front().content) {
-            TRY(add_record(change_key_, *content));
+            TRY(tree_.add_record(change_key_, *content));
         }
         changes_ = changes_.subspan(1);
         load_change_key();
@@ -77,56 +76,55 @@ class TreeMerger {
         }
     }
 
-    NodeBuilder& builder(std::size_t level) {
-        while (builders_.size() <= level) {
-            builders_.emplace_back(builders_.size());
-        }
-        return builders_[level];
-    }
-
-    [[nodiscard]] bool are_empty(std::size_t begin, std::size_t end) const {
-        for (std::size_t level = begin; level < std::min(end, builders_.size()); ++level) {
-            if (builders_[level].size() > 0) {
-                return false;
-            }
-        }
-        return true;
-    }
-    [[nodiscard]] bool are_empty_below(std::size_t level) const { return are_empty(0, level); }
-
-    Result<void> add_record(ByteView key, ByteView content) {
-        return builder(0).add(key, content) ? end_node(0) : Result<void>();
-    }
-
-    Result<void> add_child(std::size_t level, ByteView last_key, const NodeRef& child) {
-        return builder(level).add_child(last_key, child) ? end_node(level) : Result<void>();
-    }
-
-    Result<void> end_node(std::size_t level) {
-        const NodeBuilder::Built built = TRY(sink_.store(builders_[level]));
-        return add_child(level + 1, built.last_key, built.ref);
-    }
-
-    Result<NodeRef> finish() {
-        for (std::size_t level = 0; level < builders_.size(); ++level) {
-            if (level > 0 && builders_[level].size() == 1 && are_empty(level + 1, builders_.size())) {
-                return builders_[level].last_child();
-            }
-            if (builders_[level].size() > 0) {
-                TRY(end_node(level));
-            }
-        }
-        return NodeRef();
-    }
-
     const ReadTxn& txn_;
     std::span<const TreeChange> changes_;  // The changes that have not been applied yet.
     Bytes change_key_;                     // The tree key of the first of them.
     NodeSink& sink_;
-    std::deque<NodeBuilder> builders_;
+    TreeAssembler tree_;
 };
 
 }  // namespace
+
+NodeBuilder& TreeAssembler::builder(std::size_t level) {
+    while (builders_.size() <= level) {
+        builders_.emplace_back(builders_.size());
+    }
+    return builders_[level];
+}
+
+bool TreeAssembler::are_empty(std::size_t begin, std::size_t end) const {
+    for (std::size_t level = begin; level < std::min(end, builders_.size()); ++level) {
+        if (builders_[level].size() > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+Result<void> TreeAssembler::add_record(ByteView tree_key, ByteView content) {
+    return builder(0).add(tree_key, content) ? end_node(0) : Result<void>();
+}
+
+Result<void> TreeAssembler::add_child(std::size_t level, ByteView last_key, const NodeRef& child) {
+    return builder(level).add_child(last_key, child) ? end_node(level) : Result<void>();
+}
+
+Result<void> TreeAssembler::end_node(std::size_t level) {
+    const NodeBuilder::Built built = TRY(sink_.store(builders_[level]));
+    return add_child(level + 1, built.last_key, built.ref);
+}
+
+Result<NodeRef> TreeAssembler::finish() {
+    for (std::size_t level = 0; level < builders_.size(); ++level) {
+        if (level > 0 && builders_[level].size() == 1 && are_empty(level + 1, builders_.size())) {
+            return builders_[level].last_child();
+        }
+        if (builders_[level].size() > 0) {
+            TRY(end_node(level));
+        }
+    }
+    return NodeRef();
+}
 
 Result<NodeRef> merge_into_tree(const ReadTxn& txn, const NodeRef& root, std::span<const TreeChange> changes,
                                 NodeSink& sink) {

@@ -3,6 +3,7 @@
 // changes were batched, and each replica can flush at its own pace. Merging into the empty tree is a bulk load.
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <span>
 
@@ -24,6 +25,28 @@ class NodeSink {
     [[nodiscard]] virtual Result<NodeBuilder::Built> store(NodeBuilder& node) = 0;
     // Reports a node of the old tree that the new tree does not use.
     virtual void replaced(std::uint64_t number) = 0;
+};
+
+// Builds a tree from left to right, with one NodeBuilder per level. Records and subtrees must be added in key order.
+class TreeAssembler {
+ public:
+    explicit TreeAssembler(NodeSink& sink) : sink_(sink) {}
+
+    [[nodiscard]] Result<void> add_record(ByteView tree_key, ByteView content);
+    // Adds an existing subtree to the node that is being built at `level`. Requires are_empty_below(level).
+    [[nodiscard]] Result<void> add_child(std::size_t level, ByteView last_key, const NodeRef& child);
+    // Returns true if a node has just ended on each level below `level`.
+    [[nodiscard]] bool are_empty_below(std::size_t level) const { return are_empty(0, level); }
+    // Ends the last node of each level, and returns the root.
+    [[nodiscard]] Result<NodeRef> finish();
+
+ private:
+    [[nodiscard]] NodeBuilder& builder(std::size_t level);
+    [[nodiscard]] bool are_empty(std::size_t begin, std::size_t end) const;
+    [[nodiscard]] Result<void> end_node(std::size_t level);
+
+    NodeSink& sink_;
+    std::deque<NodeBuilder> builders_;
 };
 
 // Returns the root of the new tree, and leaves the old one intact. `changes` must be sorted by table and key, without

@@ -16,7 +16,9 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::size_t node_head_bytes = 5, node_end_bytes = 4, node_length_bytes = 2, node_number_bytes = 8;
-constexpr std::size_t child_content_bytes = sizeof(crypto::Digest) + 8;
+constexpr std::size_t child_content_bytes = sizeof(crypto::Digest) + 16;
+// No valid node exceeds these bounds, which limit the work of hashing a body that a peer has sent.
+constexpr std::size_t node_entries_max = 1024, node_prefix_bytes_max = 8192;
 
 // The constants from here on determine the tree's shape, and therefore its root.
 //
@@ -49,18 +51,26 @@ Bytes node_key(std::uint64_t number) {
 }
 
 Result<NodeView> NodeView::parse(ByteView encoded) {
+    return parse(encoded, true);
+}
+
+Result<NodeView> NodeView::parse_body(ByteView body) {
+    return parse(body, false);
+}
+
+Result<NodeView> NodeView::parse(ByteView encoded, bool has_numbers) {
     crypto::CanonicalReader in(encoded);
     NodeView node;
     const bool is_inner = in.number<std::uint8_t>() > 0;
     node.size_ = in.number<std::uint16_t>();
     node.prefix_ = in.raw(in.number<std::uint16_t>());
     node.ends_ = in.raw(node.size_ * node_end_bytes);
-    if (!in.ok() || node.size_ == 0) {
+    if (!in.ok() || node.size_ == 0 || node.size_ > node_entries_max || node.prefix_.size() > node_prefix_bytes_max) {
         return malformed_tree_node();
     }
     node.entries_ = in.raw(node.end_of(node.size_ - 1));
     node.body_ = encoded.first(encoded.size() - in.left());
-    node.children_ = in.raw(is_inner ? node.size_ * node_number_bytes : 0);
+    node.children_ = in.raw(is_inner && has_numbers ? node.size_ * node_number_bytes : 0);
     if (!in.finish()) {
         return malformed_tree_node();
     }
@@ -112,8 +122,8 @@ bool NodeView::has_key_at(std::size_t index, ByteView key) const {
 
 NodeRef NodeView::child(std::size_t index) const {
     crypto::CanonicalReader in(content(index));
-    const crypto::Digest digest = in.digest();
-    return {load_number<std::uint64_t>(children_, index * node_number_bytes), digest, in.number<std::uint64_t>()};
+    const auto number = children_.empty() ? 0 : load_number<std::uint64_t>(children_, index * node_number_bytes);
+    return {number, in.digest(), in.number<std::uint64_t>(), in.number<std::uint64_t>()};
 }
 
 std::size_t NodeView::lower_bound(ByteView key) const {
@@ -139,6 +149,14 @@ std::uint64_t NodeView::keys_before(std::size_t count) const {
         keys += !is_leaf() ? child(i).keys : is_existing_key(prefix_.empty() ? suffix(i) : prefix_, content(i)) ? 1 : 0;
     }
     return keys;
+}
+
+std::uint64_t NodeView::records_before(std::size_t count) const {
+    std::uint64_t records = is_leaf() ? count : 0;
+    for (std::size_t i = 0; !is_leaf() && i < count; ++i) {
+        records += child(i).records;
+    }
+    return records;
 }
 
 // The body is hashed separately, so that a path of digests proves one entry without revealing any other key.
@@ -172,6 +190,18 @@ Result<NodeView> read_tree_node(const ReadTxn& txn, const NodeRef& ref) {
     return NodeView::parse(in.raw(in.left()));
 }
 
+Bytes stored_tree_node(const NodeRef& ref, ByteView body, const std::vector<std::uint64_t>& children) {
+    crypto::CanonicalWriter out(sizeof(crypto::Digest) + body.size() + children.size() * node_number_bytes +
+                                crypto::checksum_bytes);
+    out.digest(ref.digest).raw(body);
+    for (const std::uint64_t child : children) {
+        out.number(child);
+    }
+    Bytes stored = out.take();
+    crypto::append_checksum(tree_nodes.name, node_key(ref.number), stored);
+    return stored;
+}
+
 // ---- NodeBuilder
 
 bool NodeBuilder::add(ByteView key, ByteView content) {
@@ -194,7 +224,8 @@ bool NodeBuilder::add(ByteView key, ByteView content) {
 bool NodeBuilder::add_child(ByteView last_key, const NodeRef& child) {
     children_.push_back(child.number);
     last_child_ = child;
-    return add(last_key, crypto::CanonicalWriter(child_content_bytes).digest(child.digest).number(child.keys).view());
+    crypto::CanonicalWriter content(child_content_bytes);
+    return add(last_key, content.digest(child.digest).numbers(child.keys, child.records).view());
 }
 
 std::size_t NodeBuilder::entry_overhead() const {
@@ -246,7 +277,7 @@ NodeBuilder::Built NodeBuilder::take(std::uint64_t number) {
     const auto node = NodeView::parse(out.view().subspan(sizeof(crypto::Digest)));
     LOYAL_ASSERT(node.has_value(), "a node that was just encoded must parse");
     const ByteView last_key = key_of(slots_.back());
-    Built built{{number, node->compute_digest(), node->keys_before(node->size())},
+    Built built{{number, node->compute_digest(), node->keys_before(node->size()), node->records_before(node->size())},
                 Bytes(last_key.begin(), last_key.end()),
                 out.take()};
     std::copy(built.ref.digest.bytes.begin(), built.ref.digest.bytes.end(), built.stored.begin());

@@ -5,8 +5,9 @@
 //   body     level u8 | count u16 | common prefix of the keys u16+bytes | (end u32)* | (key suffix u16+bytes |
 //   content)*
 //
-// Leaves are level 0. An entry of an inner node has the last key of its child, and the content `digest 32 | keys u64`.
-// The body is the same on all replicas. Node numbers are local, and a committed number is never used again.
+// Leaves are level 0. An entry of an inner node has the last key of its child, and the content
+// `digest 32 | keys u64 | records u64`. The body is the same on all replicas. Node numbers are local, and a committed
+// number is never used again.
 #pragma once
 
 #include <vector>
@@ -19,7 +20,8 @@ namespace loyal::kvstore {
 struct NodeRef {
     std::uint64_t number = 0;  // 0 stands for the empty tree, whose digest is zero.
     crypto::Digest digest;
-    std::uint64_t keys = 0;  // The number of existing user keys below the node.
+    std::uint64_t keys = 0;     // The number of existing user keys below the node.
+    std::uint64_t records = 0;  // The number of records of all tables below the node.
 };
 
 [[nodiscard]] Bytes node_key(std::uint64_t number);
@@ -29,7 +31,10 @@ class NodeView {
  public:
     // Parses a body followed by its child numbers, and checks all offsets. Fails with Errc::corrupted.
     [[nodiscard]] static Result<NodeView> parse(ByteView encoded);
+    // Parses a body alone, as replicas exchange it. The numbers of its children are 0.
+    [[nodiscard]] static Result<NodeView> parse_body(ByteView body);
 
+    [[nodiscard]] ByteView body() const { return body_; }
     [[nodiscard]] ByteView encoded() const { return {body_.data(), body_.size() + children_.size()}; }
     [[nodiscard]] std::size_t level() const { return body_.front(); }
     [[nodiscard]] bool is_leaf() const { return level() == 0; }
@@ -42,9 +47,12 @@ class NodeView {
     [[nodiscard]] std::size_t lower_bound(ByteView key) const;
     // Returns the number of existing user keys in or below the first `count` entries.
     [[nodiscard]] std::uint64_t keys_before(std::size_t count) const;
+    // Returns the number of records in or below the first `count` entries.
+    [[nodiscard]] std::uint64_t records_before(std::size_t count) const;
     [[nodiscard]] crypto::Digest compute_digest() const;
 
  private:
+    [[nodiscard]] static Result<NodeView> parse(ByteView encoded, bool has_numbers);
     [[nodiscard]] std::size_t end_of(std::size_t index) const;
     [[nodiscard]] ByteView entry(std::size_t index) const;
     [[nodiscard]] ByteView suffix(std::size_t index) const;
@@ -56,6 +64,8 @@ class NodeView {
 // Reads a node and verifies its checksum, and that it is the node that its parent names. Fails with Errc::corrupted if
 // the node is missing.
 [[nodiscard]] Result<NodeView> read_tree_node(const ReadTxn& txn, const NodeRef& ref);
+// Returns the record of the table `tree_nodes` for a body whose children have the given numbers.
+[[nodiscard]] Bytes stored_tree_node(const NodeRef& ref, ByteView body, const std::vector<std::uint64_t>& children);
 
 // Collects the entries of one node in key order, and decides where the node ends.
 class NodeBuilder {

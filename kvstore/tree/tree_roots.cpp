@@ -1,5 +1,7 @@
 #include "kvstore/tree/tree_roots.h"
 
+#include <algorithm>
+
 #include "crypto/canonical.h"
 #include "crypto/checksum.h"
 #include "kvstore/tree/tree_tables.h"
@@ -9,6 +11,7 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::string_view roots_key = "roots";
+constexpr unsigned root_is_snapshot = 1, root_is_evicted = 2;
 
 TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     TreeRoot root;
@@ -18,15 +21,25 @@ TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     root.node.number = in.number<std::uint64_t>();
     root.node.digest = in.digest();
     root.node.keys = in.number<std::uint64_t>();
+    root.node.records = in.number<std::uint64_t>();
+    const auto flags = in.number<std::uint8_t>();
+    root.is_snapshot = (flags & root_is_snapshot) != 0;
+    root.is_evicted = (flags & root_is_evicted) != 0;
     return root;
 }
 
 void write_tree_root(crypto::CanonicalWriter& out, const TreeRoot& root) {
     out.numbers(root.height.value, root.revision.value, root.next_node, root.node.number);
-    out.digest(root.node.digest).number(root.node.keys);
+    const unsigned flags = (root.is_snapshot ? root_is_snapshot : 0) | (root.is_evicted ? root_is_evicted : 0);
+    out.digest(root.node.digest).numbers(root.node.keys, root.node.records, static_cast<std::uint8_t>(flags));
 }
 
 }  // namespace
+
+consensus::Height TreeRoots::oldest_readable() const {
+    const auto oldest = std::find_if(kept.begin(), kept.end(), [](const TreeRoot& root) { return !root.is_evicted; });
+    return oldest == kept.end() ? current.height : oldest->height;
+}
 
 Result<TreeRoots> read_tree_roots(const ReadTxn& txn) {
     const auto stored = TRY(txn.get(tree_roots.index, view_of(roots_key)));
@@ -42,11 +55,13 @@ Result<TreeRoots> read_tree_roots(const ReadTxn& txn) {
     }
     const ByteView content = TRY(crypto::verify_checksum(tree_roots.name, view_of(roots_key), *stored));
     crypto::CanonicalReader in(content);
-    TreeRoots roots{read_tree_root(in), {}};
+    const auto phase = static_cast<TreePhase>(in.number<std::uint8_t>());
+    const auto first_interval = in.number<std::uint64_t>();
+    TreeRoots roots{read_tree_root(in), {}, phase, first_interval};
     while (in.ok() && in.left() > 0) {
         roots.kept.push_back(read_tree_root(in));
     }
-    if (!in.finish()) {
+    if (!in.finish() || phase > TreePhase::converted) {
         return fail(Errc::corrupted, "malformed record in table tree_roots");
     }
     return roots;
@@ -54,6 +69,7 @@ Result<TreeRoots> read_tree_roots(const ReadTxn& txn) {
 
 Result<void> write_tree_roots(WriteTxn& txn, const TreeRoots& roots) {
     crypto::CanonicalWriter out;
+    out.numbers(static_cast<std::uint8_t>(roots.phase), roots.first_interval);
     write_tree_root(out, roots.current);
     for (const TreeRoot& root : roots.kept) {
         write_tree_root(out, root);
@@ -62,12 +78,19 @@ Result<void> write_tree_roots(WriteTxn& txn, const TreeRoots& roots) {
     return txn.put(tree_roots.index, key, crypto::with_checksum(tree_roots.name, key, out.view()));
 }
 
-Result<void> release_tree_roots(Store& store, consensus::Height height) {
+Result<TreeRoots> read_complete_tree_roots(const ReadTxn& txn) {
+    auto roots = TRY(read_tree_roots(txn));
+    if (roots.phase == TreePhase::transferring) {
+        return fail(Errc::unavailable, "the transfer of the state at height " +
+                                           std::to_string(roots.current.height.value) + " is incomplete");
+    }
+    return roots;
+}
+
+Result<void> update_tree_roots(Store& store, const std::function<void(TreeRoots&)>& update) {
     const auto txn = TRY(store.begin_write());
     TreeRoots roots = TRY(read_tree_roots(*txn));
-    if (std::erase_if(roots.kept, [&](const TreeRoot& root) { return root.height < height; }) == 0) {
-        return {};
-    }
+    update(roots);
     TRY(write_tree_roots(*txn, roots));
     return txn->commit(Durability::lazy);
 }

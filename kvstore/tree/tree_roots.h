@@ -1,11 +1,13 @@
 // The only record of the table `tree_roots` names the current version of the state's tree, and the versions that are
 // kept readable for checkpoints and snapshots. A tree commit takes effect when it rewrites this record.
 //
-//   "roots"  ->  (height u64 | revision u64 | next node u64 | node u64 | digest 32 | keys u64)* | checksum
+//   "roots"  ->  phase u8 | interval u64 | (height u64 | revision u64 | next node u64 | node u64 | digest 32 | keys u64
+//                | records u64 | flags u8)* | checksum
 //
 // The first entry is the current version. The functions fail with Errc::corrupted or with the store's errors.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "consensus/types.h"
@@ -19,17 +21,35 @@ struct TreeRoot {
     Revision revision;
     std::uint64_t next_node = 1;  // All nodes of this version of the tree have lower numbers.
     NodeRef node;
+    bool is_snapshot = false;  // True if the block at this height requested a snapshot.
+    // True if the tree's garbage was freed for lack of disk space, so that only its digest is still valid.
+    bool is_evicted = false;
+};
+
+enum class TreePhase : std::uint8_t {
+    normal = 0,
+    // A state transfer is filling the store. `current` holds only the target's height and the next node number.
+    transferring = 1,
+    converted = 2,  // The tables of format 2 still hold checkpoints from before the conversion.
 };
 
 struct TreeRoots {
     TreeRoot current;
     std::vector<TreeRoot> kept;  // In ascending order of height.
+    TreePhase phase = TreePhase::normal;
+    // The cluster's first checkpoint interval, or 0 if it has not been recorded yet.
+    std::uint64_t first_interval = 0;
+
+    // Returns the height below which no version of the tree needs to stay readable.
+    [[nodiscard]] consensus::Height oldest_readable() const;
 };
 
 // Returns the roots of the empty state if the store has never been written to.
 [[nodiscard]] Result<TreeRoots> read_tree_roots(const ReadTxn& txn);
 [[nodiscard]] Result<void> write_tree_roots(WriteTxn& txn, const TreeRoots& roots);
-// Stops keeping the versions of the tree below `height`, so that collect_garbage() can free what only they need.
-[[nodiscard]] Result<void> release_tree_roots(Store& store, consensus::Height height);
+// Works like read_tree_roots(), but fails with Errc::unavailable if a state transfer into the store is incomplete.
+[[nodiscard]] Result<TreeRoots> read_complete_tree_roots(const ReadTxn& txn);
+// Changes the record in a transaction of its own.
+[[nodiscard]] Result<void> update_tree_roots(Store& store, const std::function<void(TreeRoots&)>& update);
 
 }  // namespace loyal::kvstore

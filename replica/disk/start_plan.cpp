@@ -199,7 +199,8 @@ StartResult<void> check_state_settings(const config::Cluster& cluster, const fs:
     }
     const fs::path state = generation_path(path, *generation);
     const auto open = [&](const kvstore::Say& say) {
-        if (const auto store = kvstore::open_read_only(state, kvstore::StateMachine::state_tables())) {
+        const auto tables = kvstore::StateMachine::state_tables(setup.checkpoints.formats.newest());
+        if (const auto store = kvstore::open_read_only(state, tables)) {
             const auto opened = kvstore::Checkpoints::open(**store, setup.checkpoints);
             if (!opened && opened.error().code == Errc::conflict) {
                 say(opened.error().message);

@@ -68,6 +68,7 @@ StateSetup state_setup(const config::Cluster& cluster, const fs::path& data, std
     static const crypto::Ed25519Verifier signatures;
     const consensus::Membership membership = cluster.membership();
     setup.machine.checkpoints = setup.checkpoints.grid = membership.grid();
+    setup.machine.formats = setup.checkpoints.formats = membership.state_formats();
     setup.machine.history_revisions = cluster.founded().history_revisions;
     setup.machine.charter = {cluster.fault_model, membership.founders, &signatures};
     setup.machine.salt = kvstore::salt_of(cluster.salt_id());
@@ -163,7 +164,7 @@ Result<void> remove_generation(const fs::path& data, std::uint64_t generation) {
 Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup, std::uint64_t generation) {
     kvstore::LmdbOptions options;
     options.path = generation_path(setup.data, generation);
-    options.tables = kvstore::StateMachine::state_tables();
+    options.tables = kvstore::StateMachine::state_tables(setup.machine.formats.newest());
     options.lazy = true;
     auto store = TRY(kvstore::LmdbStore::open(options));
     if (setup.faults) {

@@ -6,7 +6,9 @@ namespace loyal::replica {
 namespace {
 
 // Replay flushes the in-memory changes to the store when they reach this size, as the executor does.
-constexpr std::size_t replay_freeze_bytes = std::size_t{8} << 20;
+std::size_t replay_freeze_bytes(const kvstore::StateMachine& machine) {
+    return std::size_t{machine.format() == kvstore::StateFormat::tree ? 64U : 8U} << 20U;
+}
 
 Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability durability) {
     if (!machine.freeze()) {
@@ -19,11 +21,11 @@ Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability du
 
 Result<void> open_machine(const StateOptions& options, OpenState& state) {
     auto machine = TRY(kvstore::StateMachine::open(*state.store, options.machine));
-    if (options.checkpoints.grid.any()) {
+    // In format 3, they also free the garbage.
+    if (options.checkpoints.grid.any() || options.checkpoints.formats.tree_from) {
         auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, options.checkpoints));
         // This check is possible only as long as the checkpoint at height 0 is kept.
-        const auto genesis = checkpoints->subtree(consensus::Height(0), 0);
-        if (genesis && kvstore::node_digest(*genesis) != options.genesis_state) {
+        if (const auto genesis = checkpoints->genesis_root(); genesis && *genesis != options.genesis_state) {
             return fail(Errc::corrupted, "the state at height 0 does not match genesis_state in cluster.toml");
         }
         state.checkpoints = std::move(checkpoints);
@@ -37,6 +39,9 @@ Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstor
     if (witness != nullptr) {
         witness->begins_at(machine);
     }
+    if (machine.freeze_due()) {  // A conversion of the state was interrupted, or its epoch has just begun.
+        TRY(write_frozen(machine, kvstore::Durability::synced));
+    }
     std::uint64_t blocks = 0;
     for (; blocks < blocks_max; ++blocks) {
         const auto block = log.committed_block(machine.executed().next());
@@ -47,7 +52,7 @@ Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstor
         if (!executed) {
             return tl::unexpected(executed.error());
         }
-        if (machine.freeze_due() || machine.overlay_bytes() >= replay_freeze_bytes) {
+        if (machine.freeze_due() || machine.overlay_bytes() >= replay_freeze_bytes(machine)) {
             const auto durability = machine.freeze_due() ? kvstore::Durability::synced : kvstore::Durability::lazy;
             TRY(write_frozen(machine, durability));
         }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kvstore/transfer/old_state.h"
+#include "kvstore/transfer/tree_fetch.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,9 +23,11 @@ StateRecovery::StateRecovery(RecoveryOptions options, const kvstore::ConsensusLo
 
 // ---- The active state
 
-void StateRecovery::adopt(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints) {
+void StateRecovery::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
+                          std::unique_ptr<kvstore::Checkpoints> checkpoints) {
     generation_ = generation;
     checkpoints_ = std::move(checkpoints);
+    store_ = std::move(store);
     lost_ = diverged_ = false;
     target_.reset();
     newer_.reset();
@@ -55,7 +58,9 @@ void StateRecovery::fetch(const consensus::FetchState& target, std::uint64_t now
         case TransferPhase::fetching:
         case TransferPhase::opening:
             (same ? target_ : newer_) = target;
-            if (!same && fetch_) {
+            if (fetch_ && format_of(target) != format_of(*target_)) {
+                begin();
+            } else if (!same && fetch_) {
                 fetch_->want(root_of(target));
             }
             break;
@@ -147,25 +152,36 @@ void StateRecovery::begin() {
         status_.phase = TransferPhase::opening;
         return;
     }
-    auto builder = kvstore::StateBuilder::begin(*next_.store, options_.state.checkpoints, wanted);
-    if (!builder) {
-        // A conflict is a complete state that was never activated. Its root is unknown, so it is built again.
-        const bool unusable = builder.error().code == Errc::conflict || builder.error().code == Errc::corrupted;
-        return retry_later(builder.error(), unusable ? Leftover::remove : Leftover::keep);
+    if (const auto started = start_fetcher(wanted); !started) {
+        // A conflict is a complete state that was never activated, or a part of a state that the target cannot reuse.
+        const bool unusable = started.error().code == Errc::conflict || started.error().code == Errc::corrupted;
+        return retry_later(started.error(), unusable ? Leftover::remove : Leftover::keep);
     }
-    builder_ = std::move(*builder);
-    old_ = std::make_unique<kvstore::OldState>(checkpoints_.get());
+    fetch_->tick(now_ms_);
+    stale_reported_ = false;
+    status_.phase = TransferPhase::fetching;
+    ++status_.transfers;
+}
+
+Result<void> StateRecovery::start_fetcher(const kvstore::StateRoot& wanted) {
     kvstore::FetchOptions options;
     options.self = options_.self;
     options.replicas = options_.sources;
     options.is_linked = options_.is_linked;
     options.peers = options_.peers;
     options.salt = options_.state.checkpoints.salt;
+    if (format_of(*target_) == kvstore::StateFormat::tree) {
+        auto builder = TRY(kvstore::TreeBuilder::begin(*next_.store, store_.get(), wanted, options_.tree_limits));
+        fetch_ = std::make_unique<kvstore::TreeFetch>(options, wanted, std::move(builder));
+        return {};
+    }
+    if (options_.state.checkpoints.formats.tree_from) {
+        TRY(kvstore::TreeBuilder::check_has_no_tree(*next_.store));
+    }
+    builder_ = TRY(kvstore::StateBuilder::begin(*next_.store, options_.state.checkpoints, wanted));
+    old_ = std::make_unique<kvstore::OldState>(checkpoints_.get());
     fetch_ = std::make_unique<kvstore::StateFetch>(options, wanted, *builder_, *old_);
-    fetch_->tick(now_ms_);
-    stale_reported_ = false;
-    status_.phase = TransferPhase::fetching;
-    ++status_.transfers;
+    return {};
 }
 
 Result<StateRecovery::Delay> StateRecovery::fetch_step(const std::function<bool()>& has_time) {
@@ -237,6 +253,7 @@ Result<void> StateRecovery::replay_step() {
     }
     if (*blocks < replayed_blocks_per_step) {
         checkpoints_.reset();  // install() closes their store
+        store_.reset();
         status_.phase = TransferPhase::handed_over;
         listener_.rebuilt({std::exchange(next_, OpenState{}), *target_});
     }

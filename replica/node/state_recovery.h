@@ -20,6 +20,7 @@
 #include "consensus/input_effect.h"
 #include "kvstore/transfer/serve_state.h"
 #include "kvstore/transfer/state_fetch.h"
+#include "kvstore/transfer/tree_builder.h"
 #include "replica/node/open_state.h"
 
 namespace loyal::replica {
@@ -76,6 +77,7 @@ struct RecoveryOptions {
     std::size_t sources = 0;
     kvstore::FetchPeers::IsLinked is_linked = {};
     kvstore::FetchPeerLimits peers = {};
+    kvstore::TreeBuilderLimits tree_limits = {};
     std::uint64_t retry_ms = 2'000;
     // Observes the blocks that are replayed on the new state before it is installed. May be null.
     ExecutionWitness* replay_witness = nullptr;
@@ -100,8 +102,9 @@ class StateRecovery {
 
     // ---- Methods that manage the state store that the replica is currently using
     // Sets the state store that the replica is using, identified by its generation number. Call it at startup and after
-    // install(). `checkpoints` may be null if the store cannot be opened.
-    void adopt(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints);
+    // install(). `store` and `checkpoints` are null if they cannot be opened.
+    void adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
+               std::unique_ptr<kvstore::Checkpoints> checkpoints);
     void lose(consensus::StateLoss kind);
     [[nodiscard]] bool lost() const { return lost_; }
     // Returns the active state's checkpoints for maintenance (creating, deleting and scrubbing them), or null once the
@@ -143,7 +146,11 @@ class StateRecovery {
     enum class Leftover : std::uint8_t { keep, remove };
 
     [[nodiscard]] kvstore::StateRoot root_of(const consensus::FetchState& target) const;
+    [[nodiscard]] kvstore::StateFormat format_of(const consensus::FetchState& target) const {
+        return options_.state.checkpoints.formats.at(target.checkpoint.height);
+    }
     void begin();
+    [[nodiscard]] Result<void> start_fetcher(const kvstore::StateRoot& wanted);
     [[nodiscard]] Result<Delay> fetch_step(const std::function<bool()>& has_time);
     void follow_fetcher();
     void check_header();
@@ -161,6 +168,7 @@ class StateRecovery {
     std::uint64_t now_ms_ = 0;
 
     std::uint64_t generation_ = first_generation;
+    std::shared_ptr<kvstore::Store> store_;
     std::unique_ptr<kvstore::Checkpoints> checkpoints_;
     bool lost_ = false;
     bool diverged_ = false;
@@ -173,9 +181,10 @@ class StateRecovery {
     // The time at which to retry a failed transfer. If it is nullopt, the transfer waits for the next call to fetch().
     std::optional<std::uint64_t> retry_at_ms_;
     OpenState next_;
+    // The next two members are null while a state of format 3 is fetched.
     std::unique_ptr<kvstore::StateBuilder> builder_;
     std::unique_ptr<kvstore::LocalState> old_;
-    std::unique_ptr<kvstore::StateFetch> fetch_;
+    std::unique_ptr<kvstore::StateFetcher> fetch_;
     bool stale_reported_ = false;
 };
 

@@ -34,6 +34,7 @@ struct ServedRange {
 
 struct KeepState {
     std::uint64_t generation = first_generation;
+    std::shared_ptr<kvstore::Store> store;
     std::unique_ptr<kvstore::Checkpoints> checkpoints;
 };
 struct LoseState {
@@ -96,7 +97,7 @@ class Background {
  private:
     void run();
     void serve_blocks();
-    void handle(KeepState& task) { keeper_.keep(task.generation, std::move(task.checkpoints)); }
+    void handle(KeepState& task) { keeper_.keep(task.generation, std::move(task.store), std::move(task.checkpoints)); }
     void handle(const LoseState& task) { keeper_.lost(task.kind); }
     void handle(const ReleaseBelow& task) { keeper_.stable(task.height); }
     void handle(const consensus::FetchState& target) { keeper_.fetch(target); }

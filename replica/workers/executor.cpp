@@ -61,8 +61,9 @@ ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     constexpr std::uint64_t parts = 256;
     ExecutorOptions options;
     options.short_tasks_here = takes(FastPath::work_on_loop);
-    options.freeze_bytes =
-        static_cast<std::size_t>(std::clamp<std::uint64_t>(total_bytes / parts, 256U << 10U, options.freeze_bytes));
+    for (std::size_t* bytes : {&options.freeze_bytes, &options.tree_freeze_bytes}) {
+        *bytes = static_cast<std::size_t>(std::clamp<std::uint64_t>(total_bytes / parts, 256U << 10U, *bytes));
+    }
     return options;
 }
 
@@ -177,7 +178,7 @@ std::chrono::steady_clock::time_point Executor::next_freeze() {
     if (writing_ || failed_ || machine_.overlay_bytes() == 0) {
         return std::chrono::steady_clock::time_point::max();
     }
-    return std::max(last_freeze_ + std::chrono::milliseconds(options_.freeze_ms), std::chrono::steady_clock::now());
+    return std::max(freeze_deadline(), std::chrono::steady_clock::now());
 }
 
 bool Executor::run_here(ExecutorTask& task) {
@@ -240,7 +241,10 @@ void Executor::finish(ExecutorResult result) {
 }
 
 std::size_t Executor::overlay_bytes_max() const {
-    return options_.overlay_bytes_max == 0 ? limits::overlay_bytes_max : options_.overlay_bytes_max;
+    if (options_.overlay_bytes_max != 0) {
+        return options_.overlay_bytes_max;
+    }
+    return limits::overlay_bytes_max * (machine_.format() == kvstore::StateFormat::tree ? 2 : 1);
 }
 
 void Executor::handle(ExecuteTask& task) {
@@ -255,7 +259,8 @@ void Executor::handle(ExecuteTask& task) {
         state_failed("cannot execute a committed block", executed.error());
         return;
     }
-    execute_durations_.add(std::chrono::steady_clock::now() - begin);
+    last_executed_ = std::chrono::steady_clock::now();
+    execute_durations_.add(last_executed_ - begin);
     finish(std::move(*executed));
     may_thaw_ = machine_.may_thaw();
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
@@ -321,11 +326,20 @@ void Executor::handle(ChangesTask& task) {
     finish(ChangesDone{task.ticket, std::move(page), machine_.revision()});
 }
 
+// When disk space is low, a compaction must reach the store soon, so the short interval applies to both formats.
+std::chrono::steady_clock::time_point Executor::freeze_deadline() const {
+    const std::chrono::milliseconds soon(options_.freeze_ms);
+    if (machine_.format() != kvstore::StateFormat::tree || sparing_) {
+        return last_freeze_ + soon;
+    }
+    return std::min(last_executed_ + soon, last_freeze_ + std::chrono::milliseconds(options_.tree_freeze_ms));
+}
+
 bool Executor::is_freeze_due() const {
     const std::size_t bytes = machine_.overlay_bytes();
-    return machine_.freeze_due() || bytes >= options_.freeze_bytes ||
-           (bytes > 0 &&
-            std::chrono::steady_clock::now() - last_freeze_ >= std::chrono::milliseconds(options_.freeze_ms));
+    const bool is_tree = machine_.format() == kvstore::StateFormat::tree;
+    return machine_.freeze_due() || bytes >= (is_tree ? options_.tree_freeze_bytes : options_.freeze_bytes) ||
+           (bytes > 0 && std::chrono::steady_clock::now() >= freeze_deadline());
 }
 
 void Executor::freeze_if_due() {

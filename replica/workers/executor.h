@@ -81,7 +81,11 @@ struct ExecutorOptions {
 
     std::size_t freeze_bytes = 16U << 20U;
     std::uint64_t freeze_ms = 2'000;
-    // Maximum size of the unflushed changes in memory; 0 selects limits::overlay_bytes_max.
+    // In state format 3, a flush rewrites each changed leaf once, so larger batches cost less per write. Under load it
+    // uses these two limits instead, which also bound the replay after a crash.
+    std::size_t tree_freeze_bytes = 48U << 20U;
+    std::uint64_t tree_freeze_ms = 30'000;
+    // Maximum size of the unflushed changes in memory; 0 selects a default that suits the state format.
     std::size_t overlay_bytes_max = 0;
     // If true, the event loop may run short executor tasks itself (run_here). If false, all tasks go to the executor
     // thread.
@@ -168,6 +172,7 @@ class Executor {
     [[nodiscard]] bool is_short(const ChangesTask&) const { return false; }
     [[nodiscard]] bool is_short(const WrittenTask&) const { return false; }
     [[nodiscard]] std::size_t overlay_bytes_max() const;
+    [[nodiscard]] std::chrono::steady_clock::time_point freeze_deadline() const;
     [[nodiscard]] bool is_freeze_due() const;
     void freeze();
     void freeze_if_due();
@@ -195,6 +200,7 @@ class Executor {
     // loop on disk I/O, all tasks go to the executor thread until this time.
     std::chrono::steady_clock::time_point not_here_yet_;
     std::chrono::steady_clock::time_point last_freeze_;
+    std::chrono::steady_clock::time_point last_executed_;
     std::chrono::steady_clock::time_point last_block_;
     std::size_t frozen_bytes_ = 0;
     bool writing_ = false;  // True while the writer thread is flushing a set of in-memory changes to the state store.

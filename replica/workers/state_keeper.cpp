@@ -41,13 +41,14 @@ StateKeeper::~StateKeeper() = default;
 
 // ---- Requests from the event loop
 
-void StateKeeper::keep(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints) {
+void StateKeeper::keep(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
+                       std::unique_ptr<kvstore::Checkpoints> checkpoints) {
     damage_told_ = false;
     if (checkpoints) {
         const auto roots = checkpoints->roots();  // the core got these when it began
         told_ = roots.empty() ? consensus::Height(0) : roots.back().height;
     }
-    recovery_.adopt(generation, std::move(checkpoints));
+    recovery_.adopt(generation, std::move(store), std::move(checkpoints));
     note_progress();
     const std::lock_guard lock(mutex_);
     status_.checkpoint = told_;

@@ -95,9 +95,10 @@ class StateKeeper final : private RecoveryListener {
     StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log, std::function<void(KeeperEvent)> tell);
     ~StateKeeper() override;
 
-    // Sets the state store to maintain, identified by its generation number. `checkpoints` may be null if that store is
-    // lost.
-    void keep(std::uint64_t generation, std::unique_ptr<kvstore::Checkpoints> checkpoints);
+    // Sets the state store to maintain, identified by its generation number. `store` and `checkpoints` may be null if
+    // that store is lost.
+    void keep(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
+              std::unique_ptr<kvstore::Checkpoints> checkpoints);
     // Marks the replica's key-value state as lost, which stops checkpointing. `kind` gives the cause. If the cause is
     // that the state differs from the one that a quorum certified, the keeper also stops serving its existing
     // checkpoints.

@@ -12,7 +12,6 @@
 #include "crypto/random.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
-#include "kvstore/tree/garbage.h"
 #include "tests/bench/fixture.h"
 
 namespace loyal::bench {
@@ -47,17 +46,16 @@ double bytes_written() {
 class LoadedState {
  public:
     LoadedState(StateFormat format, std::size_t flush_bytes, std::uint64_t interval)
-        : format_(format), flush_bytes_(flush_bytes), interval_(interval) {
+        : flush_bytes_(flush_bytes), interval_(interval) {
         std::filesystem::create_directories(folder_);
         store_ = checked(kvstore::LmdbStore::open({folder_ / "kv", kvstore::StateMachine::state_tables(format), true}));
         kvstore::StateMachineOptions options;
         options.clients[fixture_.client_id] = kvstore::client_with("bench", {}, kvstore::right_write);
         options.checkpoints = interval;
-        options.format = format;
+        options.formats = kvstore::StateFormats::always(format);
         machine_ = checked(kvstore::StateMachine::open(*store_, options));
-        if (format == StateFormat::linked_tables) {
-            checkpoints_ = checked(kvstore::Checkpoints::open(*store_, {options.salt, options.checkpoints}));
-        }
+        checkpoints_ = checked(kvstore::Checkpoints::open(
+            *store_, {.salt = options.salt, .grid = options.checkpoints, .formats = options.formats}));
     }
     ~LoadedState() {
         checkpoints_.reset();
@@ -103,18 +101,11 @@ class LoadedState {
         checked(machine_->write_frozen(kvstore::Durability::lazy));
         machine_->drop_frozen();
         const consensus::Height stable = consensus::Height(height() / interval_ * interval_).minus(interval_);
-        if (format_ == StateFormat::tree) {
-            checked(kvstore::release_tree_roots(*store_, stable));
-            while (checked(kvstore::collect_garbage(*store_))) {
-            }
-            return;
-        }
         checkpoints_->release_below(stable);
         while (checked(checkpoints_->work(512))) {
         }
     }
 
-    StateFormat format_;
     std::size_t flush_bytes_;
     std::uint64_t interval_;
     Fixture fixture_;

@@ -13,6 +13,7 @@ namespace {
 
 using consensus::Height;
 using test::must;
+using test::release_tree_roots;
 
 std::uint64_t seed_count() {
     const char* wanted = std::getenv("LOYAL_TREE_SEEDS");
@@ -23,7 +24,7 @@ std::uint64_t seed_count() {
 class SteppedState {
  public:
     SteppedState(StateMachineOptions options, StateFormat format) : options_(std::move(options)) {
-        options_.format = format;
+        options_.formats = StateFormats::always(format);
         open();
     }
 
@@ -314,7 +315,7 @@ TEST_F(TreeStateTest, a_flipped_bit_or_a_lost_record_never_changes_a_response) {
     state_.flush();
     const auto read_all = [&]() -> Result<std::pair<Bytes, std::vector<Change>>> {
         StateMachineOptions options = test::two_clients();
-        options.format = StateFormat::tree;
+        options.formats = StateFormats::always(StateFormat::tree);
         const auto machine = TRY(StateMachine::open(state_.store, options));
         const auto keys = TRY(machine->read(test::between("", "")));
         const auto page = TRY(machine->changes({{Revision(), UINT32_MAX}, {}, Bytes()}));

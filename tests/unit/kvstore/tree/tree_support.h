@@ -16,6 +16,12 @@ inline TreeRoots roots_in(Store& store) {
     return must(read_tree_roots(*must(store.begin_read())));
 }
 
+inline Result<void> release_tree_roots(Store& store, consensus::Height below) {
+    return update_tree_roots(store, [&](TreeRoots& roots) {
+        std::erase_if(roots.kept, [&](const TreeRoot& root) { return root.height < below; });
+    });
+}
+
 // The nodes and versions in a store, or those that some roots need.
 struct TreeContents {
     std::set<std::uint64_t> nodes;
@@ -53,7 +59,8 @@ struct TreeContents {
             return;
         }
         const NodeView node = must(read_tree_node(txn, ref));
-        if (node.compute_digest() != ref.digest || node.keys_before(node.size()) != ref.keys) {
+        if (node.compute_digest() != ref.digest || node.keys_before(node.size()) != ref.keys ||
+            node.records_before(node.size()) != ref.records) {
             throw std::runtime_error("a node does not match its parent's entry");
         }
         Bytes key;
@@ -61,13 +68,12 @@ struct TreeContents {
             node.copy_key(i, key);
             if (!node.is_leaf()) {
                 add(txn, node.child(i));
-            } else if (StateTable(key.front()) == StateTable::keys) {
-                add(txn, must(decode_key_entry(node.content(i))).version);
-            } else if (StateTable(key.front()) == StateTable::history) {
-                for (const HistoryEntry& entry : must(decode_history_entries(node.content(i)))) {
-                    add(txn, entry.version);
-                    add(txn, entry.previous.value_or(entry.version));
-                }
+                continue;
+            }
+            std::vector<VersionRef> refs;
+            must(append_versions_of(key, node.content(i), refs));
+            for (const VersionRef& version : refs) {
+                add(txn, version);
             }
         }
     }

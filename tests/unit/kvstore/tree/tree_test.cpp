@@ -16,6 +16,7 @@ namespace {
 using consensus::Height;
 using test::MemoryStore;
 using test::must;
+using test::release_tree_roots;
 using test::roots_in;
 
 using Records = std::map<Bytes, Bytes, KeyLess>;               // by tree key
@@ -26,7 +27,7 @@ Result<void> commit(Store& store, const Batch& batch, TreeCommit commit = {}) {
     for (const auto& [key, content] : batch) {
         changes.push_back({StateTable(key.front()), ByteView(key).subspan(1), content});
     }
-    commit.height = roots_in(store).current.height.next();
+    commit.label.height = roots_in(store).current.height.next();
     commit.changes = changes;
     return commit_tree(store, commit, Durability::lazy);
 }
@@ -89,7 +90,7 @@ class TreeModel {
     }
 
     Result<void> commit_to(Store& store, bool is_kept) const {
-        return commit(store, batch_, {{}, revision_, {}, versions_.segments(), released_, is_kept, 40'000});
+        return commit(store, batch_, {{{}, revision_, is_kept}, {}, versions_.segments(), released_, 40'000});
     }
 
     Records records;
@@ -240,7 +241,7 @@ TEST(Tree, has_a_fixed_root_for_fixed_records) {
     for (std::uint64_t i = 0; i < 5'000; ++i) {
         records[numbered_key(i, i % 50)] = Bytes(i % 70, 7);
     }
-    EXPECT_EQ(bulk_loaded_root(records).hex(), "c051ae1c89902048e451239001152ecfa229c91db1d5f34b26ed56db3587cf6d");
+    EXPECT_EQ(bulk_loaded_root(records).hex(), "a65cd0c472b993ec2a418083c1150fe83848cca4263651146f538456e6f6207f");
     EXPECT_TRUE(bulk_loaded_root({}).is_zero());
 }
 

@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "sim/sim_store.h"
+#include "sim/disk/sim_store.h"
 #include "tests/unit/kvstore/log_support.h"
 
 namespace loyal::replica {
@@ -39,7 +39,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
         must(open_machine(options_, active_));
         recovery_.emplace(RecoveryOptions{options_, kvstore::test::test_context(), ReplicaId(0), 4}, *log_, *this,
                           *this);
-        recovery_->adopt(active_.generation, std::move(active_.checkpoints));
+        recovery_->adopt(active_.generation, active_.store, std::move(active_.checkpoints));
     }
 
     static std::shared_ptr<kvstore::Store> new_store() {
@@ -141,7 +141,7 @@ TEST_F(StateRecoveryTest, a_complete_generation_that_was_never_activated_is_buil
     recovery_->fetch(checkpoint(4), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::handed_over));
     rebuilt_.reset();
-    recovery_->adopt(first_generation, nullptr);  // as after a restart
+    recovery_->adopt(first_generation, nullptr, nullptr);  // as after a restart
     recovery_->fetch(checkpoint(8), now_ms_);
     ASSERT_TRUE(run_until(TransferPhase::handed_over));
     EXPECT_THAT(retries_, ElementsAre(Errc::conflict));
@@ -202,7 +202,7 @@ TEST_F(StateRecoveryTest, the_kind_of_a_loss_decides_whether_it_is_marked_and_wh
     EXPECT_THAT(calls_, ElementsAre("mark corrupt", "mark wrong"));
 
     const consensus::StateRequest request{Height(8), consensus::StatePart::subtree, 0, {}};
-    recovery_->adopt(first_generation, std::move(source_.checkpoints));
+    recovery_->adopt(first_generation, source_.store, std::move(source_.checkpoints));
     recovery_->lose(StateLoss::damaged);
     EXPECT_EQ(recovery_->maintained(), nullptr);
     EXPECT_TRUE(recovery_->serve(request).chunk.available);

@@ -1,4 +1,4 @@
-#include "sim/sim_store.h"
+#include "sim/disk/sim_store.h"
 
 #include <algorithm>
 #include <cstring>
@@ -38,22 +38,34 @@ std::optional<RawEntry> before(const SimStore::Table& table, ByteView key) {
 class SimStore::Read final : public kvstore::ReadTxn {
  public:
     explicit Read(SimStore& store) : store_(store) { ++store_.readers_; }
-    ~Read() override { --store_.readers_; }
+    ~Read() override {
+        if (--store_.readers_ == 0) {
+            store_.written_under_readers_.clear();
+        }
+    }
     Read(const Read&) = delete;
     Read& operator=(const Read&) = delete;
 
     [[nodiscard]] Result<std::optional<ByteView>> get(TableIndex table, ByteView key) const override {
-        return find(store_.table(table), key);
+        return find(unchanged(table, key), key);
     }
     [[nodiscard]] Result<std::optional<RawEntry>> seek(TableIndex table, ByteView key, bool after) const override {
-        const Table& rows = store_.table(table);
+        const Table& rows = unchanged(table, std::nullopt);
         return at(rows, after ? rows.upper_bound(key) : rows.lower_bound(key));
     }
     [[nodiscard]] Result<std::optional<RawEntry>> seek_before(TableIndex table, ByteView key) const override {
-        return before(store_.table(table), key);
+        return before(unchanged(table, std::nullopt), key);
     }
 
  private:
+    // Writes change the tables in place, so a reader must not look at a key, or seek in a table, that has been written.
+    [[nodiscard]] const Table& unchanged(TableIndex table, std::optional<ByteView> key) const {
+        const auto written = store_.written_under_readers_.find(table);
+        LOYAL_ASSERT(written == store_.written_under_readers_.end() || (key && !written->second.contains(*key)),
+                     "a snapshot must not read what was written after it began");
+        return store_.table(table);
+    }
+
     SimStore& store_;
 };
 
@@ -115,7 +127,9 @@ class SimStore::Write final : public kvstore::WriteTxn {
             store_.unsynced_.push_back(std::move(undo_));
         }
         const auto done = durability == Durability::synced ? store_.sync() : Result<void>();
-        store_.rot();
+        if (store_.readers_ == 0) {
+            store_.rot();
+        }
         return done;
     }
 
@@ -126,8 +140,10 @@ class SimStore::Write final : public kvstore::WriteTxn {
         store_.writing_ = false;
     }
     void change(TableIndex table, ByteView key, std::optional<Bytes> value) {
-        // In-place changes would show through an older snapshot; nothing in a simulation keeps one across a write.
-        LOYAL_ASSERT(open_ && store_.readers_ == 0, "no snapshot is open while a transaction writes");
+        LOYAL_ASSERT(open_, "the transaction must still be open");
+        if (store_.readers_ > 0) {
+            store_.written_under_readers_[table].emplace(key.begin(), key.end());
+        }
         const auto found = store_.table(table).find(key);
         Undo undo{table, Bytes(key.begin(), key.end()), std::nullopt};
         if (found != store_.table(table).end()) {

@@ -8,6 +8,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -113,6 +114,7 @@ class SimStore final : public kvstore::Store {
     std::uint64_t used_bytes_ = 0;
     std::uint64_t changes_ = 0;
     std::size_t readers_ = 0;
+    std::map<kvstore::TableIndex, std::set<Bytes, ByteLess>> written_under_readers_;
     bool writing_ = false;
     bool hidden_ = false;  // True if simulated corruption has made at least one record disappear.
 };

@@ -1,0 +1,191 @@
+// Checkpoints for state format 2. The work is divided as follows:
+//
+// - StateMachine freezes its in-memory changes exactly at each checkpoint height c. After that, the first transaction
+//   to change a record also saves the record's content at c (or its absence) in the table `pre`, as pre[c].
+// - Checkpoints runs in the background, in bounded transactions. pre[c - C] lists exactly the records that changed
+//   between the two checkpoints. Updating their leaves and buckets yields the root at c.
+//
+// The state at c is therefore the live tables overridden by `pre`, and it survives a restart.
+#include <algorithm>
+
+#include "kvstore/checkpoint/checkpoint_reader.h"
+#include "kvstore/checkpoint/checkpoint_taker.h"
+#include "kvstore/checkpoint/snapshot_taker.h"
+#include "kvstore/checkpoint/state_scrubber.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+using consensus::Height;
+
+class StoredCheckpoints final : public Checkpoints {
+ public:
+    StoredCheckpoints(Store& store, const CheckpointOptions& options)
+        : store_(store),
+          taker_(store, options),
+          snapshots_(store, taker_),
+          snapshot_rest_(options.snapshot_rest),
+          scrubber_(store, options.salt, taker_) {}
+
+    [[nodiscard]] Result<void> load() { return taker_.load(); }
+
+    Result<bool> work(std::size_t records_max) override;
+    std::optional<Snapshot> snapshot() const override {
+        snapshots_.note_served();  // whoever asks waits for other replicas, and reads it then
+        return snapshots_.snapshot();
+    }
+    std::vector<StateRoot> roots() const override {
+        std::vector<StateRoot> roots = taker_.kept();
+        if (roots.front().height == Height(0)) {
+            roots.erase(roots.begin());
+        }
+        return roots;
+    }
+    void release_below(Height height) override { taker_.release_below(height); }
+    std::optional<crypto::Digest> genesis_root() const override {
+        const StateRoot& oldest = taker_.kept().front();
+        return taker_.grid().any() && oldest.height == Height(0) ? std::optional(oldest.root) : std::nullopt;
+    }
+    Result<std::uint64_t> give_back_room() override {
+        snapshots_.spare_room(snapshot_rest_);
+        return store_.give_back_room();
+    }
+    Result<ScrubStep> scrub(std::size_t records_max) override { return scrubber_.step(records_max); }
+
+    Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override;
+    Result<std::vector<Leaf>> leaves(Height checkpoint, Bucket bucket) const override;
+    Result<std::vector<StateRecord>> records(Height checkpoint, const std::vector<LeafName>& names,
+                                             std::size_t bytes_max) const override;
+
+ private:
+    struct Reading {
+        std::unique_ptr<ReadTxn> txn;
+        CheckpointReader reader;
+        const DigestTree& tree;
+        // Leaves that give the bucket's digest.
+        [[nodiscard]] Result<BucketLeaves> leaves(Bucket bucket) const;
+    };
+    [[nodiscard]] Result<Reading> begin(Height checkpoint) const;
+    [[nodiscard]] const DigestTree* readable(Height checkpoint) const;
+
+    Store& store_;
+    mutable CheckpointTaker taker_;  // these two remember what was read
+    mutable SnapshotTaker snapshots_;
+    std::chrono::milliseconds snapshot_rest_;
+    StateScrubber scrubber_;
+};
+
+// A snapshot first: somebody waits for it, and no checkpoint may be taken meanwhile. Unless it gives way itself.
+Result<bool> StoredCheckpoints::work(std::size_t records_max) {
+    if (!taker_.grid().any()) {
+        return false;
+    }
+    const auto taken = TRY(snapshots_.take(records_max));
+    const auto worked = taken ? Result<bool>(true) : taker_.work(records_max);
+    return worked && !*worked ? snapshots_.forget(records_max) : worked;
+}
+
+const DigestTree* StoredCheckpoints::readable(Height checkpoint) const {
+    const DigestTree* snapshot = snapshots_.tree(checkpoint);
+    if (snapshot != nullptr) {
+        snapshots_.note_served();
+    }
+    const DigestTree* tree = !taker_.grid().any() ? nullptr : taker_.tree(checkpoint);
+    if (tree != nullptr) {
+        taker_.note_served(checkpoint);
+    }
+    return tree != nullptr ? tree : snapshot;
+}
+
+Result<StoredCheckpoints::Reading> StoredCheckpoints::begin(Height checkpoint) const {
+    const DigestTree* tree = readable(checkpoint);
+    if (tree == nullptr) {
+        return no_checkpoint(checkpoint);
+    }
+    auto txn = TRY(store_.begin_read());
+    const auto meta = TRY(read_meta(*txn));
+    const bool is_snapshot = tree == snapshots_.tree(checkpoint);
+    if (is_snapshot) {
+        // From the moment on that the store keeps a newer one, what this one was is overwritten.
+        const auto kept = TRY(read_snapshot(*txn));
+        if (kept != checkpoint) {
+            return no_checkpoint(checkpoint);
+        }
+    }
+    const CheckpointReader reader =
+        is_snapshot ? snapshots_.reader(*txn)
+                    : CheckpointReader(*txn, checkpoint, meta ? meta->height : Height(0), taker_.grid());
+    return Reading{std::move(txn), reader, *tree};
+}
+
+Result<BucketLeaves> StoredCheckpoints::Reading::leaves(Bucket bucket) const {
+    auto found = reader.leaves(bucket);
+    if (found && digest_of_bucket(*found) != tree.at(bucket_level, bucket)) {
+        return fail(Errc::corrupted, "the leaves of bucket " + std::to_string(bucket) +
+                                         " of the state do not match the bucket's digest");
+    }
+    return found;
+}
+
+Result<std::vector<crypto::Digest>> StoredCheckpoints::subtree(Height checkpoint, std::uint32_t index) const {
+    const DigestTree* tree = readable(checkpoint);
+    if (tree == nullptr) {
+        return no_checkpoint(checkpoint);
+    }
+    if (index > subtree_digests) {
+        return fail(Errc::invalid_argument, "the state's Merkle tree has no subtree " + std::to_string(index));
+    }
+    return tree->subtree(index);
+}
+
+Result<std::vector<Leaf>> StoredCheckpoints::leaves(Height checkpoint, Bucket bucket) const {
+    if (bucket >= buckets) {
+        return fail(Errc::invalid_argument, "the state's Merkle tree has no bucket " + std::to_string(bucket));
+    }
+    const auto reading = TRY(begin(checkpoint));
+    return reading.leaves(bucket).map([](const BucketLeaves& leaves) { return leaves_of(leaves); });
+}
+
+Result<std::vector<StateRecord>> StoredCheckpoints::records(Height checkpoint, const std::vector<LeafName>& names,
+                                                            std::size_t bytes_max) const {
+    const auto reading = TRY(begin(checkpoint));
+    std::vector<StateRecord> records;
+    std::size_t bytes = 0;
+    std::optional<Bucket> bucket;
+    BucketLeaves leaves;
+    for (const LeafName& name : names) {
+        if (bucket != bucket_of(name)) {
+            bucket = bucket_of(name);
+            leaves = TRY(reading.leaves(*bucket));
+        }
+        const auto leaf =
+            std::lower_bound(leaves.begin(), leaves.end(), name,
+                             [](const LeafRecord& record, const LeafName& at) { return record.leaf.name < at; });
+        if (leaf == leaves.end() || leaf->leaf.name != name) {
+            continue;
+        }
+        const auto content = TRY(reading.reader.content(name, leaf->table, leaf->key));
+        if (!content || leaf_digest(leaf->table, leaf->key, *content) != leaf->leaf.digest) {
+            return linked_table(leaf->table)
+                .damaged(leaf->key, "the record does not match its digest in the checkpoint");
+        }
+        bytes += 9 + leaf->key.size() + content->size();
+        if (bytes > bytes_max && !records.empty()) {
+            break;
+        }
+        records.push_back(
+            {leaf->table, Bytes(leaf->key.begin(), leaf->key.end()), Bytes(content->begin(), content->end())});
+    }
+    return records;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Checkpoints>> open_linked_checkpoints(Store& state, const CheckpointOptions& options) {
+    auto checkpoints = std::make_unique<StoredCheckpoints>(state, options);
+    return checkpoints->load().map([&] { return std::unique_ptr<Checkpoints>(std::move(checkpoints)); });
+}
+
+}  // namespace loyal::kvstore

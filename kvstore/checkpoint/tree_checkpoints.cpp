@@ -1,0 +1,232 @@
+#include "kvstore/checkpoint/tree_checkpoints.h"
+
+#include <algorithm>
+#include <map>
+
+#include "kvstore/tree/garbage.h"
+#include "kvstore/tree/tree_scrubber.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+using consensus::Height;
+
+// An old checkpoint stays readable while it is being fetched, but at most for this many intervals or this many blocks,
+// whichever is more. A Byzantine peer can therefore delay the freeing of garbage only by a bounded amount.
+constexpr std::uint64_t fetched_intervals_max = 4, fetched_blocks_max = 2048;
+constexpr std::size_t fetched_checkpoints_max = 3;
+// A snapshot is discarded if it has not been read for this many blocks.
+constexpr std::uint64_t unread_snapshot_blocks_max = 8192;
+// The collector's steps when disk space is low. Each transaction needs about this much free space.
+constexpr std::size_t sparing_step_bytes = std::size_t{256} << 10U;
+
+class TreeCheckpoints final : public Checkpoints {
+ public:
+    TreeCheckpoints(Store& store, CheckpointOptions options) : store_(store), options_(std::move(options)) {}
+
+    [[nodiscard]] Result<void> load() {
+        const TreeRoots stored = TRY(read_roots());
+        if (stored.first_interval != 0) {
+            TRY(check_first_interval(options_, stored.first_interval));
+        }
+        for (const TreeRoot& root : stored.kept) {
+            adopt(root);
+        }
+        return {};
+    }
+
+    Result<bool> work(std::size_t) override {
+        const TreeRoots stored = TRY(read_roots());
+        if (stored.first_interval == 0 && options_.grid.any() && stored.current.node.number != 0) {
+            TRY(update_tree_roots(store_,
+                                  [&](TreeRoots& roots) { roots.first_interval = options_.grid.first_interval(); }));
+        }
+        const auto is_new = [this](const TreeRoot& root) { return !adopted_ || root.height > *adopted_; };
+        // One root per call, so that the caller sees each checkpoint before the next two displace it.
+        if (const auto next = std::find_if(stored.kept.begin(), stored.kept.end(), is_new); next != stored.kept.end()) {
+            TRY(store_.sync());
+            adopt(*next);
+            return true;
+        }
+        note_reads(stored.current.height);
+        const auto is_unneeded = [this](const TreeRoot& root) { return root.height <= *adopted_ && !is_needed(root); };
+        if (std::any_of(stored.kept.begin(), stored.kept.end(), is_unneeded)) {
+            TRY(update_tree_roots(store_, [&](TreeRoots& roots) { std::erase_if(roots.kept, is_unneeded); }));
+            return true;
+        }
+        return collect();
+    }
+
+    std::vector<StateRoot> roots() const override {
+        std::vector<StateRoot> roots = checkpoints_;
+        std::erase_if(roots, [](const StateRoot& root) { return root.height == Height(0); });
+        return roots;
+    }
+
+    void release_below(Height height) override {
+        while (checkpoints_.size() > 1 && checkpoints_.front().height < height) {
+            checkpoints_.erase(checkpoints_.begin());
+        }
+    }
+
+    std::optional<Snapshot> snapshot() const override {
+        if (!snapshot_) {
+            return std::nullopt;
+        }
+        note_read(snapshot_->height);  // The client is waiting for the other replicas, and will read it afterwards.
+        return Snapshot{*snapshot_, true, buckets};
+    }
+
+    std::optional<crypto::Digest> genesis_root() const override {
+        const bool is_kept = !checkpoints_.empty() && checkpoints_.front().height == Height(0);
+        if (is_kept || (!adopted_ && options_.formats.at(Height(0)) == StateFormat::tree)) {
+            return is_kept ? checkpoints_.front().root : crypto::Digest();
+        }
+        return std::nullopt;
+    }
+
+    StateFormat format_at(Height) const override { return StateFormat::tree; }
+
+    Result<KeptTree> tree(Height height) const override {
+        auto txn = TRY(store_.begin_read());
+        const TreeRoots stored = TRY(read_tree_roots(*txn));
+        for (const TreeRoot& root : stored.kept) {
+            if (root.height == height && !root.is_evicted) {
+                note_read(height);
+                return KeptTree{std::move(txn), root};
+            }
+        }
+        return no_checkpoint(height);
+    }
+
+    // On a full disk, no blocks are committed that would make the checkpoints obsolete. They are evicted instead, so
+    // that deleting and compacting frees space. Only a snapshot that a backup is reading stays.
+    Result<std::uint64_t> give_back_room() override {
+        is_sparing_ = true;
+        if (snapshot_ && Clock::now() - snapshot_read_ >= options_.snapshot_rest) {
+            snapshot_.reset();
+        }
+        const TreeRoots stored = TRY(read_roots());
+        const auto is_evictable = [&](const TreeRoot& root) {
+            return !root.is_evicted && root.height < stored.current.height && root.height <= adopted_ &&
+                   !(snapshot_ && snapshot_->height == root.height);
+        };
+        if (std::any_of(stored.kept.begin(), stored.kept.end(), is_evictable)) {
+            TRY(update_tree_roots(store_, [&](TreeRoots& roots) {
+                for (TreeRoot& root : roots.kept) {
+                    root.is_evicted = root.is_evicted || is_evictable(root);
+                }
+            }));
+        }
+        return store_.give_back_room();
+    }
+
+    Result<ScrubStep> scrub(std::size_t records_max) override {
+        const auto txn = TRY(store_.begin_read());
+        ScrubStep total;
+        while (total.records < records_max && !total.wrapped && !total.damage) {
+            const auto step = scrubber_.step(*txn);
+            if (step) {
+                total.records += step->records;
+                total.wrapped = step->wrapped;
+            } else if (step.error().code == Errc::corrupted) {
+                total.damage = step.error().message;
+            } else {
+                return tl::unexpected(step.error());
+            }
+        }
+        return total;
+    }
+
+ private:
+    using Clock = std::chrono::steady_clock;
+
+    [[nodiscard]] Result<TreeRoots> read_roots() const {
+        const auto txn = TRY(store_.begin_read());
+        return read_complete_tree_roots(*txn);
+    }
+
+    // The block that makes a checkpoint stable is the next checkpoint, so only the newest two can still be needed.
+    void adopt(const TreeRoot& root) {
+        adopted_ = root.height;
+        if (root.is_snapshot) {
+            snapshot_ = {root.height, root.node.digest};
+            note_read(root.height);
+        }
+        if (options_.grid.has(root.height)) {
+            checkpoints_.push_back({root.height, root.node.digest});
+        }
+        if (checkpoints_.size() > 2) {
+            checkpoints_.erase(checkpoints_.begin());
+        }
+    }
+
+    void note_read(Height height) const {
+        last_read_[height] = std::nullopt;
+        if (snapshot_ && snapshot_->height == height) {
+            snapshot_read_ = Clock::now();
+        }
+    }
+
+    // Dates the latest reads, and forgets those that are too old to keep a root.
+    void note_reads(Height now) {
+        const std::uint64_t interval = options_.grid.interval();
+        const std::uint64_t age_max = std::max(fetched_blocks_max, fetched_intervals_max * interval);
+        for (auto read = last_read_.begin(); read != last_read_.end();) {
+            read->second = read->second.value_or(now);
+            const bool is_snapshot = snapshot_ && snapshot_->height == read->first;
+            const bool is_over = is_snapshot ? now > read->second->plus(unread_snapshot_blocks_max)
+                                             : !options_.grid.has(read->first) || now > read->second->plus(interval) ||
+                                                   now > read->first.plus(age_max) ||
+                                                   last_read_.size() > fetched_checkpoints_max + 2;
+            if (is_over && is_snapshot) {
+                snapshot_.reset();
+            }
+            read = is_over ? last_read_.erase(read) : std::next(read);
+        }
+    }
+
+    [[nodiscard]] bool is_needed(const TreeRoot& root) const {
+        const auto is_it = [&](const StateRoot& each) { return each.height == root.height; };
+        return std::any_of(checkpoints_.begin(), checkpoints_.end(), is_it) || (snapshot_ && is_it(*snapshot_)) ||
+               (!root.is_evicted && last_read_.contains(root.height));
+    }
+
+    [[nodiscard]] Result<bool> collect() {
+        CollectOptions options;
+        if (is_sparing_) {
+            options = {sparing_step_bytes, true};
+        }
+        const bool has_work =
+            TRY(store_.begin_read().and_then([&](auto txn) { return has_free_garbage(*txn, options); }));
+        if (!has_work) {
+            is_sparing_ = false;
+            return false;
+        }
+        auto collected = collect_garbage(store_, options);
+        is_sparing_ = is_sparing_ || (!collected && collected.error().code == Errc::disk_full);
+        return collected;
+    }
+
+    Store& store_;
+    CheckpointOptions options_;
+    std::optional<Height> adopted_;       // The height of the newest kept root that is known to be durable.
+    std::vector<StateRoot> checkpoints_;  // In ascending order. The first one may be genesis.
+    std::optional<StateRoot> snapshot_;
+    // For each root that has been read recently, the state's height at that time. It is nullopt until the next work().
+    mutable std::map<Height, std::optional<Height>> last_read_;
+    mutable Clock::time_point snapshot_read_;
+    bool is_sparing_ = false;  // True from a shortage of disk space until all garbage is freed.
+    TreeScrubber scrubber_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Checkpoints>> open_tree_checkpoints(Store& state, const CheckpointOptions& options) {
+    auto checkpoints = std::make_unique<TreeCheckpoints>(state, options);
+    TRY(checkpoints->load());
+    return checkpoints;
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,310 @@
+#include "kvstore/transfer/tree_builder.h"
+
+#include <algorithm>
+
+#include "base/big_endian.h"
+#include "crypto/canonical.h"
+#include "kvstore/transfer/tree_sweep.h"
+#include "kvstore/tree/tree_tables.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+// Reading a record's references costs much less than opening a part.
+constexpr std::size_t scanned_per_part = 64;
+// The share of the progress that the nodes account for.
+constexpr double nodes_fraction = 0.2;
+
+tl::unexpected<Error> holds_another_state() {
+    return fail(Errc::conflict, "the store for the state transfer already holds another state");
+}
+
+}  // namespace
+
+// Any error ends the index early, which only means that more is fetched.
+void TreeBuilder::NodeIndex::read_more(std::size_t count) {
+    const auto txn = store != nullptr ? store->begin_read().value_or(nullptr) : nullptr;
+    is_complete = txn == nullptr;
+    for (; !is_complete && count > 0; --count) {
+        const auto entry = txn->seek(tree_nodes.index, last_key, !last_key.empty()).value_or(std::nullopt);
+        is_complete = !entry || entry->key.size() != sizeof(std::uint64_t) || !key_less(last_key, entry->key);
+        if (!is_complete) {
+            numbers[crypto::CanonicalReader(entry->value).digest()] = read_big_endian<std::uint64_t>(entry->key);
+            last_key.assign(entry->key.begin(), entry->key.end());
+        }
+    }
+}
+
+Result<std::unique_ptr<TreeBuilder>> TreeBuilder::begin(Store& store, Store* old, const StateRoot& target,
+                                                        const TreeBuilderLimits& limits) {
+    std::unique_ptr<TreeBuilder> builder(new TreeBuilder(store, old, limits));
+    {
+        const auto txn = TRY(store.begin_read());
+        const TreeRoots roots = TRY(read_tree_roots(*txn));
+        for (TableIndex table = 0; table <= tree_roots.index; ++table) {
+            const bool is_resumed = roots.phase == TreePhase::transferring && table >= tree_nodes.index;
+            const auto first = TRY(txn->seek(table, {}));
+            if (first && (!is_resumed || roots.current.height > target.height)) {
+                return holds_another_state();
+            }
+        }
+        builder->next_node_ = roots.current.next_node;
+        const auto last = TRY(txn->seek_before(tree_versions.index, {}));
+        if (last) {
+            const HistoryKey key = TRY(parse_history_key(last->key));
+            builder->last_version_ = key.first;
+        }
+    }
+    TRY(builder->retarget(target));
+    return builder;
+}
+
+Result<void> TreeBuilder::check_has_no_tree(Store& store) {
+    const auto txn = TRY(store.begin_read());
+    const auto roots = TRY(txn->seek(tree_roots.index, {}));
+    return roots ? holds_another_state() : Result<void>();
+}
+
+// A version that a newer state needs is either newer than the old target, or the old target needed it too. The versions
+// can therefore continue where they stopped.
+Result<void> TreeBuilder::retarget(const StateRoot& target) {
+    target_ = target;
+    TRY(flush());
+    missing_.clear();
+    newly_missing_.clear();
+    pending_.clear();
+    batch_.clear();
+    batch_opened_ = 0;
+    window_.clear();
+    window_bytes_ = 0;
+    phase_ = Phase::indexing;
+    return {};
+}
+
+Result<bool> TreeBuilder::work() {
+    if (unwritten_bytes_ >= limits_.transaction_bytes) {
+        TRY(flush());
+    }
+    switch (phase_) {
+        case Phase::indexing:
+            if (NodeIndex& index = own_index_.is_complete ? old_index_ : own_index_; !index.is_complete) {
+                index.read_more(4 * limits_.parts_per_step);
+            } else {
+                start_nodes();
+            }
+            return true;
+        case Phase::nodes: return open_nodes();
+        case Phase::selecting: return select_versions();
+        case Phase::versions: return open_versions();
+        case Phase::complete: break;
+    }
+    return false;
+}
+
+Result<void> TreeBuilder::put(const TreePartName& name, ByteView content) {
+    const PendingNode node = missing_.extract(name).mapped();
+    ++counts_.parts_fetched;
+    if (names_node(name)) {
+        return add_node(node, content);
+    }
+    const Version version = TRY(decode_version(content));
+    const auto is_before = [&](const Slot& slot) { return slot.id < version.now.id; };
+    fill_slot(*std::partition_point(window_.begin(), window_.end(), is_before), content);
+    return {};
+}
+
+// When the window is full, only the versions at its front are requested, whose arrival makes it smaller.
+bool TreeBuilder::may_request(const TreePartName& name) const {
+    if (window_bytes_ < limits_.window_bytes) {
+        return true;
+    }
+    const auto arrived = std::find_if(window_.begin(), window_.end(), [](const Slot& slot) { return slot.content; });
+    return name < name_of_version(arrived->id);
+}
+
+Result<void> TreeBuilder::finish() {
+    TRY(flush());
+    return complete_transferred_tree(store_, {target_.height, {}, next_node_, root_}, limits_.version_batch);
+}
+
+TreeBuildProgress TreeBuilder::progress() const {
+    const auto share = [](std::uint64_t done, std::uint64_t left) {
+        return done == 0 ? 0 : static_cast<double>(done) / static_cast<double>(done + left);
+    };
+    TreeBuildProgress progress = counts_;
+    if (phase_ == Phase::nodes) {
+        progress.fraction = nodes_fraction * share(records_done_, root_.records - records_done_);
+    } else if (phase_ != Phase::indexing) {
+        // The number of versions is known only in the last batch. Until then, the number of records stands in for it.
+        const std::uint64_t in_batch = batch_.size() - batch_opened_ + window_.size();
+        const std::uint64_t beyond = root_.records - std::min(root_.records, versions_done_);
+        const bool is_last = phase_ != Phase::selecting && !has_more_batches_;
+        const double versions = share(versions_done_, is_last ? in_batch : std::max(in_batch, beyond));
+        progress.fraction = is_complete() ? 1 : nodes_fraction + (1 - nodes_fraction) * versions;
+    }
+    return progress;
+}
+
+// ---- Nodes
+
+void TreeBuilder::start_nodes() {
+    root_ = {number_for(target_.root), target_.root};
+    pending_.push_back({root_, root_level, 0});
+    records_done_ = 0;
+    phase_ = Phase::nodes;
+}
+
+std::uint64_t TreeBuilder::number_for(const crypto::Digest& digest) {
+    const auto [entry, is_new] = own_index_.numbers.try_emplace(digest, next_node_);
+    next_node_ += is_new ? 1 : 0;
+    return entry->second;
+}
+
+Result<bool> TreeBuilder::open_nodes() {
+    if (pending_.empty() && missing_.empty()) {
+        TRY(flush());
+        scan_.emplace(root_, last_version_, limits_.version_batch);
+        phase_ = Phase::selecting;
+        return true;
+    }
+    const auto own = TRY(store_.begin_read());
+    const auto old = read_old();
+    for (std::size_t step = 0; step < limits_.parts_per_step && !pending_.empty(); ++step) {
+        const PendingNode pending = pending_.front();
+        pending_.pop_front();
+        const auto stored = TRY(own->get(tree_nodes.index, node_key(pending.ref.number)));
+        if (const auto kept = stored ? read_tree_node(*own, pending.ref) : fail(Errc::not_found, "")) {
+            ++counts_.parts_kept;
+            open_children(pending, *kept, {});
+        } else if (const auto body = old_body(old.get(), pending.ref.digest)) {
+            ++counts_.parts_local;
+            TRY(add_node(pending, *body));
+        } else {
+            report_missing({name_of_node(pending.level, pending.records_before), pending.ref.digest}, pending);
+        }
+    }
+    return !pending_.empty() || missing_.empty();
+}
+
+std::optional<ByteView> TreeBuilder::old_body(const ReadTxn* old, const crypto::Digest& digest) const {
+    const auto found = old_index_.numbers.find(digest);
+    if (old == nullptr || found == old_index_.numbers.end()) {
+        return std::nullopt;
+    }
+    const auto node = read_tree_node(*old, {found->second, digest});
+    return node && node->compute_digest() == digest ? std::optional(node->body()) : std::nullopt;
+}
+
+// A parent assigns the numbers of its children, so it can be stored before they have arrived.
+Result<void> TreeBuilder::add_node(const PendingNode& pending, ByteView body) {
+    const NodeView node = TRY(NodeView::parse_body(body));
+    std::vector<std::uint64_t> numbers;
+    for (std::size_t i = 0; !node.is_leaf() && i < node.size(); ++i) {
+        numbers.push_back(number_for(node.child(i).digest));
+    }
+    unwritten_nodes_.emplace_back(pending.ref.number, stored_tree_node(pending.ref, body, numbers));
+    unwritten_bytes_ += unwritten_nodes_.back().second.size();
+    open_children(pending, node, numbers);
+    return {};
+}
+
+// If `numbers` is empty, the node has its children's numbers already.
+void TreeBuilder::open_children(const PendingNode& parent, const NodeView& node,
+                                const std::vector<std::uint64_t>& numbers) {
+    if (parent.level == root_level) {
+        root_.keys = node.keys_before(node.size());
+        root_.records = node.records_before(node.size());
+    }
+    records_done_ += node.is_leaf() ? node.size() : 0;
+    std::uint64_t before = parent.records_before;
+    for (std::size_t i = 0; !node.is_leaf() && i < node.size(); ++i) {
+        NodeRef child = node.child(i);
+        child.number = numbers.empty() ? child.number : numbers[i];
+        pending_.push_back({child, node.level() - 1, before});
+        before += child.records;
+    }
+}
+
+// ---- Versions
+
+Result<bool> TreeBuilder::select_versions() {
+    const auto txn = TRY(store_.begin_read());
+    const bool is_done = TRY(scan_->step(*txn, scanned_per_part * limits_.parts_per_step));
+    if (is_done) {
+        has_more_batches_ = scan_->has_more();
+        batch_ = scan_->take_sorted();
+        batch_opened_ = 0;
+        phase_ = Phase::versions;
+    }
+    return true;
+}
+
+Result<bool> TreeBuilder::open_versions() {
+    for (; !window_.empty() && window_.front().content; window_.pop_front()) {
+        const Bytes& content = *window_.front().content;
+        last_version_ = window_.front().id;
+        unwritten_versions_.add_encoded(last_version_, content);
+        unwritten_bytes_ += content.size();
+        window_bytes_ -= content.size();
+        ++versions_done_;
+    }
+    if (window_.empty() && batch_opened_ == batch_.size()) {
+        batch_ = {};
+        batch_opened_ = 0;
+        scan_.emplace(root_, last_version_, limits_.version_batch);
+        phase_ = has_more_batches_ ? Phase::selecting : Phase::complete;
+        return has_more_batches_;
+    }
+    const auto old = read_old();
+    std::size_t opened = 0;
+    for (; opened < limits_.parts_per_step && batch_opened_ < batch_.size() &&
+           window_.size() < limits_.window_versions && window_bytes_ < limits_.window_bytes;
+         ++opened) {
+        const VersionRef& version = batch_[batch_opened_++];
+        const TreePart part{name_of_version(version.id), version.digest};
+        Slot& slot = window_.emplace_back(Slot{version.id, {}});
+        const auto local = old ? find_encoded_version(*old, version.id).value_or(std::nullopt) : std::nullopt;
+        if (local && is_content_of(part, *local)) {
+            ++counts_.parts_local;
+            fill_slot(slot, *local);
+        } else {
+            report_missing(part, {});
+        }
+    }
+    return opened > 0;
+}
+
+void TreeBuilder::fill_slot(Slot& slot, ByteView content) {
+    slot.content.emplace(content.begin(), content.end());
+    window_bytes_ += content.size();
+}
+
+// ---- The stores
+
+void TreeBuilder::report_missing(const TreePart& part, const PendingNode& node) {
+    missing_.emplace(part.name, node);
+    newly_missing_.push_back(part);
+}
+
+std::unique_ptr<ReadTxn> TreeBuilder::read_old() const {
+    return old_index_.store != nullptr ? old_index_.store->begin_read().value_or(nullptr) : nullptr;
+}
+
+Result<void> TreeBuilder::flush() {
+    const auto txn = TRY(store_.begin_write());
+    TRY(write_tree_roots(*txn, {{target_.height, {}, next_node_, {}}, {}, TreePhase::transferring}));
+    std::sort(unwritten_nodes_.begin(), unwritten_nodes_.end());
+    for (const auto& [number, stored] : unwritten_nodes_) {
+        TRY(txn->put(tree_nodes.index, node_key(number), stored));
+    }
+    for (const SegmentBuilder& segment : unwritten_versions_.segments()) {
+        TRY(segment.write(*txn, history_key(segment.last())));
+    }
+    unwritten_nodes_.clear();
+    unwritten_versions_ = {};
+    unwritten_bytes_ = 0;
+    return txn->commit(Durability::lazy);
+}
+
+}  // namespace loyal::kvstore

@@ -1,0 +1,105 @@
+#include "kvstore/transfer/tree_parts.h"
+
+#include <algorithm>
+
+#include "base/big_endian.h"
+#include "crypto/canonical.h"
+#include "kvstore/tree/segments.h"
+
+namespace loyal::kvstore {
+
+namespace {
+
+constexpr std::uint8_t node_name_kind = 1, version_name_kind = 2;
+
+TreePartName padded_name(const Bytes& bytes) {
+    TreePartName name{};
+    std::copy(bytes.begin(), bytes.end(), name.begin());
+    return name;
+}
+
+Result<std::optional<ByteView>> find_named_node(const KeptTree& tree, const TreePartName& name) {
+    const std::size_t level = name[1];
+    auto before = read_big_endian<std::uint64_t>(ByteView(name).subspan(2));
+    NodeRef ref = tree.root.node;
+    while (before < ref.records) {
+        const NodeView node = TRY(read_tree_node(*tree.txn, ref));
+        if (level == root_level || level >= node.level()) {
+            const bool is_it = before == 0 && (level == root_level || level == node.level());
+            return is_it ? std::optional(node.body()) : std::nullopt;
+        }
+        ref = node.child(0);
+        for (std::size_t i = 1; i < node.size() && before >= ref.records; ++i) {
+            before -= ref.records;
+            ref = node.child(i);
+        }
+    }
+    return std::optional<ByteView>();
+}
+
+Result<std::optional<ByteView>> find_named_part(const KeptTree& tree, const TreePartName& name) {
+    if (names_node(name)) {
+        return find_named_node(tree, name);
+    }
+    const ChangeId id{Revision(read_big_endian<std::uint64_t>(ByteView(name).subspan(1))),
+                      read_big_endian<std::uint32_t>(ByteView(name).subspan(9))};
+    if (name != name_of_version(id) || id.revision > tree.root.revision) {
+        return std::optional<ByteView>();
+    }
+    return find_encoded_version(*tree.txn, id);
+}
+
+}  // namespace
+
+TreePartName name_of_node(std::size_t level, std::uint64_t records_before) {
+    Bytes name{node_name_kind, static_cast<std::uint8_t>(level)};
+    append_big_endian(name, records_before);
+    return padded_name(name);
+}
+
+TreePartName name_of_version(const ChangeId& id) {
+    Bytes name{version_name_kind};
+    append_big_endian(name, id.revision.value);
+    append_big_endian(name, id.part);
+    return padded_name(name);
+}
+
+bool names_node(const TreePartName& name) {
+    return name.front() == node_name_kind;
+}
+
+// version_digest() requires a well-formed version.
+bool is_content_of(const TreePart& part, ByteView content) {
+    if (names_node(part.name)) {
+        const auto node = NodeView::parse_body(content);
+        return node && node->compute_digest() == part.digest;
+    }
+    const auto version = decode_version(content);
+    return version && name_of_version(version->now.id) == part.name && version_digest(content) == part.digest;
+}
+
+Result<Bytes> read_tree_parts(const KeptTree& tree, const std::vector<TreePartName>& names, std::size_t bytes_max) {
+    crypto::CanonicalWriter out;
+    for (const TreePartName& name : names) {
+        const auto content = TRY(find_named_part(tree, name));
+        if (!content) {
+            return fail(Errc::not_found, "the checkpoint has no part named " + to_hex(name));
+        }
+        if (!out.view().empty() && out.view().size() + sizeof(std::uint32_t) + content->size() > bytes_max) {
+            break;
+        }
+        out.sized(*content);
+    }
+    return out.take();
+}
+
+std::optional<std::vector<ByteView>> decode_tree_parts(ByteView response, std::size_t count_max) {
+    std::vector<ByteView> contents;
+    crypto::CanonicalReader in(response);
+    while (in.ok() && in.left() > 0 && contents.size() < count_max) {
+        contents.push_back(in.sized(in.left()));
+    }
+    return in.finish() && !contents.empty() ? std::optional(std::move(contents)) : std::nullopt;
+}
+
+}  // namespace loyal::kvstore
