@@ -16,12 +16,13 @@ using consensus::Height;
 class ConvertingCheckpoints final : public Checkpoints {
  public:
     // `linked` is null if the store has no checkpoints of format 2 any more.
-    ConvertingCheckpoints(Store& store, StateFormats formats, std::unique_ptr<Checkpoints> linked,
+    ConvertingCheckpoints(Store& store, CheckpointOptions options, std::unique_ptr<Checkpoints> linked,
                           std::unique_ptr<Checkpoints> tree)
-        : store_(store), formats_(formats), linked_(std::move(linked)), tree_(std::move(tree)) {}
+        : store_(store), options_(std::move(options)), linked_(std::move(linked)), tree_(std::move(tree)) {}
 
     Result<bool> work(std::size_t records_max) override {
-        if (linked_ && (is_tree_stable_ || tree_->roots().size() > 1)) {
+        const bool is_obsolete = linked_ && TRY(are_linked_obsolete());
+        if (is_obsolete) {
             TRY(update_tree_roots(store_, [](TreeRoots& roots) { roots.phase = TreePhase::normal; }));
             linked_.reset();
         }
@@ -35,6 +36,8 @@ class ConvertingCheckpoints final : public Checkpoints {
 
     std::vector<StateRoot> roots() const override {
         std::vector<StateRoot> roots = linked_ ? linked_->roots() : std::vector<StateRoot>();
+        // A replica that has lost its epoch-change certificates can have executed too far in format 2.
+        std::erase_if(roots, [this](const StateRoot& root) { return format_at(root.height) == StateFormat::tree; });
         const std::vector<StateRoot> newer = tree_->roots();
         roots.insert(roots.end(), newer.begin(), newer.end());
         roots.erase(roots.begin(), roots.end() - std::min<std::ptrdiff_t>(std::ssize(roots), 2));
@@ -42,7 +45,7 @@ class ConvertingCheckpoints final : public Checkpoints {
     }
 
     void release_below(Height height) override {
-        is_tree_stable_ = is_tree_stable_ || (formats_.at(height) == StateFormat::tree && !tree_->roots().empty());
+        is_tree_stable_ = is_tree_stable_ || (format_at(height) == StateFormat::tree && !tree_->roots().empty());
         tree_->release_below(height);
         if (linked_) {
             linked_->release_below(height);
@@ -57,7 +60,7 @@ class ConvertingCheckpoints final : public Checkpoints {
     std::optional<crypto::Digest> genesis_root() const override {
         return linked_ ? linked_->genesis_root() : std::nullopt;
     }
-    StateFormat format_at(Height height) const override { return formats_.at(height); }
+    StateFormat format_at(Height height) const override { return options_.formats.at(height); }
     Result<KeptTree> tree(Height height) const override { return tree_->tree(height); }
 
     Result<std::vector<crypto::Digest>> subtree(Height checkpoint, std::uint32_t index) const override {
@@ -87,6 +90,14 @@ class ConvertingCheckpoints final : public Checkpoints {
  private:
     [[nodiscard]] const Checkpoints& for_format_2() const { return linked_ ? *linked_ : *tree_; }
 
+    [[nodiscard]] Result<bool> are_linked_obsolete() const {
+        if (options_.grid.any()) {
+            return is_tree_stable_ || tree_->roots().size() > 1;
+        }
+        const auto txn = TRY(store_.begin_read());
+        return read_tree_roots(*txn).map([](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });
+    }
+
     [[nodiscard]] Result<bool> erase_linked_tables(std::size_t records_max) {
         constexpr std::size_t erased_per_record = 16;  // Erasing in key order is much cheaper than hashing.
         while (next_erased_ < tree_tables.front().index) {
@@ -101,7 +112,7 @@ class ConvertingCheckpoints final : public Checkpoints {
     }
 
     Store& store_;
-    StateFormats formats_;
+    CheckpointOptions options_;
     std::unique_ptr<Checkpoints> linked_, tree_;
     bool is_tree_stable_ = false;
     bool scrubs_linked_ = false;
@@ -138,7 +149,7 @@ Result<std::unique_ptr<Checkpoints>> Checkpoints::open(Store& state, CheckpointO
     if (TRY(has_linked_checkpoints(state))) {
         linked = TRY(open_linked_checkpoints(state, options));
     }
-    return std::make_unique<ConvertingCheckpoints>(state, options.formats, std::move(linked), std::move(tree));
+    return std::make_unique<ConvertingCheckpoints>(state, options, std::move(linked), std::move(tree));
 }
 
 tl::unexpected<Error> Checkpoints::no_checkpoint(Height height) {

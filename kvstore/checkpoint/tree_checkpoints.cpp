@@ -15,7 +15,7 @@ using consensus::Height;
 // An old checkpoint stays readable while it is being fetched, but at most for this many intervals or this many blocks,
 // whichever is more. A Byzantine peer can therefore delay the freeing of garbage only by a bounded amount.
 constexpr std::uint64_t fetched_intervals_max = 4, fetched_blocks_max = 2048;
-constexpr std::size_t fetched_checkpoints_max = 3;
+constexpr std::size_t fetched_checkpoints_max = 5;
 // A snapshot is discarded if it has not been read for this many blocks.
 constexpr std::uint64_t unread_snapshot_blocks_max = 8192;
 // The collector's steps when disk space is low. Each transaction needs about this much free space.
@@ -74,7 +74,7 @@ class TreeCheckpoints final : public Checkpoints {
         if (!snapshot_) {
             return std::nullopt;
         }
-        note_read(snapshot_->height);  // The client is waiting for the other replicas, and will read it afterwards.
+        note_snapshot_read();
         return Snapshot{*snapshot_, true, buckets};
     }
 
@@ -93,7 +93,9 @@ class TreeCheckpoints final : public Checkpoints {
         const TreeRoots stored = TRY(read_tree_roots(*txn));
         for (const TreeRoot& root : stored.kept) {
             if (root.height == height && !root.is_evicted) {
-                note_read(height);
+                if (options_.grid.has(height)) {
+                    last_read_[height] = std::nullopt;
+                }
                 return KeptTree{std::move(txn), root};
             }
         }
@@ -152,7 +154,7 @@ class TreeCheckpoints final : public Checkpoints {
         adopted_ = root.height;
         if (root.is_snapshot) {
             snapshot_ = {root.height, root.node.digest};
-            note_read(root.height);
+            note_snapshot_read();
         }
         if (options_.grid.has(root.height)) {
             checkpoints_.push_back({root.height, root.node.digest});
@@ -162,27 +164,24 @@ class TreeCheckpoints final : public Checkpoints {
         }
     }
 
-    void note_read(Height height) const {
-        last_read_[height] = std::nullopt;
-        if (snapshot_ && snapshot_->height == height) {
-            snapshot_read_ = Clock::now();
-        }
+    // tree() does not call this, because a Byzantine peer could then keep a snapshot and all later garbage forever.
+    void note_snapshot_read() const {
+        snapshot_read_ = Clock::now();
+        snapshot_read_at_.reset();
     }
 
     // Dates the latest reads, and forgets those that are too old to keep a root.
     void note_reads(Height now) {
+        snapshot_read_at_ = snapshot_read_at_.value_or(now);
+        if (now > snapshot_read_at_->plus(unread_snapshot_blocks_max)) {
+            snapshot_.reset();
+        }
         const std::uint64_t interval = options_.grid.interval();
         const std::uint64_t age_max = std::max(fetched_blocks_max, fetched_intervals_max * interval);
         for (auto read = last_read_.begin(); read != last_read_.end();) {
             read->second = read->second.value_or(now);
-            const bool is_snapshot = snapshot_ && snapshot_->height == read->first;
-            const bool is_over = is_snapshot ? now > read->second->plus(unread_snapshot_blocks_max)
-                                             : !options_.grid.has(read->first) || now > read->second->plus(interval) ||
-                                                   now > read->first.plus(age_max) ||
-                                                   last_read_.size() > fetched_checkpoints_max + 2;
-            if (is_over && is_snapshot) {
-                snapshot_.reset();
-            }
+            const bool is_over = now > read->second->plus(interval) || now > read->first.plus(age_max) ||
+                                 last_read_.size() > fetched_checkpoints_max;
             read = is_over ? last_read_.erase(read) : std::next(read);
         }
     }
@@ -214,8 +213,10 @@ class TreeCheckpoints final : public Checkpoints {
     std::optional<Height> adopted_;       // The height of the newest kept root that is known to be durable.
     std::vector<StateRoot> checkpoints_;  // In ascending order. The first one may be genesis.
     std::optional<StateRoot> snapshot_;
-    // For each root that has been read recently, the state's height at that time. It is nullopt until the next work().
+    // For each checkpoint that has been read recently, the state's height at that time. It is nullopt until the next
+    // work().
     mutable std::map<Height, std::optional<Height>> last_read_;
+    mutable std::optional<Height> snapshot_read_at_;  // The same for the snapshot.
     mutable Clock::time_point snapshot_read_;
     bool is_sparing_ = false;  // True from a shortage of disk space until all garbage is freed.
     TreeScrubber scrubber_;

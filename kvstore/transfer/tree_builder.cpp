@@ -70,6 +70,7 @@ Result<void> TreeBuilder::check_has_no_tree(Store& store) {
 // can therefore continue where they stopped.
 Result<void> TreeBuilder::retarget(const StateRoot& target) {
     target_ = target;
+    drop_outdated_nodes();
     TRY(flush());
     missing_.clear();
     newly_missing_.clear();
@@ -109,8 +110,9 @@ Result<void> TreeBuilder::put(const TreePartName& name, ByteView content) {
         return add_node(node, content);
     }
     const Version version = TRY(decode_version(content));
-    const auto is_before = [&](const Slot& slot) { return slot.id < version.now.id; };
-    fill_slot(*std::partition_point(window_.begin(), window_.end(), is_before), content);
+    const auto is_before = [&](const Slot& slot) { return slot.version.id < version.now.id; };
+    std::partition_point(window_.begin(), window_.end(), is_before)->content.emplace(content.begin(), content.end());
+    window_bytes_ += content.size();
     return {};
 }
 
@@ -120,7 +122,7 @@ bool TreeBuilder::may_request(const TreePartName& name) const {
         return true;
     }
     const auto arrived = std::find_if(window_.begin(), window_.end(), [](const Slot& slot) { return slot.content; });
-    return name < name_of_version(arrived->id);
+    return name < name_of_version(arrived->version.id);
 }
 
 Result<void> TreeBuilder::finish() {
@@ -150,9 +152,33 @@ TreeBuildProgress TreeBuilder::progress() const {
 
 void TreeBuilder::start_nodes() {
     root_ = {number_for(target_.root), target_.root};
-    pending_.push_back({root_, root_level, 0});
+    is_wanted_.clear();
+    unopened_inner_ = 0;
+    add_pending({root_, root_level, 0});
     records_done_ = 0;
     phase_ = Phase::nodes;
+}
+
+void TreeBuilder::add_pending(const PendingNode& node) {
+    is_wanted_.resize(std::max<std::size_t>(is_wanted_.size(), node.ref.number + 1));
+    is_wanted_[node.ref.number] = true;
+    unopened_inner_ += node.level > 0 ? 1 : 0;
+    pending_.push_back(node);
+}
+
+// Without this, each switch to a newer checkpoint could leave another copy of the leaves on the disk. If a later target
+// has a dropped node after all, it is fetched again.
+void TreeBuilder::drop_outdated_nodes() {
+    if (phase_ == Phase::indexing || unopened_inner_ > 0) {
+        return;
+    }
+    std::erase_if(own_index_.numbers, [this](const auto& entry) {
+        const bool is_outdated = entry.second >= is_wanted_.size() || !is_wanted_[entry.second];
+        if (is_outdated) {
+            outdated_nodes_.push_back(entry.second);
+        }
+        return is_outdated;
+    });
 }
 
 std::uint64_t TreeBuilder::number_for(const crypto::Digest& digest) {
@@ -216,12 +242,13 @@ void TreeBuilder::open_children(const PendingNode& parent, const NodeView& node,
         root_.keys = node.keys_before(node.size());
         root_.records = node.records_before(node.size());
     }
+    unopened_inner_ -= parent.level > 0 ? 1 : 0;
     records_done_ += node.is_leaf() ? node.size() : 0;
     std::uint64_t before = parent.records_before;
     for (std::size_t i = 0; !node.is_leaf() && i < node.size(); ++i) {
         NodeRef child = node.child(i);
         child.number = numbers.empty() ? child.number : numbers[i];
-        pending_.push_back({child, node.level() - 1, before});
+        add_pending({child, node.level() - 1, before});
         before += child.records;
     }
 }
@@ -241,13 +268,10 @@ Result<bool> TreeBuilder::select_versions() {
 }
 
 Result<bool> TreeBuilder::open_versions() {
-    for (; !window_.empty() && window_.front().content; window_.pop_front()) {
-        const Bytes& content = *window_.front().content;
-        last_version_ = window_.front().id;
-        unwritten_versions_.add_encoded(last_version_, content);
-        unwritten_bytes_ += content.size();
-        window_bytes_ -= content.size();
-        ++versions_done_;
+    const auto old = read_old();
+    std::size_t steps = 0;
+    while (steps < limits_.parts_per_step && unwritten_bytes_ < limits_.transaction_bytes && append_first(old.get())) {
+        ++steps;
     }
     if (window_.empty() && batch_opened_ == batch_.size()) {
         batch_ = {};
@@ -256,28 +280,46 @@ Result<bool> TreeBuilder::open_versions() {
         phase_ = has_more_batches_ ? Phase::selecting : Phase::complete;
         return has_more_batches_;
     }
-    const auto old = read_old();
-    std::size_t opened = 0;
-    for (; opened < limits_.parts_per_step && batch_opened_ < batch_.size() &&
+    for (; steps < limits_.parts_per_step && batch_opened_ < batch_.size() &&
            window_.size() < limits_.window_versions && window_bytes_ < limits_.window_bytes;
-         ++opened) {
+         ++steps) {
         const VersionRef& version = batch_[batch_opened_++];
-        const TreePart part{name_of_version(version.id), version.digest};
-        Slot& slot = window_.emplace_back(Slot{version.id, {}});
-        const auto local = old ? find_encoded_version(*old, version.id).value_or(std::nullopt) : std::nullopt;
-        if (local && is_content_of(part, *local)) {
-            ++counts_.parts_local;
-            fill_slot(slot, *local);
-        } else {
-            report_missing(part, {});
+        const auto is_in = [&](const SegmentView& segment) { return segment.find(version.id).has_value(); };
+        const bool is_local = old && segment_of(*old, version.id).map(is_in).value_or(false);
+        window_.push_back({version, is_local});
+        if (!is_local) {
+            report_missing({name_of_version(version.id), version.digest}, {});
         }
     }
-    return opened > 0;
+    return steps > 0;
 }
 
-void TreeBuilder::fill_slot(Slot& slot, ByteView content) {
-    slot.content.emplace(content.begin(), content.end());
-    window_bytes_ += content.size();
+// Returns false if the window is empty, or if its first version has to arrive from a peer.
+bool TreeBuilder::append_first(const ReadTxn* old) {
+    if (window_.empty()) {
+        return false;
+    }
+    Slot& slot = window_.front();
+    std::optional<ByteView> content = slot.content;
+    if (std::exchange(slot.is_local, false)) {
+        const TreePart part{name_of_version(slot.version.id), slot.version.digest};
+        content = old != nullptr ? find_encoded_version(*old, slot.version.id).value_or(std::nullopt) : std::nullopt;
+        if (!content || !is_content_of(part, *content)) {
+            report_missing(part, {});
+            return false;
+        }
+        ++counts_.parts_local;
+    }
+    if (!content) {
+        return false;
+    }
+    last_version_ = slot.version.id;
+    unwritten_versions_.add_encoded(last_version_, *content);
+    unwritten_bytes_ += content->size();
+    window_bytes_ -= slot.content ? content->size() : 0;
+    ++versions_done_;
+    window_.pop_front();
+    return true;
 }
 
 // ---- The stores
@@ -297,6 +339,9 @@ Result<void> TreeBuilder::flush() {
     std::sort(unwritten_nodes_.begin(), unwritten_nodes_.end());
     for (const auto& [number, stored] : unwritten_nodes_) {
         TRY(txn->put(tree_nodes.index, node_key(number), stored));
+    }
+    for (const std::uint64_t number : std::exchange(outdated_nodes_, {})) {
+        TRY(txn->erase(tree_nodes.index, node_key(number)));
     }
     for (const SegmentBuilder& segment : unwritten_versions_.segments()) {
         TRY(segment.write(*txn, history_key(segment.last())));

@@ -80,14 +80,17 @@ class TreeBuilder {
         std::uint64_t records_before = 0;
     };
     struct Slot {
-        ChangeId id;
-        std::optional<Bytes> content;
+        VersionRef version;
+        bool is_local = false;  // If true, the version is copied from the old store when its turn comes.
+        std::optional<Bytes> content = {};
     };
 
     TreeBuilder(Store& store, Store* old, const TreeBuilderLimits& limits)
         : store_(store), limits_(limits), own_index_{&store}, old_index_{old} {}
 
     void start_nodes();
+    void add_pending(const PendingNode& node);
+    void drop_outdated_nodes();
     [[nodiscard]] Result<bool> open_nodes();
     [[nodiscard]] std::optional<ByteView> old_body(const ReadTxn* old, const crypto::Digest& digest) const;
     [[nodiscard]] std::uint64_t number_for(const crypto::Digest& digest);
@@ -96,7 +99,7 @@ class TreeBuilder {
 
     [[nodiscard]] Result<bool> select_versions();
     [[nodiscard]] Result<bool> open_versions();
-    void fill_slot(Slot& slot, ByteView content);
+    [[nodiscard]] bool append_first(const ReadTxn* old);
     void report_missing(const TreePart& part, const PendingNode& node);
     [[nodiscard]] std::unique_ptr<ReadTxn> read_old() const;
     [[nodiscard]] Result<void> flush();
@@ -112,6 +115,8 @@ class TreeBuilder {
     std::vector<TreePart> newly_missing_;
 
     std::deque<PendingNode> pending_;  // The nodes whose parent is known, and that have not been looked for yet.
+    std::vector<bool> is_wanted_;      // By number: whether the node is known to belong to the target.
+    std::size_t unopened_inner_ = 0;   // If it is 0, all nodes of the target are known.
     std::uint64_t records_done_ = 0;
 
     ChangeId last_version_;  // All versions up to this one that any later target can need have been appended.
@@ -125,6 +130,7 @@ class TreeBuilder {
 
     // What the next transaction will write.
     std::vector<std::pair<std::uint64_t, Bytes>> unwritten_nodes_;
+    std::vector<std::uint64_t> outdated_nodes_;
     VersionBuffer unwritten_versions_;
     std::size_t unwritten_bytes_ = 0;
     TreeBuildProgress counts_;

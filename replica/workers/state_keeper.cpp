@@ -82,6 +82,9 @@ void StateKeeper::serve(consensus::ReplicaId to, const consensus::StateRequest& 
 void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
                                const std::optional<consensus::StateRequest>& request) {
     if (request) {
+        if (recovery_.maintained() != nullptr) {
+            (void)recovery_.maintained()->snapshot();  // Only a backup keeps the snapshot from being discarded.
+        }
         tell_(AnswerClient{link, nonce, part_of(*request)});
     } else {
         tell_(AnswerClient{link, nonce, newest_proof()});
