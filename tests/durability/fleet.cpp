@@ -31,6 +31,7 @@ config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options
     init.fault_model = options.fault_model;
     init.base_port = 0;
     init.experiments = true;
+    init.state_format = Fleet::state_format;
     Result<config::InitReport> made = config::init_cluster(folder, init);
     if (!made) {
         cannot("a cluster cannot be made", made.error());

@@ -39,6 +39,9 @@ using Environment = std::map<std::string, std::string>;
 
 class Fleet {
  public:
+    // The state format of all clusters of this run. Set it before the first one is created.
+    static inline consensus::StateFormat state_format = config::InitOptions().state_format;
+
     // Throws std::runtime_error when the cluster cannot be made: nothing can be tested then.
     Fleet(const std::filesystem::path& folder, FleetOptions options);
     ~Fleet();

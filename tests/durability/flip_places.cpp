@@ -114,7 +114,7 @@ struct OneTable {
 std::vector<OneTable> tables_of(const fs::path& data) {
     std::vector<OneTable> all;
     for (const fs::path& environment : environments(data)) {
-        const auto tables = kvstore::StateMachine::state_tables();
+        const auto tables = kvstore::StateMachine::state_tables(kvstore::StateFormat::tree);
         for (std::size_t i = 0; i < tables.size(); ++i) {
             all.push_back({environment, tables, i});
         }

@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "crypto/identity.h"
+#include "tests/durability/fleet.h"
 #include "tests/durability/parts.h"
 #include "tests/system/process.h"
 
@@ -76,6 +77,11 @@ int main(int count, char** words) {
     app.add_flag("--long", settings.full, "Run every part at full length (default: a short run of each)");
     app.add_option("--seed", settings.seed, "Seed of all random choices (default: $LOYAL_TEST_SEED, or 1)");
     app.add_option("--folder", folder, "For clusters and disks")->check(CLI::ExistingDirectory);
+    app.add_option_function<unsigned>(
+           "--state-format",
+           [](unsigned format) { loyal::durability::Fleet::state_format = loyal::consensus::StateFormat(format); },
+           "State format of the clusters (default: that of `loyal cluster init`)")
+        ->check(CLI::Range(2, 3));
     app.add_option("part", chosen, "Which; all if none is named");
     CLI11_PARSE(app, count, words);
     loyal::crypto::initialize();

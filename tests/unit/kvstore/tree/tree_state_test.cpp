@@ -5,105 +5,19 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/state/block_budget.h"
-#include "tests/unit/kvstore/state/block_generator.h"
-#include "tests/unit/kvstore/tree/tree_support.h"
+#include "tests/unit/kvstore/tree/stepped_state.h"
 
 namespace loyal::kvstore {
 namespace {
 
 using consensus::Height;
+using test::expect_same_block;
+using test::expect_same_reads;
+using test::history_of;
 using test::must;
 using test::release_tree_roots;
-
-std::uint64_t seed_count() {
-    const char* wanted = std::getenv("LOYAL_TREE_SEEDS");
-    return wanted != nullptr ? std::stoull(wanted) : 12;
-}
-
-// A state machine whose flushes advance one step at a time.
-class SteppedState {
- public:
-    SteppedState(StateMachineOptions options, StateFormat format) : options_(std::move(options)) {
-        options_.formats = StateFormats::always(format);
-        open();
-    }
-
-    StateMachine* operator->() { return machine_.get(); }
-    StateMachine& operator*() { return *machine_; }
-
-    ExecutedBlock execute(const consensus::Block& block) {
-        while (machine_->freeze_due()) {
-            advance_flush();
-        }
-        return must(machine_->execute(block));
-    }
-
-    void advance_flush() {
-        if (step_ == 1) {
-            must(machine_->write_frozen(Durability::lazy));
-        } else if (step_ == 2) {
-            machine_->drop_frozen();
-        }
-        step_ = step_ == 0 && !machine_->freeze() ? 0 : (step_ + 1) % 3;
-    }
-
-    void flush() {
-        for (int round = 0; round < 2; ++round) {
-            do {
-                advance_flush();
-            } while (step_ != 0);
-        }
-        must(store.sync());
-    }
-
-    bool thaw() {
-        if (step_ != 1 || !machine_->may_thaw()) {
-            return false;
-        }
-        machine_->thaw();
-        step_ = 0;
-        return true;
-    }
-
-    void open() {
-        machine_ = must(StateMachine::open(store, options_));
-        step_ = 0;
-    }
-
-    test::MemoryStore store;
-
- private:
-    StateMachineOptions options_;
-    std::unique_ptr<StateMachine> machine_;
-    int step_ = 0;  // 1 once a generation is frozen, and 2 once it is written.
-};
-
-void expect_same_block(const ExecutedBlock& actual, const ExecutedBlock& expected) {
-    EXPECT_EQ(actual.digest, expected.digest);  // It covers all responses.
-    EXPECT_TRUE(*actual.changes == *expected.changes);
-}
-
-std::vector<Change> history_of(const StateMachine& machine) {
-    std::vector<Change> changes;
-    ChangeQuery query{{machine.compacted(), UINT32_MAX}, {}, Bytes()};
-    for (bool more = true; more;) {
-        const ChangePage page = must(machine.changes(query));
-        changes.insert(changes.end(), page.changes.begin(), page.changes.end());
-        query.after = page.upto;
-        more = page.more;
-    }
-    return changes;
-}
-
-void expect_same_reads(const StateMachine& actual, const StateMachine& expected, test::BlockGenerator& generate) {
-    Range count = test::between("", "");
-    count.count_only = true;
-    Range earlier = count;
-    earlier.revision = std::max(expected.compacted(), expected.revision().minus(5));
-    for (const Query& query : {generate.query(expected), generate.query(expected), Query(count), Query(earlier)}) {
-        EXPECT_TRUE(must(actual.read(query)).result == must(expected.read(query)).result);
-    }
-}
+using test::seed_count;
+using test::SteppedState;
 
 // The formats charge different amounts of work, and trim the history in records of different sizes. The comparison
 // therefore uses limits that the blocks do not reach, and ends if a membership change shortens the history.
