@@ -60,6 +60,7 @@ Report Replica::report() const {
     r.window = cluster_.window;
     r.checkpoint_interval = cluster_.checkpoint_interval;
     r.history_revisions = cluster_.history_revisions;
+    r.state_format = membership_.state_formats().newest();
     r.timers = cluster_.timers;
     r.timers_agreed = membership_.agreed_timers().has_value();
     r.old_clients = node_.old_clients();

@@ -288,9 +288,11 @@ std::string status_json(const Report& report) {
     json["change"] = change_json(report);
     json["settings"] = {{"window", report.window},
                         {"checkpoint_interval", report.checkpoint_interval},
-                        {"history_revisions", report.history_revisions}};
+                        {"history_revisions", report.history_revisions},
+                        {"state_format", static_cast<unsigned>(report.state_format)}};
     json["timers"] = consensus::timers_as<Json>(report.timers);
     json["timers_agreed"] = report.timers_agreed;
+    json["disk_free_bytes"] = report.disk_free_bytes + report.disk_held_bytes;
     json["old_clients"] = report.old_clients;
     return json.dump();
 }

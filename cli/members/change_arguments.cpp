@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
 
@@ -44,7 +45,7 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
     if (setting.right && is_timer_setting(setting.left)) {
         return read_timer_setting(request.timers, setting.left, *setting.right);
     }
-    const bool is_number = setting.left == "approvals" ||
+    const bool is_number = setting.left == "approvals" || setting.left == state_format_setting ||
                            std::any_of(roster_settings.begin(), roster_settings.end(),
                                        [&](const RosterSetting& each) { return setting.left == each.name; });
     if (!setting.right || (!is_number && setting.left != "approvers")) {
@@ -54,7 +55,7 @@ Answer<void> read_setting(ChangeRequest& request, const std::string& word) {
         }
         return refuse_input(
             fmt::format("\"{}\": expected NAME=VALUE, where NAME is window, checkpoint_interval, history_revisions, "
-                        "{}timers, approvals or approvers",
+                        "{}timers, state_format, approvals or approvers",
                         word, timers));
     }
     if (is_number ? request.settings.contains(setting.left) : request.approvers.has_value()) {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/assemble.h"
 #include "config/epochs.h"
@@ -202,6 +203,9 @@ Answer<std::optional<consensus::Roster>> next_roster(const config::Cluster& clus
     unchanged.approvers = in_office;
     consensus::Roster next = TRY(RosterDraft(cluster, now, unchanged, request).write());
     next.timers = timer_change_of(request.timers, timers, cluster.membership().agreed_timers().has_value());
+    if (const auto format = request.settings.find(state_format_setting); format != request.settings.end()) {
+        next.starts_tree = TRY(needs_conversion(cluster, format->second));
+    }
     if (next == unchanged) {
         return std::optional<consensus::Roster>();
     }

@@ -31,7 +31,7 @@ struct ChangeRequest {
     std::vector<std::uint16_t> remove;
     std::vector<std::pair<std::uint16_t, consensus::Address>> move;
     // New values for cluster-wide settings, by name. The valid names are "window", "checkpoint_interval",
-    // "history_revisions" and "approvals".
+    // "history_revisions", "state_format" and "approvals".
     std::map<std::string, std::uint64_t> settings;
     std::optional<std::vector<consensus::Approver>> approvers;
     TimerRequest timers;

@@ -12,6 +12,7 @@
 #include "cli/cluster/known_clients.h"
 #include "cli/members/change_progress.h"
 #include "cli/members/change_text.h"
+#include "cli/members/conversion_request.h"
 #include "config/assemble.h"
 
 namespace loyal::cli {
@@ -94,8 +95,18 @@ Answer<void> check_releases(const Outlook& outlook, const consensus::Roster& nex
             "`loyal status` shows what it is waiting for. Until then, edit [timers] in cluster.toml and "
             "restart the replicas");
     }
+    if (next.starts_tree && timers_await_upgrade(outlook.cluster, outlook.members)) {
+        return refuse(Exit::negative, "upgrade_first",
+                      "the state can be converted only when all replicas run release 0.3.0 or later and the upgrade is "
+                      "complete; `loyal status` shows what it is waiting for");
+    }
     const bool any_old = std::any_of(outlook.members.begin(), outlook.members.end(),
                                      [](const MemberStatus& each) { return each.old_clients > 0; });
+    if (any_old && !old_clients_may_break && next.starts_tree) {
+        return refuse(Exit::negative, "old_clients",
+                      "some connected clients run an older release, which cannot take backups or verify state proofs "
+                      "in state format 3. Upgrade those clients first, or use --old-clients-may-break");
+    }
     if (any_old && !old_clients_may_break && serves_old_clients(outlook.cluster, outlook.roster) &&
         !serves_old_clients(outlook.cluster, next)) {
         return refuse(Exit::negative, "old_clients",
@@ -118,7 +129,11 @@ void show_change(const Globals& globals, const Outlook& outlook, const consensus
         print_error(fmt::format("warning: the local cluster file has {}, but the replicas run with {}\n", local,
                                 consensus::timers_unlike(outlook.timers, outlook.cluster.timers)));
     }
-    for (const std::string& warning : warnings_of_change(outlook.cluster.fault_model, outlook.roster, next)) {
+    std::vector<std::string> warnings = warnings_of_change(outlook.cluster.fault_model, outlook.roster, next);
+    if (next.starts_tree) {
+        std::ranges::move(conversion_warnings(outlook.cluster, outlook.members), std::back_inserter(warnings));
+    }
+    for (const std::string& warning : warnings) {
         print_error("warning: " + warning + "\n");
     }
     if (globals.format != OutputFormat::json) {
@@ -256,6 +271,9 @@ Answer<Exit> propose_change(const Globals& globals, const ProposeArguments& argu
         return refuse_second_change("change " + change_id(approved->roster));
     } else {
         TRY(check_releases(outlook, *next, arguments.old_clients_may_break));
+        if (next->starts_tree) {
+            TRY(check_conversion_space(outlook.members, *next));
+        }
         next->expires = hlc_in(std::min(*within_ms, limits::proposal_ms_max - proposal_margin_ms));
         Answer<consensus::Roster> proposed = put_forward(approver, *next);
         if (proposed || proposed.error().exit == Exit::maybe_applied) {

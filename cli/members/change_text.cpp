@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/members/change_request.h"
+#include "cli/members/conversion_request.h"
 #include "cli/terminal/replica_numbers.h"
 #include "config/epochs.h"
 #include "config/validate.h"
@@ -136,6 +137,9 @@ std::vector<std::string> differences(const config::Cluster& cluster, const conse
     if (next.timers) {
         add_timer_differences(lines, cluster, now, *next.timers);
     }
+    if (next.starts_tree) {
+        lines.emplace_back("the state is converted to format 3, which cannot be undone");
+    }
     add_approver_differences(lines, now, next);
     const auto before = consensus::Quorum::of(cluster.fault_model, now.members.size());
     const auto after = consensus::Quorum::of(cluster.fault_model, next.members.size());
@@ -176,6 +180,7 @@ Json roster_json(const config::Cluster& cluster, const consensus::Roster& roster
     for (const RosterSetting& setting : roster_settings) {
         settings[setting.name] = roster.*setting.value;
     }
+    settings[state_format_setting] = static_cast<unsigned>(state_format_under(cluster, roster));
     for (const consensus::Approver& approver : roster.approvers) {
         approvers.push_back({{"name", approver.name}, {"public_key", to_hex(approver.key.bytes)}});
     }

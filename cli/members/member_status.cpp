@@ -68,6 +68,8 @@ MemberStatus member_status_of(const client::ReplicaStatus& answer) {
     status.epoch = whole_number_of(said, "epoch").value_or(0);
     status.executed = whole_number_of(said, "executed").value_or(0);
     status.old_clients = whole_number_of(said, "old_clients").value_or(0);
+    status.state_bytes = whole_number_of(said, "db_bytes").value_or(0);
+    status.free_bytes = whole_number_of(said, "disk_free_bytes");
     if (const Json& problem = part_of(part_of(said, "change"), "problem"); problem.is_string()) {
         status.problem = printable(view_of(problem.get<std::string>().substr(0, problem_bytes_max)), TextForm::plain);
     }

@@ -17,8 +17,9 @@ struct MemberStatus {
     // True if the replica reports that membership changes must wait, because the cluster has not yet activated the
     // feature version that supports them.
     bool rules_wait = false;
-    bool timers_wait = false;  // The same for membership changes that set timers.
-    std::uint64_t epoch = 0, executed = 0, old_clients = 0;
+    bool timers_wait = false;  // The same for membership changes that set timers or the state format.
+    std::uint64_t epoch = 0, executed = 0, old_clients = 0, state_bytes = 0;
+    std::optional<std::uint64_t> free_bytes;  // The free space on the disk of the data directory.
     // Percentage of the state that the replica has copied, if a state transfer is running.
     std::optional<std::uint64_t> copied_percent;
     std::map<std::string, std::uint64_t> settings;  // The settings and timers that the replica runs with, by name.
@@ -32,7 +33,7 @@ struct MemberStatus {
 // Returns true if membership changes must wait for a software upgrade of the cluster to finish. The answer is true only
 // if enough members report this that one of them is honest (f+1, or 1 in the crash fault model).
 [[nodiscard]] bool awaits_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
-// The same for membership changes that set timers.
+// The same for membership changes that set timers or the state format.
 [[nodiscard]] bool timers_await_upgrade(const config::Cluster& cluster, const std::vector<MemberStatus>& members);
 // Returns the IDs of the reachable members whose release does not support membership changes.
 [[nodiscard]] ReplicaNumbers of_older_releases(const std::vector<MemberStatus>& members);

@@ -10,6 +10,7 @@
 #include "cli/members/change_progress.h"
 #include "cli/members/change_steps.h"
 #include "cli/members/change_text.h"
+#include "cli/members/conversion_request.h"
 
 namespace loyal::cli {
 namespace {
@@ -45,11 +46,13 @@ std::string roster_text(const Outlook& outlook, std::size_t knowing) {
     const bool possible = knowing >= quorum.q && of_older_releases(outlook.members).empty() &&
                           !awaits_upgrade(outlook.cluster, outlook.members);
     return fmt::format(
-        "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}\n{}a change needs {} of {} approvals: "
+        "epoch {}: {} replicas, tolerates {} faulty, quorum {}\n{}settings: {}, state_format = {}\n{}a change needs {} "
+        "of {} approvals: "
         "{}\nmembership changes are {}: {} of {} replicas support them\n",
         outlook.roster.epoch.value, quorum.n, quorum.f, quorum.q, table(rows), settings_text(outlook.roster),
-        timer_lines(outlook), outlook.roster.approvals_needed(), outlook.roster.approvers.size(),
-        approver_names(outlook.roster), possible ? "possible" : "not possible", knowing, quorum.n);
+        static_cast<unsigned>(state_format_under(outlook.cluster, outlook.roster)), timer_lines(outlook),
+        outlook.roster.approvals_needed(), outlook.roster.approvers.size(), approver_names(outlook.roster),
+        possible ? "possible" : "not possible", knowing, quorum.n);
 }
 
 // Prints the known members even if the cluster does not respond.
@@ -230,6 +233,7 @@ void add_single_changes(CLI::App& group, CommandContext& context) {
         ->add_option("setting", set.typed->words.set,
                      "One or more NAME=VALUE pairs. NAME is window (maximum number of blocks in flight), "
                      "checkpoint_interval (blocks between checkpoints), history_revisions (past revisions to keep), "
+                     "state_format (3 converts the state to the current storage format), "
                      "approvals (number of approvals that a change needs), approvers (the complete comma-separated "
                      "list, as client names or public description files), or a key of [timers] in cluster.toml, whose "
                      "VALUE may be \"default\". timers=default resets all timers, and timers=file makes each replica "

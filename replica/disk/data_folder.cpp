@@ -190,6 +190,9 @@ StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData&
     data.warnings.clear();
     data.recovered = {};
     data.crashed_before = false;
+    // A conversion needs tables that the open store does not have.
+    const bool keeps_store = state_is_whole && data.state.machine &&
+                             data.state.machine->format() == cluster.membership().state_formats().newest();
     data.state.machine.reset();
     data.log->set_checkpoints(cluster.membership().grid());
     const auto resume = [&]() -> Result<void> {
@@ -200,7 +203,7 @@ StartResult<void> reopen_data_folder(const config::Cluster& cluster, OpenedData&
         data.recovered.votes_lost.clear();
         return {};
     };
-    if (!state_is_whole || !resume()) {
+    if (!keeps_store || !resume()) {
         data.state.checkpoints.reset();
         data.state.machine.reset();
         data.state.store.reset();

@@ -1,5 +1,7 @@
 #include "replica/disk/data_recovery.h"
 
+#include <spdlog/spdlog.h>
+
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -206,9 +208,16 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
         data.state.machine.reset();
         return {};
     }
+    const bool converts = data.state.machine->format() != setup.machine.formats.newest();
+    if (converts) {
+        spdlog::info("event=state_conversion format=3 height={}", setup.machine.formats.tree_from->value);
+    }
     const auto again = execute_again(*data.state.machine, *data.log, data.witness);
     if (!again) {
         return lose_state(data, again.error());
+    }
+    if (converts && data.state.machine->format() == kvstore::StateFormat::tree) {
+        spdlog::info("event=state_converted format=3");
     }
     data.executed_again = *again;
     return {};

@@ -1,0 +1,72 @@
+#include "cli/members/conversion_request.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace loyal::cli {
+namespace {
+
+using consensus::StateFormat;
+
+// A cautious figure for the size of the old state that a replica converts per second (docs/reference/performance.md).
+constexpr std::uint64_t converted_bytes_per_s = std::uint64_t{50} << 20U;
+
+std::uint64_t whole_mib(std::uint64_t bytes) {
+    return (bytes >> 20U) + 1;
+}
+
+}  // namespace
+
+StateFormat state_format_under(const config::Cluster& cluster, const consensus::Roster& roster) {
+    return roster.starts_tree ? StateFormat::tree : cluster.membership().in(roster.epoch).state_formats().newest();
+}
+
+Answer<bool> needs_conversion(const config::Cluster& cluster, std::uint64_t wanted) {
+    const auto now = static_cast<std::uint64_t>(cluster.membership().state_formats().newest());
+    if (wanted != 2 && wanted != 3) {
+        return refuse_input(fmt::format("there is no state format {}; the formats are 2 and 3", wanted));
+    }
+    if (wanted < now) {
+        return refuse_input(
+            "the state cannot be converted back to format 2; copy the keys into a new cluster with `loyal export` and "
+            "`loyal import`");
+    }
+    return wanted > now;
+}
+
+// The new state can be a little larger than the old one, and a replica accepts no writes without its reserve.
+Answer<void> check_conversion_space(const std::vector<MemberStatus>& members, const consensus::Roster& next) {
+    for (const MemberStatus& member : members) {
+        const std::uint64_t needed_mib = whole_mib(member.state_bytes) * 5 / 4 + (limits::disk_reserve_bytes >> 20U);
+        if (next.member(member.number) != nullptr && member.free_bytes && *member.free_bytes >> 20U < needed_mib) {
+            return refuse(Exit::negative, "disk_space",
+                          fmt::format("replica {} reports {} MiB of free disk space, but needs {} MiB to convert its "
+                                      "state; free some space on that replica, or stop or replace it",
+                                      member.number, *member.free_bytes >> 20U, needed_mib));
+        }
+    }
+    return {};
+}
+
+// Writes resume when a quorum has converted. The median size is used, because a Byzantine replica can report any size.
+std::vector<std::string> conversion_warnings(const config::Cluster& cluster, const std::vector<MemberStatus>& members) {
+    std::vector<std::uint64_t> sizes;
+    for (const MemberStatus& member : members) {
+        if (member.reachable) {
+            sizes.push_back(member.state_bytes);
+        }
+    }
+    std::sort(sizes.begin(), sizes.end());
+    const std::uint64_t bytes = sizes.empty() ? 0 : sizes[sizes.size() / 2];
+    std::vector<std::string> warnings{
+        fmt::format("reads and writes pause for about {} s while each replica converts its {} MiB of state",
+                    bytes / converted_bytes_per_s + 1, whole_mib(bytes)),
+        "afterwards, backups and state proofs need a client of release 0.3.0 or later"};
+    if (sizes.size() < cluster.replicas.size()) {
+        warnings.emplace_back("the disk space of the replicas that do not respond has not been checked");
+    }
+    return warnings;
+}
+
+}  // namespace loyal::cli
