@@ -46,8 +46,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="cases (part wan), behaviors and the roles primary or backup (part traitors), or fast paths (part paths) "
-        "to measure, separated by spaces or commas",
+        help="cases (parts state and wan), behaviors and the roles primary or backup (part traitors), or fast paths "
+        "(part paths) to measure, separated by spaces or commas",
     )
     parser.add_argument("--bin", type=directory, help="directory of the programs to measure (default: this tree's)")
     parser.add_argument(
@@ -55,6 +55,9 @@ def arguments(words: list[str]) -> argparse.Namespace:
         type=directory,
         metavar="DIR",
         help=f"compare with the programs in DIR instead of etcd (parts {', '.join(COMPARING)}; default: clients)",
+    )
+    parser.add_argument(
+        "--state-format", type=int, choices=(2, 3), help="state format of the LoyalKV clusters (not in the part wan)"
     )
     parser.add_argument("--no-etcd", action="store_true", help="measure only LoyalKV")
     parser.add_argument(
@@ -118,7 +121,7 @@ def tools_of(names: list[str], chosen: argparse.Namespace) -> list[str]:
 
 
 def check_directories(names: list[str], chosen: argparse.Namespace) -> None:
-    servers = ["loyal", "loyald", *(["loyal-gateway"] if {"gateway", "wan"} & set(names) else [])]
+    servers = ["loyal", "loyald", *(["loyal-gateway"] if {"gateway", "state", "wan"} & set(names) else [])]
     needed = {"bin": servers, "against": servers, "tools": tools_of(names, chosen)}
     for option, programs in needed.items():
         given: Path | None = getattr(chosen, option)
@@ -175,6 +178,7 @@ def main() -> int:
         place = Place(
             chosen.bin or BUILT, Path(scratch), chosen.tools or BUILT, chosen.out, chosen.against, chosen.with_etcd
         )
+        place = replace(place, state_format=chosen.state_format)
         for name in names:
             report.parts.append(run_part(name, place, chosen, quick))
             write(report, chosen.out)

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +19,7 @@ from versus.systems import Contender, Place
 NODES = 3
 ATTEMPTS = 5
 START_S = 60.0
+COMPACT_EVERY_S = 5.0
 
 
 class EtcdFailed(Exception):
@@ -49,6 +51,28 @@ class EtcdCluster:
             if len(nodes) == NODES and status.get("leader") == status["header"]["member_id"]:
                 return int(node["Endpoint"].rpartition(":")[2])
         return None
+
+    @contextmanager
+    def compacting(self, kept_revisions: int) -> Iterator[None]:
+        """Compacts every few seconds, because etcd's own compaction by revision runs only every five minutes."""
+        def etcdctl(*words: str) -> str:
+            command = ["etcdctl", *self.endpoints(), *words]
+            return subprocess.run(command, capture_output=True, text=True, env=ETCDCTL, check=False).stdout
+
+        def compact() -> None:
+            while not over.wait(COMPACT_EVERY_S):
+                header = json.loads(etcdctl("get", "none", "-w", "json") or "{}").get("header", {})
+                if (oldest := header.get("revision", 0) - kept_revisions) > 0:
+                    etcdctl("compaction", str(oldest))
+
+        over = threading.Event()
+        thread = threading.Thread(target=compact)
+        thread.start()
+        try:
+            yield
+        finally:
+            over.set()
+            thread.join()
 
     def bench(self, load: Load) -> Measured:
         """At the leader, where etcd is fastest."""
@@ -86,6 +110,8 @@ def start_node(folder: Path, number: int, client_port: int, peer_ports: list[int
         folder.name,
         "--initial-cluster-state",
         "new",
+        "--quota-backend-bytes",
+        str(8 * 2**30),
         "--logger",
         "zap",
         "--log-level",

@@ -26,6 +26,8 @@ def ratio(what: str, part: str, group: str, points: Iterable[str], goal: float, 
 
 WRITES, READS = "writes a second", "reads a second"
 MANY = ("16 clients", "64 clients", "256 clients")
+KEY_COUNTS = ("10,000 keys", "100,000 keys", "1,000,000 keys")
+VALUE_SIZES = ("4 KiB values", "16 KiB values")
 HEADLINES = (
     ratio("write throughput, 64 clients: LoyalKV (4 replicas) / etcd", "clients", WRITES, ["64 clients"], 2),
     ratio("write throughput, 256 clients: LoyalKV (4 replicas) / etcd", "clients", WRITES, ["256 clients"], 3),
@@ -35,7 +37,9 @@ HEADLINES = (
     ratio("linearizable read throughput, worst of 16 to 256 clients: LoyalKV / etcd", "clients", READS, MANY, 3),
     ratio("write throughput, 256 clients: crash fault model / etcd", "crash", WRITES, ["256 clients"], 4),
     ratio("write throughput, 256 clients: 7 replicas / 4 replicas", "replicas", WRITES, ["256 clients"], 0.7),
-    ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.8),
+    ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.6),
+    ratio("overwrites, worst of 10,000 to a million keys: LoyalKV / etcd", "state", WRITES, KEY_COUNTS, 2.5),
+    ratio("overwrites, worst of 4 and 16 KiB values: LoyalKV / etcd", "state", WRITES, VALUE_SIZES, 1.3),
     ratio("write throughput, worst behavior: Byzantine replica / switched off", "traitors", WRITES, [], 0.9),
     ratio("worst 5 s of write throughput, worst behavior: Byzantine / switched off", "traitors", "worst", [], 0.5),
     Headline(

@@ -80,6 +80,7 @@ def loyal_cluster(
         "--base-port",
         "0",
         *(["--experiments"] if experiments else []),
+        *(["--state-format", str(place.state_format)] if place.state_format else []),
     ]
     pids: list[int] = []
     try:

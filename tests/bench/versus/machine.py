@@ -27,6 +27,12 @@ def cpu_seconds(pids: Iterable[int]) -> float:
     return ticks / TICKS_A_SECOND
 
 
+def written_bytes(pids: Iterable[int]) -> int:
+    """Returns the bytes that these processes have caused to be written to block devices."""
+    lines = [line for pid in pids for line in Path(f"/proc/{pid}/io").read_text().splitlines()]
+    return sum(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
+
+
 def memory_of(pids: Iterable[int]) -> Memory:
     own = mapped = 0
     for pid in pids:

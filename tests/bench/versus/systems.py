@@ -22,6 +22,7 @@ class Place:
     out: Path = TREE / "build/bench"
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True
+    state_format: int | None = None  # None selects the default of the programs
 
     def program(self, name: str) -> str:
         return str(self.programs / name)
@@ -31,7 +32,7 @@ class Place:
 
     def systems(self) -> dict[str, "Place"]:
         """Returns the systems to compare, each with the place of its programs."""
-        other = {OTHER_BUILD: replace(self, programs=self.against)} if self.against else {}
+        other = {OTHER_BUILD: replace(self, programs=self.against, state_format=None)} if self.against else {}
         return {LOYAL: self, **other, **({ETCD: self} if self.with_etcd else {})}
 
 

@@ -10,6 +10,7 @@ from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
 from versus.parts.small_things import commands, idle, simulator
+from versus.parts.state import state
 from versus.parts.traitors import traitors
 from versus.parts.wan import wan
 from versus.systems import Place
@@ -54,7 +55,14 @@ PARTS = {
     "values": Part(
         "values of 16 B to 64 KiB, compared with etcd", values, Effort(3, 4), Effort(1, 1, True), beside_etcd=True
     ),
-    "keys": Part("10 million keys, compared with 100,000", keys, Effort(3, 10), Effort(1, 5, True)),
+    "state": Part(
+        "overwrites and reads of up to a million keys and of large values, compared with etcd",
+        state,
+        Effort(1, 60),
+        Effort(1, 5, True),
+        beside_etcd=True,
+    ),
+    "keys": Part("10 million keys, compared with 100,000", keys, Effort(1, 60), Effort(1, 5, True)),
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part(
         "each Byzantine behavior, compared with that replica switched off", traitors, Effort(1, 120), Effort(1, 6, True)
