@@ -1,5 +1,5 @@
 // The formats of the replicated state. The format determines the state root, so all replicas of a cluster must use the
-// same one at each height (docs/internals/storage-tree.md).
+// same one at each height (docs/internals/storage.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Converts a state from format 2 to format 3 within its store (protocol rule G19, docs/internals/storage-tree.md).
+// Converts a state from format 2 to format 3 within its store (protocol rule G19, docs/internals/storage.md).
 #pragma once
 
 #include "consensus/state_format.h"

@@ -1,5 +1,5 @@
 // StateEngine is the port between execution and storage. Operations, sessions, leases and permissions exist once, above
-// it, and each state format implements it once (docs/internals/storage.md and storage-tree.md).
+// it, and each state format implements it once (docs/internals/storage.md).
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // The replicated records of state format 3 that format 2 does not have: versions, and the entries of the tables `keys`
-// and `history` that refer to them (docs/internals/storage-tree.md). The codecs are pure, and decoders fail with
+// and `history` that refer to them (docs/internals/storage.md). The codecs are pure, and decoders fail with
 // Errc::corrupted on malformed input.
 #pragma once
 

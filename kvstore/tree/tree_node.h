@@ -1,4 +1,4 @@
-// The nodes of the state's Merkle B+tree, as the table `tree_nodes` stores them (docs/internals/storage-tree.md):
+// The nodes of the state's Merkle B+tree, as the table `tree_nodes` stores them (docs/internals/storage.md):
 //
 //   key      the node's local number, u64 big-endian
 //   content  digest 32 | body | (child's number u64)* | checksum

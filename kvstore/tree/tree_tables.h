@@ -1,4 +1,4 @@
-// The LMDB tables of state format 3 (docs/internals/storage-tree.md). They follow the tables of format 2, so that one
+// The LMDB tables of state format 3 (docs/internals/storage.md). They follow the tables of format 2, so that one
 // store can hold a state in both formats.
 #pragma once
 

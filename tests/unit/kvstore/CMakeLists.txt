@@ -4,7 +4,7 @@ loyal_test(kvstore_test
             storage_format_test.cpp state/governor_test.cpp state/block_budget_test.cpp state/etcd_features_test.cpp
     LINK loyal_reference_model loyal_kvstore loyal_consensus loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)
-target_compile_definitions(kvstore_test PRIVATE STORAGE_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/internals/storage.md")
+target_compile_definitions(kvstore_test PRIVATE STORAGE_DOCUMENTS="${PROJECT_SOURCE_DIR}/docs/internals")
 
 loyal_test(kvstore_state_test
     SOURCES checkpoint/checkpoints_test.cpp checkpoint/snapshots_test.cpp tables/linked_table_test.cpp checkpoint/state_builder_test.cpp tables/state_digest_test.cpp checkpoint/state_proof_test.cpp
@@ -42,6 +42,7 @@ loyal_test(differential_test
 
 # Tests of state format 3.
 loyal_test(tree_test
-    SOURCES tree/tree_test.cpp tree/tree_state_test.cpp state/block_generator.cpp state/operation_generator.cpp
-    LINK loyal_kvstore rapidcheck
+    SOURCES tree/tree_test.cpp tree/tree_state_test.cpp tree/conversion_test.cpp tree/tree_checkpoints_test.cpp
+            tree/tree_transfer_test.cpp state/block_generator.cpp state/operation_generator.cpp
+    LINK loyal_state_transfer rapidcheck
     LABELS unit memory)

@@ -1,4 +1,4 @@
-// docs/internals/storage.md describes the records to the byte. Its worked examples are read from the document and
+// The storage pages describe the records to the byte. Their worked examples are read from the documents and
 // compared with what the program writes and reads.
 #include <gtest/gtest.h>
 
@@ -6,6 +6,7 @@
 
 #include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
+#include "kvstore/tree/tree_node.h"
 #include "tests/unit/kvstore/log_support.h"
 #include "tests/unit/kvstore/memory_store.h"
 
@@ -17,7 +18,8 @@ using test::must;
 // The hexadecimal bytes of the example that begins with "<!-- example: NAME -->": in its fenced block, each line's part
 // before "|" counts.
 std::string example(const std::string& name) {
-    std::istringstream document(test::read_file(STORAGE_DOCUMENT));
+    std::istringstream document(test::read_file(STORAGE_DOCUMENTS "/storage.md") +
+                                test::read_file(STORAGE_DOCUMENTS "/storage-format-2.md"));
     std::string line;
     while (std::getline(document, line) && line.find("<!-- example: " + name + " -->") == std::string::npos) {
     }
@@ -57,6 +59,18 @@ TEST(StorageFormat, a_key_record_is_as_documented) {
     const auto view = must(decode_key_record(content));
     EXPECT_EQ(string_of(view.value), "blue");
     EXPECT_EQ(view.version, 2U);
+}
+
+TEST(StorageFormat, a_version_and_its_leaf_are_as_documented) {
+    const consensus::Hlc timestamp(1'700'000'000'000, std::uint16_t{1});
+    const KeyView now{{{Revision(7), 0}, Revision(3), 2, timestamp, {}}, view_of("blue")};
+    Bytes encoded;
+    append_version(encoded, {view_of("sky"), now, ChangeId{Revision(3), 0}, view_of("app")});
+    EXPECT_EQ(to_hex(encoded), example("version"));
+    NodeBuilder leaf(0);
+    (void)leaf.add(tree_key(StateTable::keys, view_of("sky")),
+                   encode_key_entry({{now.id, version_digest(encoded)}, true}));
+    EXPECT_EQ(to_hex(leaf.take(1).stored), example("tree node"));
 }
 
 TEST(StorageFormat, the_end_of_a_table_is_as_documented) {
