@@ -113,11 +113,13 @@ TEST(TreeCheckpoints, another_checkpoint_interval_is_a_conflict) {
 TEST(TreeCheckpoints, the_scrub_finds_every_flipped_bit_and_every_lost_record_of_the_current_state) {
     WrittenState state(4);
     for (int block = 0; block < 7; ++block) {
-        std::vector<Operation> operations{Compact{state->revision()}};
+        std::vector<Operation> operations;
         for (int i = 0; i < 100; i += block + 1) {
             operations.emplace_back(put("k" + std::to_string(i), "v"));
         }
+        operations.emplace_back(Compact{state->revision().next()});
         state.write(std::move(operations));
+        state.checkpoints->release_below(Height(4));
         state.work();
     }
     ASSERT_EQ(scrub_once(state), std::nullopt);
