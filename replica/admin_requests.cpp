@@ -60,12 +60,20 @@ Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
 
 // ---- Backups and proofs
 
-void AdminRequests::backup(LinkId link, const consensus::ClientId& client, ServeClient task) {
+void AdminRequests::backup(LinkId link, const consensus::ClientId& client, ServeClient task, bool reads_tree) {
     const std::uint64_t nonce = task.nonce;
     if (!clients_.is_operator(client)) {
         audit_.denied(caller_of(clients_, link, client), "backup");
         return refuse(link, nonce, wire::RefusalCode::not_allowed,
                       "only a client with the admin permission may take a backup");
+    }
+    // Releases 0.1.0 and 0.2.0 give up early only if their first request fails, and only with this code.
+    const consensus::StateFormats formats = node_.standing().membership.state_formats();
+    const consensus::StateFormat format = task.request ? formats.at(task.request->checkpoint) : formats.newest();
+    if (format == consensus::StateFormat::tree && !reads_tree) {
+        return refuse(
+            link, nonce, wire::RefusalCode::not_allowed,
+            "this cluster uses state format 3, which releases up to 0.2.0 cannot back up; upgrade the client");
     }
     if (!task.request) {
         audit_.served(caller_of(clients_, link, client), "backup");

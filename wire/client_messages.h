@@ -63,6 +63,7 @@ struct CheckpointAsk {
     // Selects the state to back up. If this height is 0, the client requests the newest stable checkpoint. Otherwise it
     // requests the replica's newest backup snapshot, which must be at this height or above.
     consensus::Height snapshot = {};
+    bool reads_tree = false;  // True if the client can fetch a state of format 3. Releases up to 0.2.0 cannot.
 };
 struct StateAsk {
     std::uint64_t nonce = 0;

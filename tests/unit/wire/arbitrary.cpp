@@ -330,7 +330,7 @@ ClientMessage any_client_message() {
                         static_cast<std::uint32_t>(number()),
                         static_cast<std::uint32_t>(number())};
         case 2: return StatusRequest{number()};
-        case 3: return CheckpointAsk{number(), coin() ? any_height() : Height()};
+        case 3: return CheckpointAsk{number(), coin() ? any_height() : Height(), coin()};
         case 4: return StateAsk{number(), any_state_request()};
         case 5: return ReceiptAsk{number(), SessionId(number()), Seq(number()), any_height()};
         case 6: return StateProofAsk{number(), any_key()};
@@ -554,7 +554,7 @@ bool equal(const ControlReply& a, const ControlReply& b) {
 }
 
 bool equal(const CheckpointAsk& a, const CheckpointAsk& b) {
-    return a.nonce == b.nonce && a.snapshot == b.snapshot;
+    return a.nonce == b.nonce && a.snapshot == b.snapshot && a.reads_tree == b.reads_tree;
 }
 bool equal(const StateAsk& a, const StateAsk& b) {
     return a.nonce == b.nonce && equal(a.request, b.request);
