@@ -158,6 +158,7 @@ Answer<Exit> take_into_file(const Globals& globals, const BackupArguments& argum
                         {"current", report.is_current},
                         {"epoch", report.epoch.value},
                         {"state_root", report.root.root.hex()},
+                        {"state_format", static_cast<unsigned>(report.format)},
                         {"records", report.records},
                         {"bytes", report.file_bytes},
                         {"notes", report.notes}});
@@ -179,6 +180,7 @@ Json document_of(const backup::BackupFacts& facts) {
                 {"height", facts.meta.height.value},
                 {"sequence", facts.meta.height.value},
                 {"state_root", facts.root().root.hex()},
+                {"state_format", static_cast<unsigned>(facts.format)},
                 {"revision", facts.meta.revision.value},
                 {"keys", facts.keys},
                 {"value_bytes", facts.value_bytes},
@@ -196,6 +198,7 @@ void print_facts(const std::string& file, const backup::BackupFacts& facts) {
     print(fmt::format("  revision   {}\n", facts.meta.revision.value));
     print(fmt::format("  keys       {}, values {}\n", facts.keys, size_text(facts.value_bytes)));
     print(fmt::format("  time       {}\n", rfc3339(facts.meta.hlc.wall_ms())));
+    print(fmt::format("  format     {}\n", static_cast<unsigned>(facts.format)));
     print(fmt::format("  root       {}\n", facts.root().root.hex()));
     if (facts.proved_by_signatures()) {
         print(fmt::format("  proved by the signatures of {} of its {} replicas\n", facts.signatures(),

@@ -2,6 +2,7 @@
 // are each read in a separate child process, because corrupt data can crash the reader (kvstore/store/store_check.h).
 #include "cli/cluster/inspect_command.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -19,11 +20,13 @@
 #include "kvstore/log/log_inspection.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
+#include "kvstore/state/conversion.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
 #include "kvstore/tables/state_digest.h"
+#include "kvstore/tree/tree_tables.h"
 
 namespace loyal::cli {
 
@@ -116,19 +119,22 @@ Json look_at_log(const fs::path& folder, const config::Cluster& cluster) {
 }
 
 void add_damage(Json& found, std::string line) {
-    if (found["damage"].size() < damage_shown_max) {
-        found["damage"].push_back(std::move(line));
+    Json& damage = found["damage"];
+    if (damage.size() < damage_shown_max && std::find(damage.begin(), damage.end(), line) == damage.end()) {
+        damage.push_back(std::move(line));
     }
 }
 
-// Verifies each state record's checksum, which covers the table name, the key and the value.
+// Counts the records, and verifies the checksums of format 2, which cover the table name, the key and the value. Format
+// 3 has other checksums, which scrub() verifies.
 void verify_checksums(kvstore::Store& store, const std::vector<std::string>& tables, Json& found) {
     std::uint64_t records = 0;
     const auto txn = store.begin_read();
     for (std::size_t i = 0; txn && i < tables.size(); ++i) {
         auto entry = (*txn)->seek(i, {});
         for (; entry && *entry; entry = (*txn)->seek(i, (*entry)->key, true), ++records) {
-            if (!crypto::verify_checksum(tables[i], (*entry)->key, (*entry)->value)) {
+            if (i < kvstore::tree_tables.front().index &&
+                !crypto::verify_checksum(tables[i], (*entry)->key, (*entry)->value)) {
                 add_damage(found, fmt::format("table {}: the record with key \"{}\" is corrupt", tables[i],
                                               printable((*entry)->key, TextForm::plain)));
             }
@@ -140,10 +146,12 @@ void verify_checksums(kvstore::Store& store, const std::vector<std::string>& tab
     found["records"] = records;
 }
 
-// Verifies what checksums cannot: the hash links between neighboring records, and the leaves of the hash tree.
+// Verifies what checksums cannot: that no record is missing, and that the records match the Merkle tree.
 void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
-    auto checkpoints =
-        kvstore::Checkpoints::open(store, {kvstore::salt_of(cluster.salt_id()), cluster.membership().grid()});
+    const consensus::Membership membership = cluster.membership();
+    auto checkpoints = kvstore::Checkpoints::open(store, {.salt = kvstore::salt_of(cluster.salt_id()),
+                                                          .grid = membership.grid(),
+                                                          .formats = membership.state_formats()});
     if (!checkpoints) {
         return add_damage(found, checkpoints.error().message);
     }
@@ -154,13 +162,15 @@ void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
                                         {"root", root.root.hex()},
                                         {"state_root", root.root.hex()}});
     }
-    for (bool wrapped = false; !wrapped && found["damage"].size() < damage_shown_max;) {
+    bool wrapped = false;
+    for (std::size_t findings = 0; !wrapped && findings < damage_shown_max;) {
         const auto step = (*checkpoints)->scrub(scrubbed_at_once);
         if (!step) {
             return add_damage(found, step.error().message);
         }
         wrapped = step->wrapped;
         if (step->damage) {
+            ++findings;
             add_damage(found, *step->damage);
         }
     }
@@ -168,10 +178,17 @@ void scrub(kvstore::Store& store, const config::Cluster& cluster, Json& found) {
 
 Json look_at_state(const fs::path& folder, const config::Cluster& cluster) {
     Json found{{"folder", folder.filename().string()}, {"damage", Json::array()}};
-    const auto tables = kvstore::StateMachine::state_tables();
-    say_structure({folder, tables, {}}, found);
+    const consensus::StateFormats formats = cluster.membership().state_formats();
+    const auto tables = kvstore::StateMachine::state_tables(formats.newest());
+    // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
+    say_structure({folder, kvstore::StateMachine::state_tables(formats.at(consensus::Height(0))), {}}, found);
     auto store = kvstore::open_read_only(folder, tables);
     if (store) {
+        if (const auto format = kvstore::stored_format(**store, formats)) {
+            found["state_format"] = static_cast<unsigned>(*format);
+        } else {
+            add_damage(found, format.error().message);
+        }
         verify_checksums(**store, tables, found);
         scrub(**store, cluster, found);
     }
@@ -321,11 +338,13 @@ Answer<Exit> inspect(const Globals& globals, const fs::path& data) {
         if (globals.format == OutputFormat::table) {
             print(text_of_document(document));
         } else if (!document["log"].value("fresh", true)) {
-            print(fmt::format("{}{}: committed {}, checkpoint {}, {} log records, {} state records\n",
+            const unsigned format = document["state"].value("state_format", 0U);
+            print(fmt::format("{}{}: committed {}, checkpoint {}, {} log records, {} state records{}\n",
                               replica ? fmt::format("replica {}", *replica) : "a learner",
                               members["epoch"] == 0 ? "" : ", epoch " + members["epoch"].dump(),
                               document["log"]["committed"].dump(), document["log"]["checkpoint"].dump(),
-                              document["log"]["records"].dump(), document["state"].value("records", 0U)));
+                              document["log"]["records"].dump(), document["state"].value("records", 0U),
+                              format == 0 ? "" : fmt::format(", state format {}", format)));
         }
         for (const std::string& line : damage) {
             print("damage: " + line + "\n");

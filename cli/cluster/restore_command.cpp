@@ -42,6 +42,10 @@ void settle_as(const config::Cluster& old, const InitArguments& given, config::I
     }
 }
 
+std::optional<consensus::StateFormat> requested_format(const InitArguments& given) {
+    return given.has("--state-format") ? std::optional(given.options.state_format) : std::nullopt;
+}
+
 Answer<std::vector<config::Description>> described_members(const RestoreArguments& arguments) {
     std::vector<config::Description> members;
     for (const std::string& file : arguments.members) {
@@ -77,6 +81,7 @@ Json restored_json(const RestoreArguments& arguments, const Restored& restored) 
     return Json{{"directory", arguments.directory},
                 {"cluster_id", made.cluster_id.hex()},
                 {"genesis_state", made.genesis_state.hex()},
+                {"state_format", static_cast<unsigned>(made.first_state_format())},
                 {"from", Json{{"cluster_id", restored.old.cluster_id.hex()},
                               {"epoch", restored.old.membership().epoch().value},
                               {"height", restored.meta.height.value},
@@ -112,6 +117,7 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
+    options.state_format = requested_format(arguments.init);
     options.settle = [&arguments](const backup::BackupFacts& from, config::InitOptions& init) {
         settle_as(from.cluster, arguments.init, init);
     };
@@ -226,6 +232,7 @@ Answer<Exit> restore_folders(const Globals& globals, const RestoreArguments& arg
     options.directory = arguments.directory;
     options.init = arguments.init.options;
     options.members = TRY(described_members(arguments));
+    options.state_format = requested_format(arguments.init);
     options.settle = [&arguments](const config::Cluster& old, config::InitOptions& init) {
         settle_as(old, arguments.init, init);
     };
@@ -290,7 +297,8 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
     CLI::App* command = add_command(
         app, "restore",
         "Create a new cluster from a backup file or from the data directories of surviving replicas. --replicas, "
-        "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values",
+        "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
+        "format 3 keeps its format",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,

@@ -10,8 +10,12 @@
 //     6 handovers a batch of epoch-change certificates (Membership::handovers_from), repeated until they reach
 //                 the epoch of the backup; absent in epoch 0
 //     2 proof     a canonical CheckpointProof; or 5 snapshot: a kvstore::SnapshotProof
-//     3 records   a batch of state records (kvstore::encode_records), repeated; all records are in Merkle tree order
-//     4 end       the number of records, u64
+//     for a state of format 2:
+//       3 records       a batch of state records (kvstore::encode_records), repeated; all are in Merkle tree order
+//     for a state of format 3 (tree_sections.h):
+//       7 tree_records  a batch of records, repeated; all are in the order of table and key
+//       8 versions      a batch of versions, repeated; all are in the order of their IDs
+//     4 end       the number of records and versions, u64
 //
 // BackupReader is the only reader, and it treats the file as untrusted: it checks each section's length before
 // allocating. The file is known to be intact only once next() has returned the end section. Compression is Zstandard
@@ -30,7 +34,16 @@
 
 namespace loyal::backup {
 
-enum class SectionKind : std::uint8_t { cluster = 1, proof = 2, records = 3, end = 4, snapshot = 5, handovers = 6 };
+enum class SectionKind : std::uint8_t {
+    cluster = 1,
+    proof = 2,
+    records = 3,
+    end = 4,
+    snapshot = 5,
+    handovers = 6,
+    tree_records = 7,
+    versions = 8,
+};
 inline constexpr std::size_t section_bytes_max = std::size_t{4} << 20;
 
 struct Section {

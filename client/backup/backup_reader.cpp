@@ -162,7 +162,7 @@ Result<Section> BackupReader::next() {
     const auto kind = in.number<std::uint8_t>();
     const auto size = in.number<std::uint32_t>();
     if (kind < static_cast<std::uint8_t>(SectionKind::cluster) ||
-        kind > static_cast<std::uint8_t>(SectionKind::handovers)) {
+        kind > static_cast<std::uint8_t>(SectionKind::versions)) {
         return state_->damaged("unknown section kind " + std::to_string(kind));
     }
     if (size > section_bytes_max) {

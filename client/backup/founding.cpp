@@ -9,6 +9,7 @@
 
 #include "base/files.h"
 #include "client/backup/file_io.h"
+#include "client/backup/root_calculator.h"
 #include "config/assemble.h"
 #include "kvstore/checkpoint/state_builder.h"
 #include "kvstore/state/state_machine.h"
@@ -78,18 +79,49 @@ class BucketFeed {
     std::vector<kvstore::StateRecord> records_;
 };
 
-Result<void> build_genesis(const config::Cluster& cluster, const fs::path& state, const Records& records) {
+using BuildGenesis = std::function<Result<void>(const config::Cluster&, kvstore::Store&)>;
+
+Result<void> build_genesis(const config::Cluster& cluster, const fs::path& state, const BuildGenesis& build) {
     kvstore::LmdbOptions lmdb;
     lmdb.path = state;
-    lmdb.tables = kvstore::StateMachine::state_tables();
+    lmdb.tables = kvstore::StateMachine::state_tables(cluster.first_state_format());
     lmdb.lazy = true;
     auto store = TRY(kvstore::LmdbStore::open(lmdb));
-    TRY(build_state(*store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval},
-                    {consensus::Height(0), cluster.genesis_state}, records));
+    TRY(build(cluster, *store));
     return store->sync();
 }
 
+// Builds the first replica's state and copies it for the others.
+Result<config::InitReport> found_with(const fs::path& directory, config::InitOptions init, config::Founders founders,
+                                      const config::Cluster& old, const crypto::Digest& root,
+                                      const BuildGenesis& build) {
+    fs::path built;
+    init.genesis_state = root;
+    init.genesis_cluster = old.salt_id();
+    init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
+        const fs::path data = cluster.data_path(id), state = data / "state.1";
+        TRY(make_folder(state, 0700));
+        if (built.empty()) {
+            TRY(build_genesis(cluster, state, build));
+            built = state;
+        } else {
+            TRY(copy_durably(built / "data.mdb", state / "data.mdb"));
+        }
+        TRY(sync_folder(state));
+        return write_new_file(data / "state", view_of("1\n"), 0600);
+    };
+    // The checkpoint interval must be at least four times the window.
+    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
+    return config::init_cluster(directory, std::move(init), founders);
+}
+
 }  // namespace
+
+Result<crypto::Digest> root_of(const kvstore::Salt& salt, const Records& records) {
+    RootCalculator root(salt);
+    TRY(records([&root](const kvstore::StateRecord& record) { return root.add(record); }));
+    return root.finish();
+}
 
 Result<void> build_state(kvstore::Store& store, const kvstore::CheckpointOptions& options,
                          const kvstore::StateRoot& root, const Records& records) {
@@ -109,28 +141,38 @@ Result<config::Founders> founders_of(const std::vector<config::Description>& mem
     return founders;
 }
 
-// Builds the first replica's state and copies it for the others.
 Result<config::InitReport> found_cluster(const fs::path& directory, config::InitOptions init, config::Founders founders,
                                          const config::Cluster& old, const crypto::Digest& root,
                                          const Records& records) {
-    fs::path built;
-    init.genesis_state = root;
-    init.genesis_cluster = old.salt_id();
-    init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
-        const fs::path data = cluster.data_path(id), state = data / "state.1";
-        TRY(make_folder(state, 0700));
-        if (built.empty()) {
-            TRY(build_genesis(cluster, state, records));
-            built = state;
-        } else {
-            TRY(copy_durably(built / "data.mdb", state / "data.mdb"));
-        }
-        TRY(sync_folder(state));
-        return write_new_file(data / "state", view_of("1\n"), 0600);
+    init.state_format = consensus::StateFormat::linked_tables;
+    const auto build = [&](const config::Cluster& cluster, kvstore::Store& store) {
+        return build_state(store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval},
+                           {consensus::Height(0), root}, records);
     };
-    // The checkpoint interval must be at least four times the window.
-    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
-    return config::init_cluster(directory, std::move(init), founders);
+    return found_with(directory, std::move(init), std::move(founders), old, root, build);
+}
+
+Result<config::InitReport> found_tree_cluster(const fs::path& directory, config::InitOptions init,
+                                              config::Founders founders, const config::Cluster& old,
+                                              const crypto::Digest& root, const TreeStream& stream) {
+    init.state_format = consensus::StateFormat::tree;
+    const auto build = [&](const config::Cluster&, kvstore::Store& store) {
+        return load_tree(store, {consensus::Height(0), root}, stream);
+    };
+    return found_with(directory, std::move(init), std::move(founders), old, root, build);
+}
+
+Result<consensus::StateFormat> restored_format(consensus::StateFormat old,
+                                               std::optional<consensus::StateFormat> requested,
+                                               consensus::StateFormat usual) {
+    if (old != consensus::StateFormat::tree) {
+        return requested.value_or(usual);
+    }
+    if (requested.value_or(old) != old) {
+        return fail(Errc::invalid_argument,
+                    "the state has format 3, which cannot be converted back to format 2; omit --state-format");
+    }
+    return old;
 }
 
 }  // namespace loyal::backup

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <functional>
 
+#include "client/backup/tree_stream.h"
 #include "config/description.h"
 #include "config/founders.h"
 #include "kvstore/checkpoint/checkpoints.h"
@@ -14,10 +15,11 @@
 namespace loyal::backup {
 
 using TakeRecord = std::function<Result<void>(kvstore::StateRecord)>;
-// A function that enumerates all records of a state by calling the given callback once for each. The records come in
-// Merkle tree order, that is, sorted by a salted hash of their table and key.
+// A function that enumerates all records of a state of format 2 by calling the given callback once for each. The
+// records come in Merkle tree order, that is, sorted by a salted hash of their table and key.
 using Records = std::function<Result<void>(const TakeRecord&)>;
 
+[[nodiscard]] Result<crypto::Digest> root_of(const kvstore::Salt& salt, const Records& records);
 // Writes `records` into `store`, which must be empty. Fails with Errc::corrupted if they do not hash to `root`.
 [[nodiscard]] Result<void> build_state(kvstore::Store& store, const kvstore::CheckpointOptions& options,
                                        const kvstore::StateRoot& root, const Records& records);
@@ -30,11 +32,23 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
 [[nodiscard]] Result<config::Founders> founders_of(const std::vector<config::Description>& members,
                                                    consensus::FaultModel model);
 
-// Initializes a new cluster in `directory`, with `records` as the initial state of every replica. The records come from
-// the cluster `old`, and their Merkle root, computed with that cluster's hash salt, must equal `root`. On failure,
-// removes everything that it created.
+// Initializes a new cluster of state format 2 in `directory`, with `records` as the initial state of every replica. The
+// records come from the cluster `old`, and their Merkle root, computed with that cluster's hash salt, must equal
+// `root`. On failure, removes everything that it created.
 [[nodiscard]] Result<config::InitReport> found_cluster(const std::filesystem::path& directory, config::InitOptions init,
                                                        config::Founders founders, const config::Cluster& old,
                                                        const crypto::Digest& root, const Records& records);
+// Works like found_cluster(), but for state format 3.
+[[nodiscard]] Result<config::InitReport> found_tree_cluster(const std::filesystem::path& directory,
+                                                            config::InitOptions init, config::Founders founders,
+                                                            const config::Cluster& old, const crypto::Digest& root,
+                                                            const TreeStream& stream);
+
+// Returns the state format of a cluster that is restored from a state of format `old`. If `requested` is nullopt, a
+// state of format 3 keeps its format, and any other gets `usual`. Fails with Errc::invalid_argument if the state would
+// have to be converted back to format 2.
+[[nodiscard]] Result<consensus::StateFormat> restored_format(consensus::StateFormat old,
+                                                             std::optional<consensus::StateFormat> requested,
+                                                             consensus::StateFormat usual);
 
 }  // namespace loyal::backup

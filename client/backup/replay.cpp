@@ -3,13 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdlib>
 #include <utility>
 
-#include "base/files.h"
 #include "crypto/identity.h"
-#include "kvstore/store/lmdb_store.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/state/conversion.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::backup {
@@ -18,20 +16,6 @@ namespace {
 constexpr std::size_t overlay_bytes_max = std::size_t{32} << 20U;
 constexpr std::size_t read_at_once_bytes = std::size_t{4} << 20U;
 constexpr std::size_t sorted_at_once = std::size_t{1} << 21U;  // records
-
-Result<std::unique_ptr<kvstore::LmdbStore>> open_scratch(const std::filesystem::path& folder,
-                                                         const std::filesystem::path& copy_of) {
-    std::error_code error;
-    if (!copy_of.empty() && !std::filesystem::copy_file(copy_of, folder / "data.mdb", error)) {
-        return fail_errno("cannot copy", copy_of, error.value());
-    }
-    std::filesystem::permissions(folder / "data.mdb", std::filesystem::perms(0600), error);
-    kvstore::LmdbOptions lmdb;
-    lmdb.path = folder;
-    lmdb.tables = kvstore::StateMachine::state_tables();
-    lmdb.lazy = true;
-    return kvstore::LmdbStore::open(lmdb);
-}
 
 Result<void> give_bucket(const kvstore::Checkpoints& from, consensus::Height checkpoint, kvstore::Bucket bucket,
                          const TakeRecord& take) {
@@ -62,6 +46,7 @@ kvstore::StateMachineOptions machine_options(const config::Cluster& cluster) {
     options.history_revisions = cluster.founded().history_revisions;
     options.charter = {cluster.fault_model, cluster.membership().founders, &signatures};
     options.salt = kvstore::salt_of(cluster.salt_id());
+    options.formats = cluster.membership().state_formats();
     return options;
 }
 
@@ -90,23 +75,25 @@ Result<void> each_entry(const kvstore::ReadTxn& txn, const kvstore::RootedTable&
 
 }  // namespace
 
-Replay::Replay(const config::Cluster& cluster, std::unique_ptr<kvstore::Store> store)
-    : cluster_(cluster), salt_(kvstore::salt_of(cluster.salt_id())), store_(std::move(store)) {}
+Replay::Replay(const config::Cluster& cluster, std::unique_ptr<ScratchStore> scratch)
+    : cluster_(cluster),
+      salt_(kvstore::salt_of(cluster.salt_id())),
+      scratch_(std::move(scratch)),
+      store_(scratch_->store()) {}
 
 Result<std::unique_ptr<Replay>> Replay::open(const config::Cluster& cluster, const std::filesystem::path& beside,
                                              const std::filesystem::path& copy_of) {
-    std::string folder = (beside / ".restoring-XXXXXX").string();
-    if (::mkdtemp(folder.data()) == nullptr) {
-        return fail(Errc::io, fail_errno("cannot create a directory in", beside, errno).value().message);
-    }
-    auto opened = open_scratch(folder, copy_of);
-    std::error_code ignored;
-    std::filesystem::remove_all(folder, ignored);
-    auto store = TRY(std::move(opened));
-    return std::unique_ptr<Replay>(new Replay(cluster, std::move(store)));
+    auto scratch = TRY(ScratchStore::open(beside, copy_of));
+    return std::unique_ptr<Replay>(new Replay(cluster, std::move(scratch)));
 }
 
 Result<void> Replay::load(const kvstore::Checkpoints& from, const kvstore::StateRoot& checkpoint) {
+    if (from.format_at(checkpoint.height) == consensus::StateFormat::tree) {
+        const kvstore::KeptTree kept = TRY(from.tree(checkpoint.height));
+        TRY(check_tree_shape(*kept.txn, kept.root.node));
+        return load_tree(store_, checkpoint,
+                         [&](const TreeVisitor& visitor) { return visit_tree(*kept.txn, kept.root.node, visitor); });
+    }
     const auto give = [&](const TakeRecord& take) -> Result<void> {
         kvstore::Bucket bucket = 0;
         for (std::uint32_t part = 1; part <= kvstore::subtree_digests; ++part) {
@@ -120,7 +107,7 @@ Result<void> Replay::load(const kvstore::Checkpoints& from, const kvstore::State
         }
         return {};
     };
-    return build_state(*store_, {salt_, cluster_.membership().grid()}, checkpoint, give);
+    return build_state(store_, {salt_, cluster_.membership().grid()}, checkpoint, give);
 }
 
 Result<void> Replay::write() {
@@ -128,27 +115,45 @@ Result<void> Replay::write() {
         TRY(machine_->write_frozen(kvstore::Durability::lazy));
         machine_->drop_frozen();
     }
+    for (bool more = machine_->format() == consensus::StateFormat::tree; more;) {
+        more = TRY(kvstore::collect_garbage(store_));
+    }
     return {};
 }
 
 Result<void> Replay::execute(const std::function<Result<consensus::BlockPtr>(consensus::Height)>& next) {
-    machine_ = TRY(kvstore::StateMachine::open(*store_, machine_options(cluster_)));
+    machine_ = TRY(kvstore::StateMachine::open(store_, machine_options(cluster_)));
     while (true) {
+        if (machine_->freeze_due() || machine_->overlay_bytes() >= overlay_bytes_max) {
+            TRY(write());
+        }
         const consensus::BlockPtr block = TRY(next(machine_->executed().next()));
         if (!block) {
             return write();
         }
         TRY(check_digest(*machine_, block->header));
         TRY(machine_->execute(*block, kvstore::Changes::left_out));
-        if (machine_->overlay_bytes() >= overlay_bytes_max) {
-            TRY(write());
-        }
     }
+}
+
+Result<crypto::Digest> Replay::root() const {
+    if (format() == consensus::StateFormat::tree) {
+        return tree_root_of(tree());
+    }
+    return root_of(salt_, [this](const TakeRecord& take) { return records(take); });
+}
+
+Result<void> Replay::convert() {
+    if (format() != consensus::StateFormat::tree) {
+        TRY(kvstore::convert_to_tree(store_));
+        is_converted_ = true;
+    }
+    return {};
 }
 
 Result<void> Replay::set_clients(const std::vector<kvstore::ClientRecord>& clients) {
     const kvstore::LinkedTable& table = kvstore::linked_table(kvstore::StateTable::clients);
-    const auto txn = TRY(store_->begin_write());
+    const auto txn = TRY(store_.begin_write());
     std::vector<Bytes> old;
     TRY(each_entry(*txn, {kvstore::StateTable::clients, table},
                    [&](const kvstore::LinkedEntry& entry) { old.emplace_back(entry.key.begin(), entry.key.end()); }));
@@ -169,7 +174,7 @@ Result<void> Replay::records(const TakeRecord& take) const {
         kvstore::StateTable table;
         ByteView key, content;
     };
-    const auto txn = TRY(store_->begin_read());
+    const auto txn = TRY(store_.begin_read());
     std::size_t count = 0;
     for (const kvstore::RootedTable& rooted : kvstore::rooted_tables) {
         TRY(each_entry(*txn, rooted, [&](const kvstore::LinkedEntry&) { ++count; }));

@@ -1,6 +1,5 @@
-// Replay is a scratch copy of the state in which blocks are re-executed during a restore. It is stored in unlinked
-// files on the file system of a given directory, so nothing is left behind even if the process crashes. Not
-// thread-safe.
+// Replay is a scratch copy of the state in which blocks are re-executed during a restore. It is kept in a
+// ScratchStore, and converts from format 2 to format 3 where the cluster did. Not thread-safe.
 //
 // Errors: Errc::corrupted if the initial state is corrupt or does not match what was expected; disk_full; io.
 #pragma once
@@ -9,6 +8,7 @@
 #include <memory>
 
 #include "client/backup/founding.h"
+#include "client/backup/scratch_store.h"
 #include "config/cluster.h"
 #include "kvstore/state/state_machine.h"
 
@@ -31,19 +31,32 @@ class Replay {
 
     // ---- The methods below may be called only after execute() has run.
     [[nodiscard]] const kvstore::StateMachine& machine() const { return *machine_; }
+    [[nodiscard]] consensus::StateFormat format() const {
+        return is_converted_ ? consensus::StateFormat::tree : machine_->format();
+    }
+    // Returns the root of the state, computed from its records.
+    [[nodiscard]] Result<crypto::Digest> root() const;
+    // Converts the state to format 3, unless it has that format already.
+    [[nodiscard]] Result<void> convert();
+    // Returns the state, which must have format 3.
+    [[nodiscard]] TreeStream tree() const { return stream_of(store_); }
+
+    // ---- The methods below also require that the state has format 2.
     // Replaces the contents of the clients table with `clients`.
     [[nodiscard]] Result<void> set_clients(const std::vector<kvstore::ClientRecord>& clients);
     // Passes every record of the state to the callback `take`, in Merkle tree order. Uses at most 128 MiB of memory.
     [[nodiscard]] Result<void> records(const TakeRecord& take) const;
 
  private:
-    Replay(const config::Cluster& cluster, std::unique_ptr<kvstore::Store> store);
+    Replay(const config::Cluster& cluster, std::unique_ptr<ScratchStore> scratch);
     [[nodiscard]] Result<void> write();
 
     const config::Cluster& cluster_;
     kvstore::Salt salt_;
-    std::unique_ptr<kvstore::Store> store_;
+    std::unique_ptr<ScratchStore> scratch_;
+    kvstore::Store& store_;
     std::unique_ptr<kvstore::StateMachine> machine_;
+    bool is_converted_ = false;  // True after convert(), which `machine_` does not know of.
 };
 
 }  // namespace loyal::backup

@@ -5,11 +5,15 @@
 
 #include "client/backup/founding.h"
 #include "client/backup/root_calculator.h"
+#include "client/backup/scratch_store.h"
 #include "kvstore/operation/answers.h"
+#include "kvstore/state/conversion.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::backup {
 namespace {
+
+using consensus::StateFormat;
 
 class Restoring {
  public:
@@ -19,7 +23,8 @@ class Restoring {
 
  private:
     [[nodiscard]] Result<BackupFacts> verify();
-    [[nodiscard]] Result<void> read_again(const TakeRecord& take) const;
+    [[nodiscard]] Result<void> read_again(const TakeRecord& take, const OnVersion& take_version = {}) const;
+    [[nodiscard]] Result<config::InitReport> found(const BackupFacts& from, const config::InitOptions& init) const;
     void show(double begin, double fraction) const {
         if (options_.on_progress) {
             options_.on_progress(begin + fraction / 2);
@@ -27,37 +32,68 @@ class Restoring {
     }
 
     const RestoreOptions& options_;
-    crypto::Digest root_;
+    crypto::Digest root_;  // Of the restored records, in the format of the backup.
     std::uint64_t skipped_ = 0;
 };
 
 // Verifies the backup, and computes the root of the new state in the same pass.
 Result<BackupFacts> Restoring::verify() {
-    std::optional<RootCalculator> root;
-    auto facts = verify_backup(
-        options_.file,
-        [this, &root](const BackupFacts& so_far, const kvstore::StateRecord& record) -> Result<void> {
-            if (!root) {
-                root.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
-                skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, options_.now_ms));
-            }
-            auto restored = TRY(restored_record(record, skipped_));
-            return restored ? root->add(*restored) : Result<void>();
-        },
-        [this](double fraction) { show(0, fraction); });
-    if (facts && root) {
-        root_ = root->finish();
+    std::optional<RootCalculator> linked;
+    kvstore::DiscardingNodeSink nodes;
+    kvstore::SortedRecordFeed tree(nodes);
+    const auto add = [&](const BackupFacts& so_far, const kvstore::StateRecord& record) -> Result<void> {
+        if (!linked) {
+            TRY(restored_format(so_far.format, options_.state_format, so_far.format));  // Fail before the slow part.
+            linked.emplace(kvstore::salt_of(so_far.cluster.salt_id()));
+            skipped_ = numbers_to_skip(age_ms_of(so_far.proof.block.hlc, options_.now_ms));
+        }
+        const auto restored = TRY(restored_record(record, skipped_));
+        if (!restored) {
+            return {};
+        }
+        return so_far.format == StateFormat::tree ? tree.add(restored->table, restored->key, restored->content)
+                                                  : linked->add(*restored);
+    };
+    BackupFacts facts = TRY(verify_backup(options_.file, add, [this](double fraction) { show(0, fraction); }));
+    if (facts.format == StateFormat::tree) {
+        const kvstore::NodeRef root = TRY(tree.finish());
+        root_ = root.digest;
+    } else if (linked) {
+        root_ = linked->finish();
     }
     return facts;
 }
 
-Result<void> Restoring::read_again(const TakeRecord& take) const {
+Result<void> Restoring::read_again(const TakeRecord& take, const OnVersion& take_version) const {
     const auto restore = [&](const BackupFacts&, const kvstore::StateRecord& record) -> Result<void> {
         auto restored = TRY(restored_record(record, skipped_));
         return restored ? take(std::move(*restored)) : Result<void>();
     };
-    TRY(verify_backup(options_.file, restore, [this](double fraction) { show(0.5, fraction); }));
+    TRY(verify_backup(
+        options_.file, restore, [this](double fraction) { show(0.5, fraction); }, take_version));
     return {};
+}
+
+Result<config::InitReport> Restoring::found(const BackupFacts& from, const config::InitOptions& init) const {
+    const StateFormat format = TRY(restored_format(from.format, options_.state_format, init.state_format));
+    const config::Founders founders = TRY(founders_of(options_.members, init.fault_model));
+    if (from.format == StateFormat::tree) {
+        const auto stream = [this](const TreeVisitor& visitor) { return read_again(visitor.record, visitor.version); };
+        return found_tree_cluster(options_.directory, init, founders, from.cluster, root_, stream);
+    }
+    const Records records = [this](const TakeRecord& take) { return read_again(take); };
+    if (format == StateFormat::linked_tables) {
+        return found_cluster(options_.directory, init, founders, from.cluster, root_, records);
+    }
+    // The conversion leaves the tables of format 2 in its store, so the new cluster gets a copy of the tree alone.
+    const auto scratch = TRY(ScratchStore::open(scratch_folder_for(options_.directory)));
+    TRY(build_state(scratch->store(), {kvstore::salt_of(from.cluster.salt_id()), from.cluster.checkpoint_interval},
+                    {consensus::Height(0), root_}, records));
+    TRY(kvstore::convert_to_tree(scratch->store()));
+    const kvstore::TreeRoots roots =
+        TRY(scratch->store().begin_read().and_then([](const auto& txn) { return kvstore::read_tree_roots(*txn); }));
+    return found_tree_cluster(options_.directory, init, founders, from.cluster, roots.current.node.digest,
+                              stream_of(scratch->store()));
 }
 
 Result<RestoreReport> Restoring::run() {
@@ -67,9 +103,7 @@ Result<RestoreReport> Restoring::run() {
     if (options_.settle) {
         options_.settle(facts, init);
     }
-    auto founders = TRY(founders_of(options_.members, init.fault_model));
-    auto made = TRY(found_cluster(options_.directory, init, std::move(founders), facts.cluster, root_,
-                                  [this](const TakeRecord& take) { return read_again(take); }));
+    auto made = TRY(found(facts, init));
     return RestoreReport{std::move(facts), std::move(made)};
 }
 

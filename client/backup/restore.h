@@ -39,6 +39,9 @@ struct RestoreOptions {
     // Callback for overall progress. It covers both passes over the file: verifying and restoring.
     OnProgress on_progress;
     std::uint64_t now_ms = 0;  // The current time in ms since 1970. 0 means the system clock.
+    // The state format that the new cluster must have. If it is nullopt, a backup of format 3 keeps its format, and a
+    // backup of format 2 gets `init.state_format`.
+    std::optional<consensus::StateFormat> state_format = {};
 };
 struct RestoreReport {
     BackupFacts from;
@@ -46,7 +49,8 @@ struct RestoreReport {
 };
 
 // Creates a new cluster from a backup. Verifies the whole file before writing anything, and leaves nothing behind on
-// failure. Returns the errors of verify_backup and init_cluster.
+// failure. Returns the errors of verify_backup and init_cluster, and Errc::invalid_argument if format 2 is requested
+// for a backup of format 3.
 [[nodiscard]] Result<RestoreReport> restore_backup(const RestoreOptions& options);
 
 // Returns the milliseconds from `time` to `now_ms`, or 0 if `time` is later. A `now_ms` of 0 means the system clock.
@@ -54,8 +58,8 @@ struct RestoreReport {
 // Returns how far revisions, fencing tokens and lease IDs must skip ahead when restoring a backup that is `age_ms` old.
 // The result is far more than the old cluster can have issued in that time.
 [[nodiscard]] std::uint64_t numbers_to_skip(std::uint64_t age_ms);
-// Converts a record from a backup into the record to store in the new cluster. Revision, fencing token and lease ID
-// counters are increased by `skipped`. Returns nullopt for records that a restore drops, such as sessions.
+// Converts a record from a backup of either format into the record to store in the new cluster. Revision, fencing token
+// and lease ID counters are increased by `skipped`. Returns nullopt for records that a restore drops, such as sessions.
 [[nodiscard]] Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::StateRecord& record,
                                                                           std::uint64_t skipped);
 

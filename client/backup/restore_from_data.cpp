@@ -9,14 +9,15 @@
 #include "client/backup/kept_clients.h"
 #include "client/backup/replay.h"
 #include "client/backup/restore.h"
-#include "client/backup/root_calculator.h"
 #include "client/backup/survivors.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
 
 namespace loyal::backup {
 namespace {
 
 using consensus::BlockRef;
 using consensus::Height;
+using consensus::StateFormat;
 
 // Returns true if the error is caused by a data directory's content rather than by this machine.
 bool is_damage(const Error& error) {
@@ -26,17 +27,17 @@ bool is_damage(const Error& error) {
 
 // Returns the last block that was executed in the directory's state.
 std::optional<BlockRef> executed_in(const StoppedReplica& folder) {
-    if (!folder.state || folder.disowns_state) {
-        return std::nullopt;
-    }
-    const auto meta = folder.state->begin_read().and_then([](const auto& txn) { return kvstore::read_meta(*txn); });
-    return meta && *meta ? std::optional(BlockRef{(*meta)->height, (*meta)->block}) : std::nullopt;
+    return folder.disowns_state ? std::nullopt : folder.executed;
 }
 
-Result<crypto::Digest> root_of(const config::Cluster& cluster, const Records& records) {
-    RootCalculator root(kvstore::salt_of(cluster.salt_id()));
-    TRY(records([&root](const kvstore::StateRecord& record) { return root.add(record); }));
-    return root.finish();
+// Returns the root that `holder` claims for its checkpoint at `height`, or nullopt if it has none there.
+std::optional<crypto::Digest> claimed_root(const kvstore::Checkpoints& holder, Height height) {
+    if (holder.format_at(height) == StateFormat::tree) {
+        const auto kept = holder.tree(height);
+        return kept ? std::optional(kept->root.node.digest) : std::nullopt;
+    }
+    const auto digests = holder.subtree(height, 0);
+    return digests ? std::optional(kvstore::node_digest(*digests)) : std::nullopt;
 }
 
 class DataRestoring {
@@ -65,6 +66,15 @@ class DataRestoring {
     [[nodiscard]] Result<void> execute(Replay& replay, const Chain& chain) const;
 
     [[nodiscard]] Result<void> found();
+    // These two methods create the cluster in one state format. `clients` are the records of its table `clients`.
+    [[nodiscard]] Result<config::InitReport> found_linked(const config::InitOptions& init,
+                                                          const config::Founders& founders,
+                                                          const std::vector<kvstore::ClientRecord>& clients);
+    [[nodiscard]] Result<config::InitReport> found_tree(const config::InitOptions& init,
+                                                        const config::Founders& founders,
+                                                        const std::vector<kvstore::ClientRecord>& clients);
+    // Passes on a record of the old state as the new cluster must store it, if at all.
+    [[nodiscard]] Result<void> restore(const kvstore::StateRecord& record, const TakeRecord& take);
     void collect_client_keys(const kvstore::ClientDirectory& clients, config::Founders& founders) const;
     void report_folders();
 
@@ -72,6 +82,7 @@ class DataRestoring {
     std::filesystem::path scratch_;
     std::unique_ptr<Survivors> left_;
     std::unique_ptr<Replay> state_;
+    std::uint64_t skipped_ = 0;
     DataRestoreReport report_;
 };
 
@@ -113,7 +124,7 @@ Result<void> DataRestoring::look_at_target() {
     if (std::filesystem::exists(target / "cluster.toml", error)) {
         return fail(Errc::conflict, target.string() + " already holds a cluster; choose a new directory");
     }
-    scratch_ = std::filesystem::is_directory(target, error) ? target : target.parent_path();
+    scratch_ = scratch_folder_for(target);
     TRY(founders_of(options_.members, options_.init.fault_model));
     return {};
 }
@@ -225,18 +236,20 @@ Result<void> DataRestoring::from_checkpoints(const Chain& chain) {
         if (!survivor.folder.state) {
             continue;
         }
-        auto opened = kvstore::Checkpoints::open(*survivor.folder.state,
-                                                 {kvstore::salt_of(cluster().salt_id()), left_->membership().grid()});
+        auto opened =
+            kvstore::Checkpoints::open(*survivor.folder.state, {.salt = kvstore::salt_of(cluster().salt_id()),
+                                                                .grid = left_->membership().grid(),
+                                                                .formats = left_->membership().state_formats()});
         if (!opened) {
             note_damage(survivor, opened.error().message);
             continue;
         }
         const std::shared_ptr<kvstore::Checkpoints> holder = std::move(*opened);
         for (auto root = roots.lower_bound(chain.blocks.front().height); root != roots.end(); ++root) {
-            const auto digests = holder->subtree(root->first, 0);
-            if (digests && kvstore::node_digest(*digests) == root->second) {
+            const auto claimed = claimed_root(*holder, root->first);
+            if (claimed == root->second) {
                 held.push_back({{root->first, root->second}, &survivor, holder});
-            } else if (digests) {
+            } else if (claimed) {
                 survivor.folder.disowns_state = true;
                 note_damage(survivor, fmt::format("its state after block {} does not match the certified checkpoint",
                                                   root->first.value));
@@ -276,7 +289,7 @@ Result<void> DataRestoring::from_own_states(const Chain& chain) {
         const auto root = [&]() -> Result<crypto::Digest> {
             replay = TRY(Replay::open(cluster(), scratch_, survivor.folder.state_file));
             TRY(execute(*replay, chain));
-            return root_of(cluster(), [&](const TakeRecord& take) { return replay->records(take); });
+            return replay->root();
         }();
         if (!root && !is_damage(root.error())) {
             return tl::unexpected(root.error());
@@ -362,6 +375,68 @@ Result<void> DataRestoring::rebuild() {
 
 // ---- The new cluster
 
+Result<void> DataRestoring::restore(const kvstore::StateRecord& record, const TakeRecord& take) {
+    if (record.table == kvstore::StateTable::meta && text_of(record.key) == kvstore::meta_key) {
+        report_.meta = TRY(kvstore::decode_meta(record.content));
+    }
+    auto restored = TRY(restored_record(record, skipped_));
+    return restored ? take(std::move(*restored)) : Result<void>();
+}
+
+Result<config::InitReport> DataRestoring::found_linked(const config::InitOptions& init,
+                                                       const config::Founders& founders,
+                                                       const std::vector<kvstore::ClientRecord>& clients) {
+    TRY(state_->set_clients(clients));
+    const Records records = [this](const TakeRecord& take) {
+        report_.keys = 0;
+        return state_->records([&](const kvstore::StateRecord& record) -> Result<void> {
+            if (record.table == kvstore::StateTable::keys) {
+                const auto key = TRY(kvstore::decode_key_record(record.content));
+                report_.keys += key.deleted() ? 0U : 1U;
+            }
+            return record.table == kvstore::StateTable::clients ? take(record) : restore(record, take);
+        });
+    };
+    const crypto::Digest root = TRY(root_of(kvstore::salt_of(cluster().salt_id()), records));
+    return found_cluster(options_.directory, init, founders, cluster(), root, records);
+}
+
+Result<config::InitReport> DataRestoring::found_tree(const config::InitOptions& init, const config::Founders& founders,
+                                                     const std::vector<kvstore::ClientRecord>& clients) {
+    TRY(state_->convert());
+    std::map<consensus::ClientId, Bytes> sorted_clients;
+    for (const kvstore::ClientRecord& client : clients) {
+        sorted_clients[consensus::client_id_of(client.key)] = kvstore::encode_client(client);
+    }
+    const TreeStream stream = [&](const TreeVisitor& visitor) -> Result<void> {
+        report_.keys = 0;
+        const TakeRecord take = visitor.record;
+        const auto add_record = [&](const kvstore::StateRecord& record) -> Result<void> {
+            if (record.table == kvstore::StateTable::keys) {
+                const kvstore::KeyEntry entry = TRY(kvstore::decode_key_entry(record.content));
+                report_.keys += entry.exists ? 1U : 0U;
+            }
+            return restore(record, take);
+        };
+        // The table `clients` is the last one, so its records come just before the first version, or at the end.
+        auto client = sorted_clients.begin();
+        const auto add_clients = [&]() -> Result<void> {
+            for (; client != sorted_clients.end(); ++client) {
+                const auto& id = client->first.bytes;
+                TRY(take({kvstore::StateTable::clients, Bytes(id.begin(), id.end()), client->second}));
+            }
+            return {};
+        };
+        const auto add_version = [&](ByteView encoded) {
+            return add_clients().and_then([&] { return visitor.version(encoded); });
+        };
+        TRY(state_->tree()({add_record, add_version}));
+        return add_clients();
+    };
+    const crypto::Digest root = TRY(tree_root_of(stream));
+    return found_tree_cluster(options_.directory, init, founders, cluster(), root, stream);
+}
+
 Result<void> DataRestoring::found() {
     const kvstore::StateMachine& machine = state_->machine();
     const auto clients = machine.clients();
@@ -369,6 +444,7 @@ Result<void> DataRestoring::found() {
     if (options_.settle) {
         options_.settle(cluster(), init);
     }
+    const StateFormat format = TRY(restored_format(state_->format(), options_.state_format, init.state_format));
     config::Founders founders = TRY(founders_of(options_.members, init.fault_model));
     std::vector<kvstore::ClientRecord> recorded;
     if (!options_.new_clients) {
@@ -376,30 +452,13 @@ Result<void> DataRestoring::found() {
         recorded = TRY(keep_clients(*clients, roster.value_or(*left_->membership().founders), init.clients, founders));
         report_.clients_kept = clients->all().size();
     }
-    TRY(state_->set_clients(recorded));
-    const std::uint64_t skipped = numbers_to_skip(age_ms_of(machine.hlc()));
-    const Records records = [&](const TakeRecord& take) {
-        report_.keys = 0;
-        return state_->records([&](const kvstore::StateRecord& record) -> Result<void> {
-            if (record.table == kvstore::StateTable::clients) {
-                return take(record);
-            }
-            if (record.table == kvstore::StateTable::keys) {
-                const auto key = TRY(kvstore::decode_key_record(record.content));
-                report_.keys += key.deleted() ? 0U : 1U;
-            } else if (record.table == kvstore::StateTable::meta && text_of(record.key) == kvstore::meta_key) {
-                report_.meta = TRY(kvstore::decode_meta(record.content));
-            }
-            auto restored = TRY(restored_record(record, skipped));
-            return restored ? take(std::move(*restored)) : Result<void>();
-        });
-    };
+    skipped_ = numbers_to_skip(age_ms_of(machine.hlc()));
     step("writing the new cluster");
-    const crypto::Digest root = TRY(root_of(cluster(), records));
     if (!options_.new_clients && options_.members.empty()) {
         collect_client_keys(*clients, founders);
     }
-    report_.made = TRY(found_cluster(options_.directory, init, founders, cluster(), root, records));
+    report_.made = TRY(format == StateFormat::tree ? found_tree(init, founders, recorded)
+                                                   : found_linked(init, founders, recorded));
     for (const auto& [name, key] : founders.client_keys) {
         const auto copy = crypto::read_key_file(report_.made.cluster.client_key_path(name));
         if (copy && copy->identity.public_key() == key->identity.public_key()) {

@@ -6,7 +6,7 @@
 // the state root that a quorum certified. It then re-executes the later blocks, which survivors.h selects.
 //
 // The process must be single-threaded (see stopped_replica.h). The restore needs disk space for the new cluster plus
-// one more copy of the state.
+// one more copy of the state, or two if it converts the state to format 3.
 #pragma once
 
 #include <filesystem>
@@ -39,6 +39,9 @@ struct DataRestoreOptions {
     // Called with a warning when a directory is corrupt or cannot be relied on.
     std::function<void(const std::string&)> on_note;
     std::function<void(const std::string& step)> on_step;
+    // The state format that the new cluster must have. If it is nullopt, a state of format 3 keeps its format, and a
+    // state of format 2 gets `init.state_format`.
+    std::optional<consensus::StateFormat> state_format = {};
 };
 
 struct FolderReport {

@@ -7,11 +7,14 @@
 #include <fstream>
 #include <utility>
 
+#include "client/backup/tree_stream.h"
 #include "config/folder_rules.h"
 #include "kvstore/log/file_log_records.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/log/store_log_records.h"
+#include "kvstore/state/conversion.h"
 #include "kvstore/state/state_machine.h"
+#include "kvstore/state/tree_records.h"
 #include "kvstore/store/lmdb_version.h"
 #include "kvstore/store/store_check.h"
 
@@ -20,8 +23,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& folder, const std::vector<std::string>& tables) {
-    const auto wrong = TRY(kvstore::check_store({folder, tables, {}, true}));
+// Of the `tables`, only the `required` ones must exist.
+Result<std::unique_ptr<kvstore::Store>> open_if_sound(const fs::path& folder, const std::vector<std::string>& tables,
+                                                      const std::vector<std::string>& required) {
+    const auto wrong = TRY(kvstore::check_store({folder, required, {}, true}));
     if (wrong) {
         return fail(Errc::corrupted, *wrong);
     }
@@ -32,7 +37,8 @@ Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& folder,
                                                         const consensus::Membership& membership) {
     std::unique_ptr<kvstore::LogRecords> records;
     if (kvstore::has_released_log(folder)) {
-        auto store = TRY(open_if_sound(folder, kvstore::ConsensusLog::log_tables()));
+        const auto tables = kvstore::ConsensusLog::log_tables();
+        auto store = TRY(open_if_sound(folder, tables, tables));
         records = std::make_unique<kvstore::StoreLogRecords>(std::move(store));
     } else if (kvstore::FileLogRecords::is_in(folder).value_or(true)) {
         kvstore::FileLogRecords::Options files;
@@ -46,6 +52,18 @@ Result<std::unique_ptr<kvstore::ConsensusLog>> open_log(const fs::path& folder,
     options.fault_model = membership.fault_model;
     options.read_only = true;
     return kvstore::ConsensusLog::open(std::move(records), membership.context, options);
+}
+
+Result<std::optional<kvstore::StateMeta>> stored_meta(kvstore::Store& state, const consensus::StateFormats& formats) {
+    const consensus::StateFormat format = TRY(kvstore::stored_format(state, formats));
+    const auto txn = TRY(state.begin_read());
+    if (format == consensus::StateFormat::linked_tables) {
+        return kvstore::read_meta(*txn);
+    }
+    const kvstore::TreeRoots roots = TRY(kvstore::read_complete_tree_roots(*txn));
+    TRY(check_tree_shape(*txn, roots.current.node));
+    kvstore::InnerNodeCache cache;
+    return kvstore::TreeRecords(state, cache).meta();
 }
 
 // Returns the number at the start of the file, or 0 if there is none.
@@ -92,10 +110,18 @@ void StoppedReplica::open(const consensus::Membership& membership) {
     }
     const std::uint64_t generation = generation_in(path / "state");
     const fs::path folder = path / ("state." + std::to_string(generation));
-    if (auto opened = open_if_sound(folder, kvstore::StateMachine::state_tables())) {
+    // A replica may have stopped before it learned of a conversion, and then has no tables for format 3.
+    const consensus::StateFormats formats = membership.state_formats();
+    if (auto opened = open_if_sound(folder, kvstore::StateMachine::state_tables(formats.newest()),
+                                    kvstore::StateMachine::state_tables(consensus::StateFormat::linked_tables))) {
         state = std::move(*opened);
         state_file = folder / "data.mdb";
         disowns_state = generation_in(path / "state.lost") >= generation;
+        if (const auto meta = stored_meta(*state, formats); !meta) {
+            damage.push_back("its current state cannot be read: " + meta.error().message);
+        } else if (*meta) {
+            executed = {(*meta)->height, (*meta)->block};
+        }
     } else {
         damage.push_back("its state cannot be read: " +
                          (generation == 0

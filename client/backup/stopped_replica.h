@@ -25,6 +25,8 @@ struct StoppedReplica {
     std::unique_ptr<kvstore::ConsensusLog> log = {};  // Null if there is no readable log.
     std::unique_ptr<kvstore::Store> state = {};       // Null if there is no readable state.
     std::filesystem::path state_file = {};
+    // The last block that was executed in the state, or nullopt if the state is empty or cannot be read.
+    std::optional<consensus::BlockRef> executed = {};
     // True if the state database in this directory must not be used: its replica marked it as corrupt or diverged, or
     // it does not match a certified checkpoint.
     bool disowns_state = false;

@@ -20,13 +20,11 @@
 #include "base/rename.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/check_snapshot.h"
+#include "client/backup/download.h"
 #include "client/backup/file_io.h"
-#include "client/backup/root_calculator.h"
-#include "client/backup/spool.h"
 #include "consensus/verifier.h"
 #include "crypto/canonical.h"
 #include "crypto/identity.h"
-#include "kvstore/transfer/state_fetch.h"
 
 namespace loyal::backup {
 namespace {
@@ -34,6 +32,7 @@ namespace {
 using consensus::CheckpointProof;
 using consensus::ReplicaId;
 using consensus::StateChunk;
+using consensus::StateFormat;
 using consensus::StateRequest;
 
 constexpr std::uint64_t checkpoint_wait_ms = 3'000;
@@ -153,12 +152,16 @@ class Taking {
     [[nodiscard]] bool is_word_of(ReplicaId from, const kvstore::SnapshotProof& proof);
     [[nodiscard]] Error why_no_checkpoint() const;
     [[nodiscard]] Result<void> fetch_all();
-    // Returns false if the membership changed before the fetch was complete.
+    [[nodiscard]] StateFormat format_of(const Proved& proof) const {
+        return membership_.state_formats().at(proof.root.height);
+    }
+    [[nodiscard]] Result<void> prepare_download();
+    // Returns false if the membership or the state format changed before the fetch was complete.
     [[nodiscard]] Result<bool> fetch_from_members();
-    void send(kvstore::StateFetch& fetch);
-    void take_parts(kvstore::StateFetch& fetch);
-    [[nodiscard]] bool follow(kvstore::StateFetch& fetch);
-    void show(const kvstore::StateFetch& fetch);
+    void send(kvstore::StateFetcher& fetch);
+    void take_parts(kvstore::StateFetcher& fetch);
+    [[nodiscard]] bool follow(kvstore::StateFetcher& fetch);
+    void show(const kvstore::StateFetcher& fetch);
     [[nodiscard]] Result<void> write_file(const std::filesystem::path& partial);
     [[nodiscard]] Result<void> publish(const std::filesystem::path& partial) const;
 
@@ -168,8 +171,9 @@ class Taking {
     const crypto::Ed25519Verifier signatures_;
     const kvstore::Salt salt_;
     std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
-    std::unique_ptr<Spool> spool_;
+    std::unique_ptr<Download> download_;  // It holds a state of the format `report_.format`.
     Proved proof_;
+    std::optional<Proved> replaced_;   // The proof of the fetcher's target, if `proof_` has only been offered to it.
     consensus::Height executed_max_;   // The highest executed height that any replica reported.
     std::optional<Error> last_error_;  // The most recent error of a request to a replica.
     std::size_t denials_ = 0;          // Number of replicas that denied the request of the latest poll.
@@ -368,7 +372,7 @@ Error Taking::why_no_checkpoint() const {
                         wanted, missing)};
 }
 
-void Taking::send(kvstore::StateFetch& fetch) {
+void Taking::send(kvstore::StateFetcher& fetch) {
     for (auto& [to, request] : fetch.take_requests()) {
         source_.part(number_of(to), request,
                      [mailbox = mailbox_, to = to, request = request](const Result<StateChunk>& chunk) {
@@ -377,7 +381,7 @@ void Taking::send(kvstore::StateFetch& fetch) {
     }
 }
 
-void Taking::take_parts(kvstore::StateFetch& fetch) {
+void Taking::take_parts(kvstore::StateFetcher& fetch) {
     for (Mailbox::Part& part : mailbox_->parts_within(pause)) {
         fetch.tick(monotonic_ms());
         if (part.chunk) {
@@ -393,7 +397,7 @@ void Taking::take_parts(kvstore::StateFetch& fetch) {
 }
 
 // Switches to a newer state after the replicas have discarded the current one. Returns false if there is none yet.
-bool Taking::follow(kvstore::StateFetch& fetch) {
+bool Taking::follow(kvstore::StateFetcher& fetch) {
     if (monotonic_ms() < next_look_ms_) {
         return false;
     }
@@ -402,15 +406,20 @@ bool Taking::follow(kvstore::StateFetch& fetch) {
     if (!newer || newer->root.height <= proof_.root.height) {
         return false;
     }
-    note(fmt::format("the cluster advanced from checkpoint {} to {}; fetching the differences",
-                     proof_.root.height.value, newer->root.height.value));
+    if (format_of(*newer) == report_.format) {
+        note(fmt::format("the cluster advanced from checkpoint {} to {}; fetching the differences",
+                         proof_.root.height.value, newer->root.height.value));
+        fetch.want(newer->root);
+    }
+    if (fetch.target() == proof_.root) {
+        replaced_ = proof_;
+    }
     proof_ = std::move(*newer);
     is_discarded_ = false;
-    fetch.want(proof_.root);
     return true;
 }
 
-void Taking::show(const kvstore::StateFetch& fetch) {
+void Taking::show(const kvstore::StateFetcher& fetch) {
     if (!options_.on_progress) {
         return;
     }
@@ -420,9 +429,24 @@ void Taking::show(const kvstore::StateFetch& fetch) {
                           false, progress.records_fetched, progress.bytes});
 }
 
-// Restarts the fetch after each membership change, keeping what is already in the spool.
+Result<void> Taking::prepare_download() {
+    if (download_ && report_.format == format_of(proof_)) {
+        return {};
+    }
+    if (download_) {
+        note("the cluster converted its state to format 3; starting again");
+        download_.reset();
+    }
+    report_.format = format_of(proof_);
+    download_ =
+        TRY(report_.format == StateFormat::tree ? tree_download(options_.path) : linked_download(options_.path, salt_));
+    return {};
+}
+
+// Restarts the fetch after each membership change, keeping what has been downloaded.
 Result<void> Taking::fetch_all() {
     for (bool done = false; !done;) {
+        TRY(prepare_download());
         done = TRY(fetch_from_members());
     }
     return {};
@@ -436,13 +460,18 @@ Result<bool> Taking::fetch_from_members() {
     fetch_options.salt = salt_;
     fetch_options.peers.bytes_max = answers_bytes_max;
     fetch_options.peers.reports_arrivals = false;
-    kvstore::NoLocalState nothing;
-    kvstore::StateFetch fetch(fetch_options, proof_.root, *spool_, nothing);
+    const auto fetcher = TRY(download_->fetch(fetch_options, proof_.root));
+    kvstore::StateFetcher& fetch = *fetcher;
     std::uint64_t last_progress_ms = monotonic_ms();
     while (!fetch.done() && !fetch.failed()) {
-        fetch.tick(monotonic_ms());
+        const std::uint64_t work_began_ms = monotonic_ms();
+        fetch.tick(work_began_ms);
         while (fetch.work()) {
             send(fetch);
+        }
+        last_progress_ms += monotonic_ms() - work_began_ms;  // Local work on a large state can outlast the patience.
+        if (fetch.done()) {
+            break;
         }
         send(fetch);
         const std::uint64_t bytes_before = fetch.progress().bytes;
@@ -458,7 +487,7 @@ Result<bool> Taking::fetch_from_members() {
             last_progress_ms = monotonic_ms();
         }
         show(fetch);
-        if (follow_members() || membership_.epoch() != epoch) {
+        if (follow_members() || membership_.epoch() != epoch || format_of(proof_) != report_.format) {
             report_.fetched_bytes += fetch.progress().bytes;
             return false;
         }
@@ -471,6 +500,10 @@ Result<bool> Taking::fetch_from_members() {
     if (fetch.failed()) {
         return tl::unexpected(*fetch.failed());
     }
+    if (fetch.target() != proof_.root) {  // The older state was complete before the fetcher switched.
+        proof_ = std::move(*replaced_);
+    }
+    show(fetch);
     report_.fetched_bytes += fetch.progress().bytes;
     return true;
 }
@@ -478,7 +511,6 @@ Result<bool> Taking::fetch_from_members() {
 Result<void> Taking::write_file(const std::filesystem::path& partial) {
     auto made = TRY(BackupWriter::create(partial));
     BackupWriter& writer = *made;
-    RootCalculator root(salt_);
     if (auto added = writer.add(SectionKind::cluster, view_of(options_.cluster_text)); !added) {
         return added;
     }
@@ -489,29 +521,11 @@ Result<void> Taking::write_file(const std::filesystem::path& partial) {
     if (auto added = writer.add(proof_.kind, proof_.content); !added) {
         return added;
     }
-    auto replayed = spool_->replay([&](ByteView piece) -> Result<void> {
-        const auto records = kvstore::decode_records(piece);
-        if (!records) {
-            return fail(Errc::corrupted, "cannot decode the fetched records: " + records.error().message);
-        }
-        for (const kvstore::StateRecord& record : *records) {
-            if (auto taken = root.add(record); !taken) {
-                return taken;
-            }
-        }
-        return writer.add(SectionKind::records, piece);
-    });
-    if (!replayed) {
-        return replayed;
-    }
-    report_.records = root.records();
+    report_.records = TRY(download_->write(writer, proof_.root.root));
     crypto::CanonicalWriter end;
     end.number(report_.records);
     if (auto added = writer.add(SectionKind::end, end.view()); !added) {
         return added;
-    }
-    if (root.finish() != proof_.root.root) {
-        return fail(Errc::corrupted, "the fetched state does not match the certified root");
     }
     auto finished = writer.finish();
     report_.file_bytes = writer.bytes();
@@ -555,7 +569,6 @@ Result<TakeReport> Taking::run() {
                     options_.path.string() + " exists; choose another file name, or overwrite it with --force");
     }
     proof_ = TRY(prove_state());
-    spool_ = TRY(Spool::create(options_.path.string() + ".spool", salt_));
     const std::filesystem::path partial = options_.path.string() + ".partial";
     TRY(remove_interrupted_backup(partial));
     auto done = fetch_all().and_then([&] { return write_file(partial); }).and_then([&] { return publish(partial); });

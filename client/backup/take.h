@@ -6,10 +6,10 @@
 //
 // The cluster keeps running meanwhile. If it discards the snapshot before the fetch is complete, the backup switches to
 // a newer one and fetches only the differences. If the cluster does not support snapshots, the backup uses its newest
-// stable checkpoint.
+// stable checkpoint. If the newer state has another format, the fetch starts again.
 //
 // take_backup() blocks. The Source may run its callbacks on any thread, even after take_backup() has returned. A backup
-// needs the memory of a state fetch (kvstore/transfer/state_fetch.h) plus 5 MiB, and disk space for two copies of the
+// needs the memory of a state fetch (kvstore/transfer/state_fetcher.h) plus 5 MiB, and disk space for two copies of the
 // state, one of them compressed.
 #pragma once
 
@@ -79,11 +79,12 @@ struct TakeReport {
     // True if the backup contains all writes acknowledged before it began; false if it was taken from an older
     // checkpoint.
     bool is_current = false;
-    consensus::Epoch epoch;  // The latest membership epoch that the backup file records.
-    std::uint64_t records = 0;
+    consensus::Epoch epoch;     // The latest membership epoch that the backup file records.
+    std::uint64_t records = 0;  // In state format 3, this includes the versions.
     std::uint64_t fetched_bytes = 0;
     std::uint64_t file_bytes = 0;
     std::vector<std::string> notes;
+    consensus::StateFormat format = consensus::StateFormat::linked_tables;
 };
 
 // Takes a backup. The file is durable when this returns. Errors:

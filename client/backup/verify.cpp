@@ -6,6 +6,7 @@
 #include "client/backup/backup_file.h"
 #include "client/backup/check_snapshot.h"
 #include "client/backup/root_calculator.h"
+#include "client/backup/tree_sections.h"
 #include "config/epochs.h"
 #include "consensus/any_epoch.h"
 #include "consensus/verifier.h"
@@ -17,8 +18,9 @@ namespace {
 
 class Verification {
  public:
-    Verification(const std::filesystem::path& path, const OnRecord& on_record, const OnProgress& on_progress)
-        : path_(path), on_record_(on_record), on_progress_(on_progress) {}
+    Verification(const std::filesystem::path& path, const OnRecord& on_record, const OnProgress& on_progress,
+                 const OnVersion& on_version)
+        : path_(path), on_record_(on_record), on_progress_(on_progress), on_version_(on_version) {}
 
     [[nodiscard]] Result<BackupFacts> run();
 
@@ -26,18 +28,28 @@ class Verification {
     [[nodiscard]] tl::unexpected<Error> wrong(const std::string& why) const {
         return fail(Errc::corrupted, path_.string() + " cannot be trusted: " + why);
     }
+    // Reports the error of a decoder or a check as a fault of the file.
+    template <class T>
+    [[nodiscard]] Result<T> blame(Result<T> result) const {
+        return result ? std::move(result) : Result<T>(wrong(result.error().message));
+    }
     [[nodiscard]] Result<Bytes> payload_of(SectionKind kind);
     [[nodiscard]] Result<void> read_cluster();
     [[nodiscard]] Result<void> read_proof();
-    [[nodiscard]] Result<void> read_records();
-    [[nodiscard]] Result<void> take(const kvstore::StateRecord& record, std::optional<kvstore::StateMeta>& meta);
-    [[nodiscard]] Result<void> check_state(const std::optional<kvstore::StateMeta>& meta, ByteView end);
+    [[nodiscard]] Result<void> read_state();
+    // These two methods read the sections of one state format, from `section` to the end of the file.
+    [[nodiscard]] Result<void> read_linked_state(Section section);
+    [[nodiscard]] Result<void> read_tree_state(Section section);
+    [[nodiscard]] Result<Section> next_section();
+    [[nodiscard]] Result<void> take(const kvstore::StateRecord& record);
+    [[nodiscard]] Result<void> check_end(ByteView end, std::uint64_t items, const crypto::Digest& root);
 
     const std::filesystem::path& path_;
     const OnRecord& on_record_;
     const OnProgress& on_progress_;
+    const OnVersion& on_version_;
     std::unique_ptr<BackupReader> reader_;
-    std::optional<RootCalculator> root_;
+    std::optional<kvstore::StateMeta> meta_;
     BackupFacts facts_;
 };
 
@@ -56,7 +68,6 @@ Result<void> Verification::read_cluster() {
         return wrong("its cluster file is invalid: " + cluster.error().message);
     }
     facts_.cluster = cluster->founded();
-    root_.emplace(kvstore::salt_of(facts_.cluster.salt_id()));
     return {};
 }
 
@@ -100,79 +111,93 @@ Result<void> Verification::read_proof() {
     return {};
 }
 
-Result<void> Verification::take(const kvstore::StateRecord& record, std::optional<kvstore::StateMeta>& meta) {
-    if (auto added = root_->add(record); !added) {
-        return wrong(added.error().message);
-    }
-    switch (record.table) {
-        case kvstore::StateTable::keys: {
-            const auto view = kvstore::decode_key_record(record.content);
-            if (!view) {
-                return wrong(view.error().message);
-            }
-            facts_.keys += view->deleted() ? 0 : 1;
-            facts_.value_bytes += view->value.size();
-            break;
+Result<void> Verification::take(const kvstore::StateRecord& record) {
+    facts_.sessions += record.table == kvstore::StateTable::sessions ? 1U : 0U;
+    if (record.table == kvstore::StateTable::meta && text_of(record.key) != kvstore::governance_key) {
+        auto decoded = kvstore::decode_meta(record.content);
+        if (!decoded || text_of(record.key) != kvstore::meta_key) {
+            return wrong("the state's metadata record is invalid");
         }
-        case kvstore::StateTable::sessions: ++facts_.sessions; break;
-        case kvstore::StateTable::meta: {
-            if (text_of(record.key) == kvstore::governance_key) {
-                break;
-            }
-            auto decoded = kvstore::decode_meta(record.content);
-            if (!decoded || text_of(record.key) != kvstore::meta_key) {
-                return wrong("the state's metadata record is invalid");
-            }
-            meta = std::move(*decoded);
-            break;
-        }
-        case kvstore::StateTable::history:
-        case kvstore::StateTable::leases:
-        case kvstore::StateTable::lease_items:
-        case kvstore::StateTable::locks:
-        case kvstore::StateTable::clients: break;
+        meta_ = std::move(*decoded);
     }
     return on_record_ ? on_record_(facts_, record) : Result<void>();
 }
 
-Result<void> Verification::read_records() {
-    std::optional<kvstore::StateMeta> meta;
-    while (true) {
-        auto section = TRY(reader_->next());
-        if (section.kind == SectionKind::end) {
-            return check_state(meta, section.payload);
-        }
-        const auto records = section.kind == SectionKind::records
-                                 ? kvstore::decode_records(section.payload)
-                                 : Result<std::vector<kvstore::StateRecord>>(wrong("its sections are not in order"));
-        if (!records) {
-            return wrong(records.error().message);
-        }
-        for (const kvstore::StateRecord& record : *records) {
-            if (auto taken = take(record, meta); !taken) {
-                return taken;
-            }
-        }
-        if (on_progress_) {
-            on_progress_(reader_->fraction());
-        }
+Result<Section> Verification::next_section() {
+    if (on_progress_) {
+        on_progress_(reader_->fraction());
     }
+    return reader_->next();
 }
 
-Result<void> Verification::check_state(const std::optional<kvstore::StateMeta>& meta, ByteView end) {
+// The sections determine the format, not the cluster file: an older release runs any cluster in format 2. The two
+// formats hash with different tags, so a root of one format cannot be passed off as the other's.
+Result<void> Verification::read_state() {
+    Section first = TRY(reader_->next());
+    if (first.kind != SectionKind::tree_records) {
+        return read_linked_state(std::move(first));
+    }
+    facts_.format = consensus::StateFormat::tree;
+    return read_tree_state(std::move(first));
+}
+
+Result<void> Verification::read_linked_state(Section section) {
+    RootCalculator root(kvstore::salt_of(facts_.cluster.salt_id()));
+    while (section.kind != SectionKind::end) {
+        if (section.kind != SectionKind::records) {
+            return wrong("its sections are not in order");
+        }
+        const auto records = TRY(blame(kvstore::decode_records(section.payload)));
+        for (const kvstore::StateRecord& record : records) {
+            TRY(blame(root.add(record)));
+            if (record.table == kvstore::StateTable::keys) {
+                const kvstore::KeyView view = TRY(blame(kvstore::decode_key_record(record.content)));
+                facts_.keys += view.deleted() ? 0U : 1U;
+                facts_.value_bytes += view.value.size();
+            }
+            TRY(take(record));
+        }
+        section = TRY(next_section());
+    }
+    return check_end(section.payload, root.records(), root.finish());
+}
+
+Result<void> Verification::read_tree_state(Section section) {
+    TreeChecker checker;
+    Result<void> taken;  // The errors of the callbacks are not the file's fault.
+    const auto add_record = [&](const kvstore::StateRecord& record) {
+        return checker.add_record(record).and_then([&] { return taken = take(record); });
+    };
+    const auto add_version = [&](ByteView encoded) {
+        return checker.add_version(encoded).and_then(
+            [&] { return on_version_ ? taken = on_version_(encoded) : taken; });
+    };
+    while (section.kind != SectionKind::end) {
+        const Result<void> read = read_tree_section(section, {add_record, add_version});
+        TRY(taken ? blame(read) : taken);
+        section = TRY(next_section());
+    }
+    const kvstore::NodeRef root = TRY(blame(checker.finish_records()));
+    TRY(check_end(section.payload, checker.items(), root.digest));
+    facts_.keys = root.keys;
+    facts_.value_bytes = checker.value_bytes();
+    return blame(checker.check_versions());
+}
+
+Result<void> Verification::check_end(ByteView end, std::uint64_t items, const crypto::Digest& root) {
     crypto::CanonicalReader in(end);
-    if (in.number<std::uint64_t>() != root_->records() || !in.finish()) {
+    if (in.number<std::uint64_t>() != items || !in.finish()) {
         return wrong("records are missing");
     }
-    if (root_->finish() != facts_.root().root) {
+    if (root != facts_.root().root) {
         return wrong("its records do not match the certified root");
     }
     // The signed state records which block was executed last.
     const crypto::Digest block = consensus::header_id(facts_.cluster.membership().context, facts_.proof.block);
-    if (!meta || meta->height != facts_.proof.block.height || meta->block != block) {
+    if (!meta_ || meta_->height != facts_.proof.block.height || meta_->block != block) {
         return wrong("its certificate and its state refer to different blocks");
     }
-    facts_.meta = *meta;
+    facts_.meta = *meta_;
     return {};
 }
 
@@ -181,15 +206,15 @@ Result<BackupFacts> Verification::run() {
     facts_.file_bytes = reader_->bytes();
     return read_cluster()
         .and_then([this] { return read_proof(); })
-        .and_then([this] { return read_records(); })
+        .and_then([this] { return read_state(); })
         .map([this] { return std::move(facts_); });
 }
 
 }  // namespace
 
 Result<BackupFacts> verify_backup(const std::filesystem::path& path, const OnRecord& on_record,
-                                  const OnProgress& on_progress) {
-    return Verification(path, on_record, on_progress).run();
+                                  const OnProgress& on_progress, const OnVersion& on_version) {
+    return Verification(path, on_record, on_progress, on_version).run();
 }
 
 Result<void> check_is_of(const BackupFacts& facts, const config::Cluster& cluster) {

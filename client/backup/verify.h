@@ -30,6 +30,7 @@ struct BackupFacts {
     std::uint64_t sessions = 0;
     std::uint64_t value_bytes = 0;
     std::uint64_t file_bytes = 0;
+    consensus::StateFormat format = consensus::StateFormat::linked_tables;  // Known from the first record on.
     [[nodiscard]] kvstore::StateRoot root() const { return snapshot ? snapshot->state() : proof.root(); }
     [[nodiscard]] std::size_t signatures() const {
         return snapshot ? snapshot->words.size() : proof.commit ? proof.commit->votes.size() : 0;
@@ -48,14 +49,16 @@ struct BackupFacts {
 // A callback that receives each record of the backup during verification, along with the cluster configuration and
 // proof read from the file.
 using OnRecord = std::function<Result<void>(const BackupFacts&, const kvstore::StateRecord&)>;
+// A callback that receives each encoded version of a backup of state format 3, after all records.
+using OnVersion = std::function<Result<void>(ByteView)>;
 // A callback that periodically receives the fraction of the file read so far.
 using OnProgress = std::function<void(double fraction)>;
 
 // Reads and verifies the whole backup file. The optional callback `on_record` receives each record as it is read, in
-// Merkle tree order. Those records are not verified yet, so the caller must discard them if the function fails with
-// Errc::corrupted or Errc::unauthentic.
+// Merkle tree order, with the content that it has in the backup's state format. The records and versions are not
+// verified yet, so the caller must discard them if the function fails with Errc::corrupted or Errc::unauthentic.
 [[nodiscard]] Result<BackupFacts> verify_backup(const std::filesystem::path& path, const OnRecord& on_record = {},
-                                                const OnProgress& on_progress = {});
+                                                const OnProgress& on_progress = {}, const OnVersion& on_version = {});
 
 // Checks that the backup belongs to `cluster`, which may be in an earlier or later epoch than the backup. Fails with
 // Errc::unauthentic otherwise.

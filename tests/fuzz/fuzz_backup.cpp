@@ -1,6 +1,7 @@
 // A backup file as a stranger may hand it over. The first byte chooses: the rest is the file, or the sections of one
 // whose compression and checksum are right, so that what lies behind them is reached. Nothing may crash, and nothing is
-// ever accepted: no input can carry a quorum's signatures.
+// ever accepted: no input can carry a quorum's signatures. The state's sections come after those signatures, so a third
+// choice passes sections of state format 3 directly to their decoder and checker.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -8,8 +9,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "client/backup/backup_file.h"
+#include "client/backup/tree_sections.h"
 #include "client/backup/verify.h"
 #include "crypto/identity.h"
 
@@ -37,17 +40,37 @@ void write_raw(const std::filesystem::path& path, ByteView bytes) {
 }
 
 // Each section: kind, two bytes of length, content.
+std::vector<Section> sections_in(ByteView bytes) {
+    std::vector<Section> sections;
+    while (bytes.size() >= 3) {
+        const auto kind = static_cast<SectionKind>(bytes[0] % (static_cast<unsigned>(SectionKind::versions) + 1));
+        const std::size_t wanted = bytes[1] | static_cast<std::size_t>(bytes[2]) << 8U;
+        const ByteView content = bytes.subspan(3, std::min(wanted, bytes.size() - 3));
+        sections.push_back({kind, Bytes(content.begin(), content.end())});
+        bytes = bytes.subspan(3 + content.size());
+    }
+    return sections;
+}
+
 void write_sections(const std::filesystem::path& path, ByteView bytes) {
     auto writer = BackupWriter::create(path);
     require(writer.has_value());
-    while (bytes.size() >= 3) {
-        const auto kind = static_cast<SectionKind>(bytes[0] % 6);
-        const std::size_t wanted = bytes[1] | static_cast<std::size_t>(bytes[2]) << 8U;
-        const std::size_t size = std::min(wanted, bytes.size() - 3);
-        require((*writer)->add(kind, bytes.subspan(3, size)).has_value());
-        bytes = bytes.subspan(3 + size);
+    for (const Section& section : sections_in(bytes)) {
+        require((*writer)->add(section.kind, section.payload).has_value());
     }
     require((*writer)->finish().has_value());
+}
+
+// The checker has a random key, but its verdict must not depend on it.
+void check_tree_sections(ByteView bytes) {
+    const TreeStream stream = [bytes](const TreeVisitor& visitor) -> Result<void> {
+        for (const Section& section : sections_in(bytes)) {
+            TRY(read_tree_section(section, visitor));
+        }
+        return {};
+    };
+    const auto root = tree_root_of(stream);
+    require(root ? tree_root_of(stream).value_or(crypto::Digest()) == *root : root.error().code == Errc::corrupted);
 }
 
 }  // namespace
@@ -63,6 +86,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     std::error_code ignored;
     std::filesystem::remove(path, ignored);
     const ByteView input(data + 1, size - 1);
+    if ((data[0] & 2U) != 0) {
+        check_tree_sections(input);
+        return 0;
+    }
     if ((data[0] & 1U) != 0) {
         write_sections(path, input);
     } else {

@@ -28,7 +28,7 @@ def restore(cluster, folders, options="", code=0):
         return cluster.json(line)
     said = cluster.loyal(line, code)
     assert sorted(each.name for each in cluster.folder.parent.glob("*new*")) == []
-    assert list(cluster.folder.parent.glob(".restoring*")) == []
+    assert list(cluster.folder.parent.glob(".loyal-scratch*")) == []
     return said
 
 
@@ -66,11 +66,12 @@ def spoil(file):
         spoilt.write(b"\xa5" * (1 << 20))
 
 
-@pytest.fixture(scope="module")
-def ended_once(tmp_path_factory):
+@pytest.fixture(scope="module", params=[2, 3], ids="format{}".format)
+def ended_once(tmp_path_factory, request):
     """With a stable checkpoint, blocks above it, and a copy of replica 1's folder from before."""
     with contextlib.ExitStack() as at_end:
-        cluster = Cluster(tmp_path_factory.mktemp("ended") / "cluster", at_end, SMALL)
+        cluster = Cluster(tmp_path_factory.mktemp("ended") / "cluster", at_end,
+                          f"{SMALL} --state-format {request.param}")
         write_blocks(cluster, 10, "early")
         cluster.loyal("cluster down")
         subprocess.run(["cp", "-a", data(cluster, 1), data(cluster, "old-copy")], check=True)
@@ -152,7 +153,10 @@ def test_a_survivor_that_lagged_costs_nothing(tmp_path, at_end):
     assert everything(restored(cluster, at_end)) == items
 
 
-def test_clients_keep_their_keys_and_rights_and_tokens_go_on(cluster, at_end):
+@pytest.mark.parametrize("old_format, new_format", [(2, 2), (2, 3), (3, 3)])
+def test_clients_keep_their_keys_and_rights_and_tokens_go_on(tmp_path, at_end, old_format, new_format):
+    cluster = Cluster(tmp_path / "cluster", at_end, f"--state-format {old_format}")
+    cluster.loyal("put app/old 1")
     cluster.loyal("auth add-client app")
     cluster.loyal("auth grant app rw --prefix app/")
     cluster.loyal("auth add-client boss --rights rwa")
@@ -161,7 +165,8 @@ def test_clients_keep_their_keys_and_rights_and_tokens_go_on(cluster, at_end):
     rights = cluster.json("--as boss auth list")["clients"]
     cluster.loyal("cluster down")
 
-    report = restore(cluster, [0, 2], "--replicas 7")
+    report = restore(cluster, [0, 2], f"--replicas 7 --state-format {new_format}")
+    assert (report["state_format"], report["keys"]) == (new_format, 1)
     assert (report["n"], report["keys_copied"]) == (7, ["app", "boss", "default"])
     new = restored(cluster, at_end)
     assert new.json("--as boss auth list")["clients"] == rights
@@ -241,6 +246,40 @@ def test_a_state_without_a_log_is_one_replicas_word(ended, at_end):
     report = restore(ended, [0], "--may-lose-writes --trust-folders")
     assert (report["basis"], report["from"]["proved_by_signatures"]) == ("word", False)
     assert everything(restored(ended, at_end)) == ended.items
+
+
+def test_folders_from_before_and_after_a_conversion(tmp_path, at_end):
+    cluster = Cluster(tmp_path / "cluster", at_end, f"{SMALL} --state-format 2")
+    write_blocks(cluster, 70, "early")
+    settle(cluster)
+    kill(cluster, 3)
+    subprocess.run(["cp", "-a", data(cluster, 3), data(cluster, "unconverted")], check=True)
+    cluster.loyal("cluster up")
+    cluster.loyal("members set state_format=3 --timeout 90s")
+
+    def check(expected_folders):
+        settle(cluster)
+        items, history = everything(cluster), cluster.loyal("history early1")
+        cluster.loyal("cluster down")
+        formats = {each: cluster.json(f"inspect {data(cluster, each)}")["state"]["state_format"]
+                   for each in expected_folders}
+        assert formats == expected_folders
+        assert "cannot be converted back" in restore(cluster, [0, 1], "--state-format 2", code=2)
+        report = restore(cluster, expected_folders)
+        assert (report["complete"], report["basis"], report["state_format"]) == (True, "checkpoint", 3)
+        assert [each["damage"] for each in report["folders"]] == [[]] * len(expected_folders)
+        with contextlib.ExitStack() as at_check_end:
+            new = restored(cluster, at_check_end)
+            assert (everything(new), new.loyal("history early1")) == (items, history)
+        shutil.rmtree(new.folder)
+        return report["basis_sequence"]
+
+    cluster.loyal("put early1 changed")
+    converted = min(each["executed"] for each in cluster.status().values())
+    assert check({"unconverted": 2, 0: 3, 1: 3}) < converted, "the replay must begin in format 2"
+    cluster.loyal("cluster up")
+    write_blocks(cluster, 100)
+    assert check({1: 3, 2: 3}) > converted
 
 
 def test_folders_of_the_first_release(tmp_path, at_end):

@@ -38,14 +38,18 @@ consensus::Vote vote_of(const Membership& members, std::uint16_t place, consensu
     return vote;
 }
 
-// The lowest number leaves and a new one comes, so every place is another's.
-Membership next_epoch(Membership members, std::uint64_t last_height, bool approved = true) {
+// The lowest number leaves and a new one comes, so every place is another's. With `converts`, the members stay and the
+// state is converted to format 3.
+Membership next_epoch(Membership members, std::uint64_t last_height, bool approved = true, bool converts = false) {
     consensus::Handover handover;
     consensus::Roster& next = handover.decision.roster;
     next = members.roster().successor();
-    next.members.erase(next.members.begin());
-    const std::uint16_t number = next.unused_number++;
-    next.members.push_back({number, "", key_of_seed(number + 1U).public_key(), {"host", 1, 2, 3}});
+    next.starts_tree = converts;
+    if (!converts) {
+        next.members.erase(next.members.begin());
+        const std::uint16_t number = next.unused_number++;
+        next.members.push_back({number, "", key_of_seed(number + 1U).public_key(), {"host", 1, 2, 3}});
+    }
     if (const crypto::Identity admin = key_of_seed(102); approved) {
         handover.decision.approvals = {
             {admin.public_key(), admin.sign(consensus::approval_bytes(members.context.cluster_id, next.id()))}};
@@ -160,7 +164,8 @@ TEST_F(AnyEpoch, evidence_convicts_who_had_the_place_when_it_signed_whichever_vi
 // Replicas 0 to 3, of which 0 is gone when some parts were fetched, and 4 has come.
 class ChangingSource final : public Source {
  public:
-    ChangingSource(const config::Cluster& cluster, Membership next) : next_(std::move(next)) {
+    ChangingSource(const config::Cluster& cluster, Membership next, std::size_t parts_before = 20)
+        : next_(std::move(next)), parts_before_(parts_before) {
         const auto state = std::make_shared<const test::Snapshot>(cluster, 32, test::sample_data(300));
         inner.current.assign(5, state);
         inner.kept = Height(32);
@@ -183,17 +188,24 @@ class ChangingSource final : public Source {
     test::MemorySource inner{5};
 
  private:
-    [[nodiscard]] bool has_changed() const { return inner.parts > 20; }
+    [[nodiscard]] bool has_changed() const { return inner.parts > parts_before_; }
     Membership next_;
+    std::size_t parts_before_;
 };
+
+TakeOptions options_for(const config::Cluster& cluster, const std::filesystem::path& path) {
+    TakeOptions options;
+    options.cluster = cluster;
+    options.cluster_text = config::render_cluster(cluster);
+    options.path = path;
+    options.patience_ms = 5'000;
+    return options;
+}
 
 TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures_that_it_has) {
     const loyal::test::TemporaryFolder folder;
     ChangingSource source(cluster, second);
-    TakeOptions options;
-    options.cluster = cluster;
-    options.cluster_text = config::render_cluster(cluster);
-    options.path = folder / "backup";
+    const TakeOptions options = options_for(cluster, folder / "backup");
     const auto taken = take_backup(options, source);
     ASSERT_TRUE(taken) << taken.error().message;
     EXPECT_GT(source.inner.asked[ReplicaId(4)], 0U);
@@ -203,6 +215,50 @@ TEST_F(AnyEpoch, a_backup_goes_on_with_the_next_members_and_keeps_the_signatures
     EXPECT_EQ(facts->signers().epoch(), Epoch(0));
     EXPECT_TRUE(check_is_of(*facts, config::in_epoch(cluster, third)));
     EXPECT_FALSE(check_is_of(*facts, config::in_epoch(cluster, next_epoch(first, 31))));
+}
+
+TEST_F(AnyEpoch, a_backup_of_format_3_goes_on_with_the_next_members) {
+    const loyal::test::TemporaryFolder folder;
+    const config::Cluster tree = test::sample_cluster(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
+    ChangingSource source(tree, next_epoch(tree.membership(), 100), 3);
+    const auto taken = take_backup(options_for(tree, folder / "backup"), source);
+    ASSERT_TRUE(taken) << taken.error().message;
+    EXPECT_GT(source.inner.asked[ReplicaId(4)], 0U);
+    EXPECT_EQ(verify_backup(folder / "backup").value().keys, 300U);
+}
+
+// The client learns of the conversion during the fetch.
+class ConvertingBackup : public AnyEpoch {
+ protected:
+    BackupFacts take() {
+        const auto taken = take_backup(options_for(cluster, folder / "backup"), source);
+        EXPECT_TRUE(taken) << taken.error().message;
+        EXPECT_EQ(loyal::test::entries_in(folder.path()), 1U);
+        return verify_backup(folder / "backup").value();
+    }
+
+    const loyal::test::TemporaryFolder folder;
+    const Membership converted = next_epoch(first, 100, true, true);
+    ChangingSource source{cluster, converted, 0};
+};
+
+TEST_F(ConvertingBackup, finishes_in_format_2_while_the_replicas_keep_that_state) {
+    const BackupFacts facts = take();
+    EXPECT_EQ(facts.format, consensus::StateFormat::linked_tables);
+    EXPECT_EQ(facts.keys, 300U);
+}
+
+TEST_F(ConvertingBackup, starts_again_in_format_3_when_the_old_state_is_gone) {
+    source.inner.before_part = [this](std::size_t answered) {
+        if (answered == 50) {
+            const config::Cluster now = config::in_epoch(cluster, converted);
+            source.inner.current.assign(5, std::make_shared<const test::Snapshot>(now, 110, test::sample_data(310)));
+            source.inner.kept = Height(110);
+        }
+    };
+    const BackupFacts facts = take();
+    EXPECT_EQ(facts.format, consensus::StateFormat::tree);
+    EXPECT_EQ(facts.keys, 310U);
 }
 
 TEST_F(AnyEpoch, the_record_of_members_is_not_restored) {

@@ -6,14 +6,17 @@
 #include <chrono>
 #include <fstream>
 #include <optional>
+#include <random>
 #include <thread>
 
+#include "base/limits.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/restore.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
 #include "crypto/canonical.h"
+#include "kvstore/tree/tree_entries.h"
 #include "tests/unit/base/no_rename_flags.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/client/backup_world.h"
@@ -21,6 +24,7 @@
 namespace loyal::backup {
 namespace {
 
+using consensus::StateFormat;
 using loyal::test::entries_in;
 using loyal::test::read_text;
 using loyal::test::TemporaryFolder;
@@ -34,10 +38,21 @@ using testing::Contains;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-class Backup : public testing::Test {
+class BackupWorld : public testing::Test {
  protected:
+    explicit BackupWorld(StateFormat format) : cluster(sample_cluster(consensus::FaultModel::byzantine, format)) {}
+
+    [[nodiscard]] bool is_tree() const { return cluster.first_state_format() == StateFormat::tree; }
+    // Returns true once during a fetch: in format 2 after `linked_parts` responses, and in format 3 when all nodes and
+    // some of the versions have been sent.
+    [[nodiscard]] bool is_midway(std::size_t answered, std::size_t linked_parts) {
+        return (is_tree() ? source.version_requests == 2 : answered == linked_parts) &&
+               !std::exchange(was_midway, true);
+    }
+    // The values of the flavour "new " replace the others, and so have later revisions.
     void everybody_has(std::uint64_t height, std::size_t keys, const std::string& flavour = "") {
-        const auto snapshot = std::make_shared<const Snapshot>(cluster, height, sample_data(keys, flavour));
+        const auto snapshot = std::make_shared<const Snapshot>(cluster, height, sample_data(keys, flavour),
+                                                               flavour == "new " ? 10'000 : 0);
         for (auto& each : source.current) {
             each = snapshot;
         }
@@ -53,30 +68,53 @@ class Backup : public testing::Test {
     [[nodiscard]] std::filesystem::path path() const { return folder / "backup"; }
     void expect_backup_of(std::uint64_t height, std::size_t keys, const std::string& flavour = "") const {
         std::map<std::string, std::string> found;
-        const auto facts = verify_backup(path(), [&](const BackupFacts&, const kvstore::StateRecord& record) {
-            if (record.table == kvstore::StateTable::keys) {
+        const auto on_record = [&](const BackupFacts&, const kvstore::StateRecord& record) {
+            if (record.table == kvstore::StateTable::keys && !is_tree()) {
                 found[string_of(record.key)] = string_of(kvstore::decode_key_record(record.content)->value);
             }
             return Result<void>();
+        };
+        const auto facts = verify_backup(path(), on_record, {}, [&](ByteView encoded) {
+            return kvstore::decode_version(encoded).map(
+                [&](const kvstore::Version& version) { found[string_of(version.key)] = string_of(version.now.value); });
         });
         ASSERT_TRUE(facts) << facts.error().message;
         EXPECT_EQ(facts->meta.height, consensus::Height(height));
         EXPECT_EQ(facts->keys, keys);
         EXPECT_EQ(facts->cluster.cluster_id, cluster.cluster_id);
         EXPECT_EQ(found, sample_data(keys, flavour));
+        EXPECT_EQ(facts->format, cluster.first_state_format());
+        std::size_t value_bytes = 0;
+        for (const auto& [key, value] : found) {
+            value_bytes += value.size();
+        }
+        EXPECT_EQ(facts->value_bytes, value_bytes);
     }
 
     const TemporaryFolder folder;
-    config::Cluster cluster = sample_cluster();
+    config::Cluster cluster;
     MemorySource source{4};
+    bool was_midway = false;
 };
 
-TEST_F(Backup, holds_every_record_and_proves_itself) {
+class Backup : public testing::WithParamInterface<StateFormat>, public BackupWorld {
+ protected:
+    Backup() : BackupWorld(GetParam()) {}
+};
+INSTANTIATE_TEST_SUITE_P(Format, Backup, testing::Values(StateFormat::linked_tables, StateFormat::tree),
+                         [](const auto& each) { return std::to_string(static_cast<unsigned>(each.param)); });
+
+class LinkedBackup : public BackupWorld {
+ protected:
+    LinkedBackup() : BackupWorld(StateFormat::linked_tables) {}
+};
+
+TEST_P(Backup, holds_every_record_and_proves_itself) {
     everybody_has(interval, 500);
     const auto report = take_backup(options(), source);
     ASSERT_TRUE(report) << report.error().message;
     EXPECT_EQ(report->root, source.current[0]->proof().root());
-    EXPECT_EQ(report->records, 502U);
+    EXPECT_EQ(report->records, is_tree() ? 502U + 500 + 600 : 502U) << "format 3 also has a history and versions here";
     EXPECT_THAT(report->notes, IsEmpty());
     expect_backup_of(interval, 500);
     const auto facts = verify_backup(path());
@@ -88,7 +126,7 @@ TEST_F(Backup, holds_every_record_and_proves_itself) {
 }
 
 // What was acknowledged before is in the state that is asked for, whatever the newest checkpoint is.
-TEST_F(Backup, holds_the_state_that_was_kept_for_it) {
+TEST_P(Backup, holds_the_state_that_was_kept_for_it) {
     everybody_has(interval, 10);
     source.on_keep = [this] { everybody_has(interval + 7, 300); };
     source.kept = consensus::Height(interval + 7);
@@ -109,7 +147,7 @@ TEST_F(Backup, holds_the_state_that_was_kept_for_it) {
     EXPECT_EQ(facts->root(), report->root);
 }
 
-TEST_F(Backup, believes_no_single_replica) {
+TEST_P(Backup, believes_no_single_replica) {
     source.kept = consensus::Height(interval + 7);
     source.current[2] = std::make_shared<const Snapshot>(cluster, interval + 7, sample_data(10));
     TakeOptions impatient = options();
@@ -121,7 +159,7 @@ TEST_F(Backup, believes_no_single_replica) {
 }
 
 // Each takes longer than the patience; the first one is ready at once, or lies.
-TEST_F(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
+TEST_P(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaId replica) {
@@ -137,7 +175,7 @@ TEST_F(Backup, waits_while_as_many_replicas_as_must_agree_get_further) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_F(Backup, does_not_wait_for_a_single_replica_that_says_so) {
+TEST_P(Backup, does_not_wait_for_a_single_replica_that_says_so) {
     source.kept = consensus::Height(interval + 7);
     std::uint32_t asked = 0;
     source.looked_at = [&](consensus::ReplicaId replica) { return replica.value == 2 ? std::min(++asked, 100U) : 0; };
@@ -149,7 +187,7 @@ TEST_F(Backup, does_not_wait_for_a_single_replica_that_says_so) {
     EXPECT_LT(asked, 50U);
 }
 
-TEST_F(Backup, has_patience_anew_with_a_newer_state) {
+TEST_P(Backup, has_patience_anew_with_a_newer_state) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     TakeOptions impatient = options();
@@ -163,7 +201,7 @@ TEST_F(Backup, has_patience_anew_with_a_newer_state) {
         }
     };
     source.before_part = [this](std::size_t answered) {
-        if (answered == 400) {
+        if (is_midway(answered, 400)) {
             everybody_has(interval + 6, 10);
         }
     };
@@ -173,7 +211,7 @@ TEST_F(Backup, has_patience_anew_with_a_newer_state) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_F(Backup, of_a_cluster_without_checkpoints_says_so_at_once) {
+TEST_P(Backup, of_a_cluster_without_checkpoints_says_so_at_once) {
     cluster.checkpoint_interval = 0;
     source.kept = consensus::Height(interval + 7);
     source.on_keep = [] { FAIL(); };
@@ -183,13 +221,13 @@ TEST_F(Backup, of_a_cluster_without_checkpoints_says_so_at_once) {
     EXPECT_THAT(report.error().message, HasSubstr("checkpoint_interval = 0"));
 }
 
-TEST_F(Backup, goes_on_with_the_state_that_another_backup_had_kept) {
+TEST_P(Backup, goes_on_with_the_state_that_another_backup_had_kept) {
     everybody_has(interval + 7, 2'000, "old ");
     source.kept = consensus::Height(interval + 7);
     std::size_t asked = 0;
     source.on_keep = [&asked] { ++asked; };
     source.before_part = [this](std::size_t answered) {
-        if (answered == 400) {
+        if (is_midway(answered, 400)) {
             everybody_has(interval + 9, 2'100, "new ");
         }
     };
@@ -199,7 +237,7 @@ TEST_F(Backup, goes_on_with_the_state_that_another_backup_had_kept) {
     expect_backup_of(interval + 9, 2'100, "new ");
 }
 
-TEST_F(Backup, of_a_checkpoint_asks_for_nothing) {
+TEST_P(Backup, of_a_checkpoint_asks_for_nothing) {
     everybody_has(interval, 10);
     source.on_keep = [] { FAIL(); };
     TakeOptions as_it_is = options();
@@ -210,7 +248,7 @@ TEST_F(Backup, of_a_checkpoint_asks_for_nothing) {
     expect_backup_of(interval, 10);
 }
 
-TEST_F(Backup, is_written_where_renames_know_no_flags) {
+TEST_P(Backup, is_written_where_renames_know_no_flags) {
     everybody_has(interval, 20);
     const loyal::test::NoRenameFlags as_on_nfs;
     const auto report = take_backup(options(), source);
@@ -219,7 +257,7 @@ TEST_F(Backup, is_written_where_renames_know_no_flags) {
     EXPECT_EQ(entries_in(folder.path()), 1U) << "the temporary files are gone";
 }
 
-TEST_F(Backup, does_without_replicas_that_lie_and_names_them) {
+TEST_P(Backup, does_without_replicas_that_lie_and_names_them) {
     everybody_has(interval, 500);
     source.spoil = [](consensus::ReplicaId replica, const consensus::StateRequest&, consensus::StateChunk& chunk) {
         if (replica.value == 2 && chunk.content && !chunk.content->empty()) {
@@ -234,7 +272,7 @@ TEST_F(Backup, does_without_replicas_that_lie_and_names_them) {
     expect_backup_of(interval, 500);
 }
 
-TEST_F(Backup, does_without_replicas_that_are_away) {
+TEST_P(Backup, does_without_replicas_that_are_away) {
     everybody_has(interval, 200);
     source.unreachable[consensus::ReplicaId(1)] = Error{Errc::unavailable, "connection refused"};
     source.unreachable[consensus::ReplicaId(3)] = Error{Errc::unavailable, "connection refused"};
@@ -243,7 +281,7 @@ TEST_F(Backup, does_without_replicas_that_are_away) {
     expect_backup_of(interval, 200);
 }
 
-TEST_F(Backup, takes_the_newest_certificate_that_verifies) {
+TEST_P(Backup, takes_the_newest_certificate_that_verifies) {
     everybody_has(interval, 10);
     source.current[1] = std::make_shared<const Snapshot>(cluster, 2 * interval, sample_data(20));
     source.current[2] = std::make_shared<const Snapshot>(cluster, 3 * interval, sample_data(30));
@@ -258,10 +296,10 @@ TEST_F(Backup, takes_the_newest_certificate_that_verifies) {
     expect_backup_of(2 * interval, 20);
 }
 
-TEST_F(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
+TEST_P(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
     everybody_has(interval, 2'000, "old ");
     source.before_part = [this](std::size_t answered) {
-        if (answered == 400) {
+        if (is_midway(answered, 400)) {
             everybody_has(4 * interval, 2'100, "new ");
         }
     };
@@ -271,7 +309,7 @@ TEST_F(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
     expect_backup_of(4 * interval, 2'100, "new ");
 }
 
-TEST_F(Backup, says_how_far_away_the_first_checkpoint_is) {
+TEST_P(Backup, says_how_far_away_the_first_checkpoint_is) {
     const auto report = take_backup(options(), source);
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::not_found);
@@ -279,7 +317,7 @@ TEST_F(Backup, says_how_far_away_the_first_checkpoint_is) {
     EXPECT_EQ(entries_in(folder.path()), 0U);
 }
 
-TEST_F(Backup, says_why_nobody_could_be_asked) {
+TEST_P(Backup, says_why_nobody_could_be_asked) {
     for (std::uint16_t id = 0; id < 4; ++id) {
         source.unreachable[consensus::ReplicaId(id)] = Error{Errc::permission, "only a client with the admin right"};
     }
@@ -319,7 +357,7 @@ class RepeatedDenials final : public Source {
     int polls_ = 0;
 };
 
-TEST_F(Backup, counts_each_replica_once_per_poll) {
+TEST_P(Backup, counts_each_replica_once_per_poll) {
     everybody_has(interval + 7, 10);
     source.kept = consensus::Height(interval + 7);
     RepeatedDenials denials(source);
@@ -328,10 +366,10 @@ TEST_F(Backup, counts_each_replica_once_per_poll) {
     expect_backup_of(interval + 7, 10);
 }
 
-TEST_F(Backup, gives_up_when_nothing_comes) {
+TEST_P(Backup, gives_up_when_nothing_comes) {
     everybody_has(interval, 100);
     source.before_part = [this](std::size_t answered) {
-        if (answered == 50) {
+        if (is_midway(answered, 50)) {
             for (std::uint16_t id = 0; id < 4; ++id) {
                 source.unreachable[consensus::ReplicaId(id)] = Error{Errc::unavailable, "connection refused"};
             }
@@ -345,7 +383,7 @@ TEST_F(Backup, gives_up_when_nothing_comes) {
     EXPECT_EQ(entries_in(folder.path()), 0U);
 }
 
-TEST_F(Backup, replaces_a_file_only_when_told) {
+TEST_P(Backup, replaces_a_file_only_when_told) {
     everybody_has(interval, 10);
     write_text(path(), "mine");
     const auto refused = take_backup(options(), source);
@@ -358,7 +396,7 @@ TEST_F(Backup, replaces_a_file_only_when_told) {
     expect_backup_of(interval, 10);
 }
 
-TEST_F(Backup, deletes_only_its_own_leftovers) {
+TEST_P(Backup, deletes_only_its_own_leftovers) {
     everybody_has(interval, 10);
     write_text(folder / "backup.spool", "mine");
     write_text(folder / "backup.partial", "mine");
@@ -372,8 +410,8 @@ TEST_F(Backup, deletes_only_its_own_leftovers) {
     EXPECT_EQ(entries_in(folder.path()), 2U);
 }
 
-TEST_F(Backup, of_the_crash_model_is_whole_but_not_proved) {
-    cluster = sample_cluster(consensus::FaultModel::crash);
+TEST_P(Backup, of_the_crash_model_is_whole_but_not_proved) {
+    cluster = sample_cluster(consensus::FaultModel::crash, GetParam());
     everybody_has(interval, 10);
     ASSERT_TRUE(take_backup(options(), source));
     const auto facts = verify_backup(path());
@@ -381,7 +419,7 @@ TEST_F(Backup, of_the_crash_model_is_whole_but_not_proved) {
     EXPECT_FALSE(facts->proved_by_signatures());
 }
 
-TEST_F(Backup, with_any_flipped_byte_is_refused) {
+TEST_P(Backup, with_any_flipped_byte_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
@@ -394,7 +432,7 @@ TEST_F(Backup, with_any_flipped_byte_is_refused) {
     }
 }
 
-TEST_F(Backup, cut_anywhere_or_lengthened_is_refused) {
+TEST_P(Backup, cut_anywhere_or_lengthened_is_refused) {
     everybody_has(interval, 60);
     ASSERT_TRUE(take_backup(options(), source));
     const std::string good = read_text(path());
@@ -418,7 +456,7 @@ struct Forged {
     std::optional<kvstore::SnapshotProof> snapshot{};  // instead of the certificate
 };
 
-class ForgedBackup : public Backup {
+class ForgedBackup : public LinkedBackup {
  protected:
     // Why it is refused; empty: it is not.
     std::string refusal_of(const Forged& forged) {
@@ -503,9 +541,144 @@ TEST_F(ForgedBackup, of_a_cluster_with_other_keys_is_refused) {
     EXPECT_THAT(refusal_of({"[cluster]\n", {}, {}}), HasSubstr("cluster file"));
 }
 
+class ForgedTreeBackup : public BackupWorld {
+ protected:
+    using Records = std::vector<kvstore::StateRecord>;
+    using Versions = std::vector<Bytes>;
+    using Sections = std::vector<Section>;
+    ForgedTreeBackup() : BackupWorld(StateFormat::tree) {}
+
+    // Returns the sections of a backup whose state has been altered by `forge`.
+    Sections sections_of(const std::function<void(Records&, Versions&)>& forge) {
+        Records records = snapshot.tree_records();
+        Versions versions = snapshot.versions();
+        forge(records, versions);
+        crypto::CanonicalWriter record_bytes, version_bytes, end;
+        for (const kvstore::StateRecord& record : records) {
+            record_bytes.number(static_cast<std::uint8_t>(record.table)).sized(record.key).sized(record.content);
+        }
+        for (const Bytes& version : versions) {
+            version_bytes.sized(version);
+        }
+        end.number(static_cast<std::uint64_t>(records.size() + versions.size()));
+        return {{SectionKind::cluster, bytes_of(config::render_cluster(cluster))},
+                {SectionKind::proof, consensus::encode_checkpoint_proof(snapshot.proof())},
+                {SectionKind::tree_records, record_bytes.take()},
+                {SectionKind::versions, version_bytes.take()},
+                {SectionKind::end, end.take()}};
+    }
+    Sections untouched() {
+        return sections_of([](Records&, Versions&) {});
+    }
+    // Returns the reason why a file of these sections is refused, or an empty string if it is accepted.
+    std::string refusal_of(const Sections& sections) {
+        std::filesystem::remove(path());
+        auto writer = BackupWriter::create(path());
+        for (const Section& section : sections) {
+            EXPECT_TRUE((*writer)->add(section.kind, section.payload));
+        }
+        EXPECT_TRUE((*writer)->finish());
+        const auto facts = verify_backup(path());
+        EXPECT_TRUE(facts || facts.error().code == Errc::corrupted);
+        return facts ? "" : facts.error().message;
+    }
+    std::string refusal_after(const std::function<void(Records&, Versions&)>& forge) {
+        return refusal_of(sections_of(forge));
+    }
+
+    const Snapshot snapshot{cluster, interval, sample_data(20)};
+};
+
+TEST_F(ForgedTreeBackup, untouched_is_accepted) {
+    EXPECT_EQ(refusal_of(untouched()), "");
+}
+
+TEST_F(ForgedTreeBackup, with_other_records_is_refused) {
+    EXPECT_THAT(refusal_after([](Records& all, Versions&) { std::swap(all[3], all[4]); }), HasSubstr("out of order"));
+    EXPECT_THAT(refusal_after([](Records& all, Versions&) { all[3].content.front() = 0; }),
+                HasSubstr("certified root"));
+    // Each of these leaves the records and the versions consistent with each other.
+    const auto hide_key = [](Records& records, Versions& versions) {
+        records.erase(records.begin());
+        versions.erase(versions.begin());
+    };
+    EXPECT_THAT(refusal_after(hide_key), HasSubstr("certified root"));
+    const auto change_value = [](Records& records, Versions& versions) {
+        versions[0].back() ^= 1U;
+        records[0].content =
+            kvstore::encode_key_entry({{{kvstore::Revision(1), 0}, kvstore::version_digest(versions[0])}, true});
+    };
+    EXPECT_THAT(refusal_after(change_value), HasSubstr("certified root"));
+}
+
+TEST_F(ForgedTreeBackup, with_other_versions_is_refused) {
+    const auto mismatch = HasSubstr("versions of the state do not match");
+    for (std::size_t i = 0; i < snapshot.versions().size(); ++i) {
+        const auto at = static_cast<std::ptrdiff_t>(i);
+        EXPECT_THAT(refusal_after([&](Records&, Versions& all) { all.erase(all.begin() + at); }), mismatch) << i;
+        EXPECT_THAT(refusal_after([&](Records&, Versions& all) { all[i].back() ^= 1U; }), mismatch) << i;
+    }
+    const Snapshot later(cluster, interval, sample_data(1), 20);
+    EXPECT_THAT(refusal_after([&](Records&, Versions& all) { all.push_back(later.versions().front()); }), mismatch);
+    EXPECT_THAT(refusal_after([](Records&, Versions& all) { std::swap(all[3], all[4]); }), HasSubstr("out of order"));
+    EXPECT_THAT(refusal_after([](Records&, Versions& all) { all.push_back(all.back()); }), HasSubstr("out of order"));
+    EXPECT_THAT(refusal_after([](Records&, Versions& all) { all[3].resize(10); }), HasSubstr("malformed version"));
+}
+
+TEST_F(ForgedTreeBackup, with_other_sections_is_refused) {
+    Sections swapped = untouched(), mixed = untouched(), late = untouched(), without_versions = untouched();
+    std::swap(swapped[2], swapped[3]);
+    EXPECT_THAT(refusal_of(swapped), HasSubstr("not in order"));
+    mixed.insert(mixed.begin() + 3, Section{SectionKind::records, {}});
+    EXPECT_THAT(refusal_of(mixed), HasSubstr("not in order"));
+    late.insert(late.begin() + 4, late[2]);
+    EXPECT_THAT(refusal_of(late), HasSubstr("records and versions of the state are out of order"));
+    without_versions.erase(without_versions.begin() + 3);
+    EXPECT_THAT(refusal_of(without_versions), HasSubstr("missing"));
+}
+
+// The checksum is correct, so that the mutations reach the decoders.
+TEST_F(ForgedTreeBackup, with_any_mutation_of_its_state_is_refused) {
+    std::mt19937 random(29);
+    const Sections good = untouched();
+    for (int round = 0; round < 600; ++round) {
+        Sections sections = good;
+        Bytes& payload = sections[2 + random() % 2].payload;
+        const std::size_t at = random() % payload.size();
+        switch (round % 3) {
+            case 0: payload[at] ^= static_cast<std::uint8_t>(1U << (random() % 8)); break;
+            case 1: payload.resize(at); break;
+            default: payload.erase(payload.begin() + static_cast<std::ptrdiff_t>(at)); break;
+        }
+        EXPECT_NE(refusal_of(sections), "") << "round " << round;
+    }
+}
+
+class TreeBackup : public BackupWorld {
+ protected:
+    TreeBackup() : BackupWorld(StateFormat::tree) {}
+};
+
+TEST_F(TreeBackup, holds_the_longest_keys_and_values_in_many_sections) {
+    std::map<std::string, std::string> data;
+    for (const char letter : {'a', 'b', 'c', 'd'}) {
+        data[std::string(limits::tree_key_bytes_max, letter)] = std::string(limits::value_bytes_max, letter);
+    }
+    source.current.assign(4, std::make_shared<const Snapshot>(cluster, interval, data));
+    const auto report = take_backup(options(), source);
+    ASSERT_TRUE(report) << report.error().message;
+    EXPECT_EQ(verify_backup(path()).value().value_bytes, 4 * limits::value_bytes_max);
+}
+
+TEST_F(TreeBackup, has_no_temporary_file_that_a_kill_could_leave) {
+    everybody_has(interval, 100);
+    source.before_part = [this](std::size_t) { EXPECT_EQ(entries_in(folder.path()), 0U); };
+    EXPECT_TRUE(take_backup(options(), source));
+}
+
 // ---- What comes along
 
-TEST_F(Backup, restored_records_are_the_users_data_and_nothing_else) {
+TEST_F(LinkedBackup, restored_records_are_the_users_data_and_nothing_else) {
     everybody_has(interval, 5);
     std::size_t keys = 0, sessions = 0, metas = 0;
     for (const auto& [name, record] : source.current[0]->records()) {

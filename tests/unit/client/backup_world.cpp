@@ -1,10 +1,14 @@
 #include "tests/unit/client/backup_world.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <array>
 
 #include "kvstore/tables/sessions.h"
 #include "kvstore/transfer/serve_state.h"
+#include "kvstore/transfer/tree_parts.h"
+#include "kvstore/tree/tree_loader.h"
 
 namespace loyal::backup::test {
 
@@ -20,9 +24,9 @@ constexpr std::uint64_t wall_ms = 1'700'000'000'000;
 
 }  // namespace
 
-config::Cluster sample_cluster(consensus::FaultModel model) {
+config::Cluster sample_cluster(consensus::FaultModel model, StateFormat format) {
     config::Cluster cluster;
-    cluster.instance = "00112233445566778899aabbccddeeff";
+    cluster.instance = config::instance_with(format, "00112233445566778899aabbccddeeff");
     cluster.fault_model = model;
     cluster.checkpoint_interval = interval;
     for (std::uint8_t i = 0; i < 4; ++i) {
@@ -50,18 +54,24 @@ std::map<std::string, std::string> sample_data(std::size_t keys, const std::stri
     return data;
 }
 
-Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const std::map<std::string, std::string>& data)
+Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const std::map<std::string, std::string>& data,
+                   std::uint64_t revision)
     : context_(cluster.membership().context), salt_(kvstore::salt_of(cluster.salt_id())) {
-    std::uint64_t revision = 0;
+    const bool is_tree = cluster.membership().state_formats().at(Height(height)) == StateFormat::tree;
+    const auto add_any = [&](kvstore::StateRecord record) {
+        is_tree ? tree_records_.push_back(std::move(record)) : add(std::move(record));
+    };
     for (const auto& [key, value] : data) {
         kvstore::KeyRecord record;
         record.id.revision = record.created = kvstore::Revision(++revision);
         record.version = 1;
         record.timestamp = consensus::Hlc(wall_ms + revision, 0);
         record.value = bytes_of(value);
-        add({kvstore::StateTable::keys, bytes_of(key), kvstore::encode_key_record(record.view())});
+        is_tree ? add_to_tree(key, record)
+                : add({kvstore::StateTable::keys, bytes_of(key), kvstore::encode_key_record(record.view())});
     }
-    add({kvstore::StateTable::sessions,
+    add_any(
+        {kvstore::StateTable::sessions,
          kvstore::encode_session_key({config::client_id_of(cluster.clients[0].public_key), consensus::SessionId(7)}),
          kvstore::encode_session(kvstore::ExecutedWindow())});
     consensus::Header block;
@@ -73,9 +83,55 @@ Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const s
     meta.block = consensus::header_id(cluster.membership().context, block);
     meta.hlc = block.hlc;
     meta.revision = kvstore::Revision(revision);
+    meta.compacted = is_tree ? kvstore::Revision(0) : meta.revision;  // Only format 3 gets a history here.
     meta.digests.emplace_back(block.height, crypto::digest_of("exec", {}));
-    add({kvstore::StateTable::meta, bytes_of(kvstore::meta_key), kvstore::encode_meta(meta)});
+    add_any({kvstore::StateTable::meta, bytes_of(kvstore::meta_key), kvstore::encode_meta(meta)});
+    if (is_tree) {
+        load_tree(meta);
+    } else {
+        tree_.update();
+        root_ = tree_.root();
+    }
     prove(cluster, block);
+}
+
+// Every fifth key is written twice in its revision, so that the history holds versions too.
+void Snapshot::add_to_tree(const std::string& key, const kvstore::KeyRecord& record) {
+    kvstore::HistoryGroup group;
+    kvstore::Version version{view_of(key), record.view(), {}, {}};
+    kvstore::VersionRef last;
+    const auto change = [&](ByteView value) {
+        const std::size_t previous_bytes = version.previous ? version.now.value.size() : 0;
+        version.now.value = value;
+        kvstore::append_version(versions_.emplace_back(), version);
+        (void)group.add(record.timestamp, kvstore::history_entry_of(version, previous_bytes, last.digest), 0);
+        last = {version.now.id, kvstore::version_digest(versions_.back())};
+    };
+    if (record.id.revision.value % 5 == 0) {
+        change(view_of("an earlier value"));
+        version.previous = version.now.id;
+        ++version.now.id.part;
+        ++version.now.version;
+    }
+    change(record.value);
+    tree_records_.push_back({kvstore::StateTable::keys, bytes_of(key), kvstore::encode_key_entry({last, true})});
+    kvstore::HistoryGroup::Record history = group.take();
+    tree_records_.push_back({kvstore::StateTable::history, std::move(history.key), std::move(history.content)});
+}
+
+void Snapshot::load_tree(const kvstore::StateMeta& meta) {
+    std::stable_sort(tree_records_.begin(), tree_records_.end(),
+                     [](const auto& a, const auto& b) { return a.table < b.table; });
+    kvstore::TreeLoader loader(store_);
+    EXPECT_TRUE(loader.begin());
+    for (const kvstore::StateRecord& record : tree_records_) {
+        EXPECT_TRUE(loader.add_record(record.table, record.key, record.content));
+    }
+    for (const Bytes& version : versions_) {
+        EXPECT_TRUE(loader.add_version(version));
+    }
+    root_ = loader.finish({meta.height, meta.revision, true}).value();
+    tree_checkpoints_ = kvstore::open_tree_checkpoints(store_, {}).value();
 }
 
 void Snapshot::add(kvstore::StateRecord record) {
@@ -89,13 +145,12 @@ void Snapshot::add(kvstore::StateRecord record) {
 }
 
 void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& block) {
-    tree_.update();
     const consensus::Membership membership = cluster.membership();
     consensus::Header carrier;
     carrier.view = consensus::View(1);
     carrier.height = block.height.plus(interval);
     carrier.checkpoint = block.height;
-    carrier.checkpoint_root = tree_.root();
+    carrier.checkpoint_root = root_;
     proof_.block = block;
     proof_.headers = {carrier};
     if (cluster.fault_model == consensus::FaultModel::crash) {
@@ -114,7 +169,7 @@ void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& bl
 }
 
 kvstore::SnapshotProof Snapshot::word_of(ReplicaId replica) const {
-    const kvstore::StateRoot root{proof_.block.height, tree_.root()};
+    const kvstore::StateRoot root{proof_.block.height, root_};
     const Bytes content =
         consensus::signed_bytes(context_, consensus::SignDomain::state_root, kvstore::root_content(root, replica));
     return {
@@ -168,6 +223,9 @@ class SnapshotCheckpoints final : public kvstore::Checkpoints {
 };
 
 Result<consensus::StateChunk> Snapshot::answer(const consensus::StateRequest& request) const {
+    if (tree_checkpoints_) {
+        return kvstore::serve_state_part(*tree_checkpoints_, request).chunk;
+    }
     return kvstore::serve_state_part(SnapshotCheckpoints(*this), request).chunk;
 }
 
@@ -208,6 +266,7 @@ void MemorySource::part(ReplicaId replica, consensus::StateRequest request, OnPa
     }
     ++parts;
     ++asked[replica];
+    version_requests += !request.names.empty() && !kvstore::names_node(request.names.front()) ? 1U : 0U;
     if (const auto gone = unreachable.find(replica); gone != unreachable.end()) {
         return done(tl::unexpected(gone->second));
     }

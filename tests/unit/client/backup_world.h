@@ -14,31 +14,42 @@
 #include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/state_digest.h"
+#include "tests/unit/kvstore/memory_store.h"
 
 namespace loyal::backup::test {
 
 using consensus::Height;
 using consensus::ReplicaId;
+using consensus::StateFormat;
 
 inline constexpr std::uint64_t interval = 64;
 
 // Four replicas with the keys of seeds 1 to 4.
-[[nodiscard]] config::Cluster sample_cluster(consensus::FaultModel model = consensus::FaultModel::byzantine);
+[[nodiscard]] config::Cluster sample_cluster(consensus::FaultModel model = consensus::FaultModel::byzantine,
+                                             StateFormat format = StateFormat::linked_tables);
 
-// The state after the block of `height`, with its certificate.
+// The state after the block of `height`, with its certificate. It has the cluster's state format at that height.
 class Snapshot {
  public:
-    Snapshot(const config::Cluster& cluster, std::uint64_t height, const std::map<std::string, std::string>& data);
+    // Each key has a revision of its own, in key order and above `revision`.
+    Snapshot(const config::Cluster& cluster, std::uint64_t height, const std::map<std::string, std::string>& data,
+             std::uint64_t revision = 0);
 
     [[nodiscard]] const consensus::CheckpointProof& proof() const { return proof_; }
     // A replica's word for it, when it was asked for and is no checkpoint.
     [[nodiscard]] kvstore::SnapshotProof word_of(ReplicaId replica) const;
     [[nodiscard]] Result<consensus::StateChunk> answer(const consensus::StateRequest& request) const;
+    // The state, if it has format 2.
     [[nodiscard]] const std::map<kvstore::LeafName, kvstore::StateRecord>& records() const { return records_; }
+    // The state, if it has format 3.
+    [[nodiscard]] const std::vector<kvstore::StateRecord>& tree_records() const { return tree_records_; }
+    [[nodiscard]] const std::vector<Bytes>& versions() const { return versions_; }
 
  private:
     friend class SnapshotCheckpoints;
     void add(kvstore::StateRecord record);
+    void add_to_tree(const std::string& key, const kvstore::KeyRecord& record);
+    void load_tree(const kvstore::StateMeta& meta);
     void prove(const config::Cluster& cluster, const consensus::Header& block);
 
     consensus::ClusterContext context_;
@@ -46,6 +57,11 @@ class Snapshot {
     std::map<kvstore::LeafName, kvstore::StateRecord> records_;
     std::map<kvstore::Bucket, std::vector<kvstore::Leaf>> leaves_;
     kvstore::DigestTree tree_;
+    std::vector<kvstore::StateRecord> tree_records_;
+    std::vector<Bytes> versions_;
+    kvstore::test::MemoryStore store_;
+    std::unique_ptr<kvstore::Checkpoints> tree_checkpoints_;  // Null in format 2.
+    crypto::Digest root_;
     consensus::CheckpointProof proof_;
 };
 
@@ -75,6 +91,7 @@ class MemorySource final : public Source {
     std::function<void(std::size_t answered)> before_part;
     std::map<ReplicaId, std::size_t> asked;
     std::size_t parts = 0;
+    std::size_t version_requests = 0;  // The requests for versions, if the state has format 3.
 };
 
 [[nodiscard]] std::map<std::string, std::string> sample_data(std::size_t keys, const std::string& flavour = "");

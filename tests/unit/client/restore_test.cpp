@@ -4,15 +4,18 @@
 
 #include "client/backup/restore.h"
 #include "client/backup/take.h"
-#include "kvstore/checkpoint/checkpoints.h"
+#include "client/backup/tree_stream.h"
+#include "kvstore/checkpoint/tree_checkpoints.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/tree/tree_tables.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/client/backup_world.h"
 
 namespace loyal::backup {
 namespace {
 
+using consensus::StateFormat;
 using loyal::test::entries_in;
 using loyal::test::read_text;
 using loyal::test::TemporaryFolder;
@@ -24,7 +27,11 @@ using test::sample_data;
 using test::Snapshot;
 using testing::HasSubstr;
 
-class Restore : public testing::Test {
+struct RestoredFormats {
+    StateFormat from, to;
+};
+
+class Restore : public testing::TestWithParam<RestoredFormats> {
  protected:
     void SetUp() override {
         MemorySource source(4);
@@ -44,6 +51,7 @@ class Restore : public testing::Test {
         options.file = folder / "backup";
         options.directory = folder / "new";
         options.init.checkpoint_interval = interval;
+        options.init.state_format = GetParam().to;
         options.now_ms = now_ms;
         return options;
     }
@@ -52,16 +60,31 @@ class Restore : public testing::Test {
                                                          kvstore::Revision& revision) {
         kvstore::LmdbOptions lmdb;
         lmdb.path = made.data_path(id) / "state.1";
-        lmdb.tables = kvstore::StateMachine::state_tables();
+        lmdb.tables = kvstore::StateMachine::state_tables(GetParam().to);
         lmdb.lazy = true;
         auto store = kvstore::LmdbStore::open(lmdb);
         EXPECT_TRUE(store) << store.error().message;
-        auto checkpoints = kvstore::Checkpoints::open(**store, {kvstore::salt_of(made.salt_id()), interval});
+        const kvstore::StateFormats formats = made.membership().state_formats();
+        EXPECT_EQ(formats.at(consensus::Height(0)), GetParam().to);
+        auto checkpoints = kvstore::Checkpoints::open(
+            **store, {.salt = kvstore::salt_of(made.salt_id()), .grid = interval, .formats = formats});
         EXPECT_TRUE(checkpoints) << checkpoints.error().message;
-        const auto top = (*checkpoints)->subtree(consensus::Height(0), 0);
-        EXPECT_TRUE(top) << "others may ask for the state that the cluster began with";
-        EXPECT_EQ(top ? kvstore::node_digest(*top) : crypto::Digest{}, made.genesis_state);
-        auto machine = kvstore::StateMachine::open(**store, {});
+        // Other replicas may fetch the state that the cluster began with.
+        EXPECT_EQ((*checkpoints)->genesis_root(), made.genesis_state);
+        kvstore::StateMachineOptions machine_options;
+        machine_options.formats = formats;
+        auto machine = kvstore::StateMachine::open(**store, machine_options);
+        if (GetParam().to == StateFormat::tree) {
+            const kvstore::KeptTree genesis = (*checkpoints)->tree(consensus::Height(0)).value();
+            EXPECT_EQ(genesis.root.revision, machine.value()->revision());
+            EXPECT_EQ(tree_root_of(stream_of(**store)).value(), made.genesis_state);
+            for (kvstore::TableIndex table = 0; table < kvstore::tree_tables.front().index; ++table) {
+                EXPECT_FALSE(genesis.txn->seek(table, {}).value()) << "table " << table << " of format 2 is not empty";
+            }
+        } else {
+            EXPECT_EQ(kvstore::node_digest((*checkpoints)->subtree(consensus::Height(0), 0).value()),
+                      made.genesis_state);
+        }
         EXPECT_TRUE(machine) << machine.error().message;
         EXPECT_EQ((*machine)->executed(), consensus::Height(0));
         revision = (*machine)->revision();
@@ -86,10 +109,18 @@ class Restore : public testing::Test {
     static constexpr std::uint64_t taken_ms = 1'700'000'000'300;
     static constexpr std::uint64_t now_ms = taken_ms + 100'000;
     const TemporaryFolder folder;
-    const config::Cluster cluster = sample_cluster();
+    const config::Cluster cluster = sample_cluster(consensus::FaultModel::byzantine, GetParam().from);
 };
+INSTANTIATE_TEST_SUITE_P(Format, Restore,
+                         testing::Values(RestoredFormats{StateFormat::linked_tables, StateFormat::linked_tables},
+                                         RestoredFormats{StateFormat::linked_tables, StateFormat::tree},
+                                         RestoredFormats{StateFormat::tree, StateFormat::tree}),
+                         [](const auto& each) {
+                             return std::to_string(static_cast<unsigned>(each.param.from)) + "_to_" +
+                                    std::to_string(static_cast<unsigned>(each.param.to));
+                         });
 
-TEST_F(Restore, makes_a_cluster_that_begins_with_the_data) {
+TEST_P(Restore, makes_a_cluster_that_begins_with_the_data) {
     const auto report = restore_backup(options());
     ASSERT_TRUE(report) << report.error().message;
     const auto made = config::load_cluster(folder / "new");
@@ -116,7 +147,7 @@ TEST_F(Restore, makes_a_cluster_that_begins_with_the_data) {
     }
 }
 
-TEST_F(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
+TEST_P(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
     RestoreOptions second = options();
     second.directory = folder / "other";
     const auto one = restore_backup(options());
@@ -127,7 +158,7 @@ TEST_F(Restore, of_one_backup_twice_gives_two_clusters_with_one_state) {
 }
 
 // People remember what the first one gave out in that hour.
-TEST_F(Restore, of_one_backup_an_hour_later_begins_beyond_the_first_cluster) {
+TEST_P(Restore, of_one_backup_an_hour_later_begins_beyond_the_first_cluster) {
     constexpr std::uint64_t hour_ms = 3'600'000;
     RestoreOptions later = options();
     later.directory = folder / "other";
@@ -139,7 +170,24 @@ TEST_F(Restore, of_one_backup_an_hour_later_begins_beyond_the_first_cluster) {
     EXPECT_GE(second.value, first.value + hour_ms * 1'000) << "a million a second";
 }
 
-TEST_F(Restore, of_a_damaged_file_leaves_nothing_behind) {
+TEST_P(Restore, never_converts_back_to_format_2) {
+    RestoreOptions given = options();
+    given.init.state_format = StateFormat::tree;
+    given.state_format = StateFormat::linked_tables;
+    const auto report = restore_backup(given);
+    if (GetParam().from == StateFormat::linked_tables) {
+        EXPECT_EQ(report.value().made.cluster.first_state_format(), StateFormat::linked_tables);
+        return;
+    }
+    ASSERT_FALSE(report);
+    EXPECT_EQ(report.error().code, Errc::invalid_argument);
+    EXPECT_EQ(entries_in(folder.path()), 1U);
+    given.init.state_format = StateFormat::linked_tables;
+    given.state_format.reset();
+    EXPECT_EQ(restore_backup(given).value().made.cluster.first_state_format(), StateFormat::tree);
+}
+
+TEST_P(Restore, of_a_damaged_file_leaves_nothing_behind) {
     std::string text = read_text(folder / "backup");
     text[text.size() / 2] = static_cast<char>(text[text.size() / 2] ^ 1);
     write_text(folder / "backup", text);
@@ -149,13 +197,74 @@ TEST_F(Restore, of_a_damaged_file_leaves_nothing_behind) {
     EXPECT_EQ(entries_in(folder.path()), 1U);
 }
 
-TEST_F(Restore, leaves_nothing_behind_in_a_folder_that_is_taken) {
+TEST_P(Restore, leaves_nothing_behind_in_a_folder_that_is_taken) {
     std::filesystem::create_directories(folder / "new");
     write_text(folder / "new/cluster.toml", "somebody's");
     const auto report = restore_backup(options());
     ASSERT_FALSE(report);
     EXPECT_EQ(report.error().code, Errc::conflict);
     EXPECT_EQ(entries_in(folder / "new"), 1U);
+}
+
+// The stream that a restore reads from the store of a stopped replica, whose checksums prove nothing.
+class StoredTree : public testing::Test {
+ protected:
+    StoredTree() {
+        const auto stream = [this](const TreeVisitor& visitor) {
+            for (const kvstore::StateRecord& record : snapshot.tree_records()) {
+                EXPECT_TRUE(visitor.record(record));
+            }
+            for (const Bytes& version : versions) {
+                EXPECT_TRUE(visitor.version(version));
+            }
+            return Result<void>();
+        };
+        EXPECT_TRUE(load_tree(store, snapshot.proof().root(), stream));
+        versions[7].back() ^= 1U;
+        EXPECT_TRUE(load_tree(with_false_value, snapshot.proof().root(), stream));
+        root = kvstore::read_tree_roots(*store.begin_read().value()).value().current.node;
+    }
+
+    const Snapshot snapshot{sample_cluster(consensus::FaultModel::byzantine, StateFormat::tree), interval,
+                            sample_data(300)};
+    std::vector<Bytes> versions = snapshot.versions();
+    kvstore::test::MemoryStore store, with_false_value;
+    kvstore::NodeRef root;
+};
+
+TEST_F(StoredTree, yields_all_versions_in_order_whatever_the_batch) {
+    std::vector<Bytes> seen;
+    const TreeVisitor visitor{[](const kvstore::StateRecord&) { return Result<void>(); },
+                              [&](ByteView encoded) {
+                                  seen.emplace_back(encoded.begin(), encoded.end());
+                                  return Result<void>();
+                              }};
+    ASSERT_TRUE(visit_tree(*store.begin_read().value(), root, visitor, 16));
+    EXPECT_EQ(seen, snapshot.versions());
+}
+
+TEST_F(StoredTree, with_a_false_value_is_refused) {
+    kvstore::test::MemoryStore copy;
+    const auto loaded = load_tree(copy, snapshot.proof().root(), stream_of(with_false_value));
+    ASSERT_FALSE(loaded);
+    EXPECT_THAT(loaded.error().message, HasSubstr("does not match its digest"));
+}
+
+TEST_F(StoredTree, with_another_root_is_refused) {
+    kvstore::test::MemoryStore copy;
+    EXPECT_FALSE(load_tree(copy, {consensus::Height(interval), crypto::digest_of("false", {})}, stream_of(store)));
+}
+
+TEST_F(StoredTree, with_a_cycle_is_refused) {
+    const auto txn = store.begin_write().value();
+    ASSERT_TRUE(check_tree_shape(*txn, root));
+    const kvstore::NodeView top = kvstore::read_tree_node(*txn, root).value();
+    const kvstore::NodeRef child = top.child(0);
+    const Bytes own_parent = kvstore::stored_tree_node(child, top.body(), std::vector(top.size(), child.number));
+    ASSERT_TRUE(txn->put(kvstore::tree_nodes.index, kvstore::node_key(child.number), own_parent));
+    const auto checked = check_tree_shape(*txn, root);
+    ASSERT_FALSE(checked);
+    EXPECT_THAT(checked.error().message, HasSubstr("do not form a tree"));
 }
 
 }  // namespace

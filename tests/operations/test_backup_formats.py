@@ -1,0 +1,90 @@
+"""`loyal backup`, `restore` and `inspect` on real clusters of state format 3."""
+import contextlib
+import json
+import shutil
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+from rig import ROOT, Cluster, Running, run, soon
+from test_upgrade import from_each_release, programs_of
+
+
+def contents(cluster: Cluster) -> list[Any]:
+    return [cluster.json("get --prefix user/")["items"], cluster.loyal("history user/a"),
+            cluster.loyal("get user/a --rev 2")]
+
+
+def test_a_backup_under_load_restores_into_a_cluster_that_survives_a_lost_disk(
+        tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3 --checkpoint-interval 32")
+    for line in ("put user/a 1", "put user/a 2", "del user/a", "put user/a 3", "put user/gone 1", "del user/gone"):
+        cluster.loyal(line)
+    cluster.loyal("import -", stdin="".join(f"user/{number}\tvalue {number}\n" for number in range(900)))
+    before = contents(cluster)
+    cluster.loyal("backup quiet.lkv")
+    facts = cluster.json("backup verify quiet.lkv")
+    assert (facts["keys"], facts["value_bytes"]) == (901, sum(len(item["value"]) for item in before[0]))
+
+    load = Running(f"loyal --cluster {cluster.folder} bench --clients 4 --seconds 600 --keys 100", tmp_path / "load",
+                   at_end)
+    soon(lambda: all(row["stable_checkpoint"] > facts["height"] for row in cluster.status().values()), "a checkpoint")
+    assert cluster.json("backup b.lkv")["state_format"] == 3
+    cluster.loyal("backup --checkpoint checkpoint.lkv")
+    assert load.process.poll() is None
+    load.kill()
+    cluster.loyal("cluster down")
+    assert cluster.json("backup verify checkpoint.lkv")["state_format"] == 3
+
+    assert "cannot be converted back" in cluster.loyal("restore b.lkv new --state-format 2", 2)
+    assert not (tmp_path / "new").exists()
+    assert cluster.json("restore b.lkv new --base-port 0 --checkpoint-interval 8192")["state_format"] == 3
+    new = Cluster(tmp_path / "new", at_end)
+    assert contents(new) == before
+    new.loyal("put other 1")
+
+    # No checkpoint is stable yet, so the replica must fetch the initial state.
+    new.loyal("cluster down")
+    shutil.rmtree(new.folder / "data/replica-2")
+    new.loyal("cluster up")
+    executed = max(row["executed"] for row in new.status().values())
+    soon(lambda: new.status()[2].get("executed", 0) >= executed, "the recovery of replica 2")
+    new.loyal("cluster down")
+    inspected = new.json(f"inspect {new.folder}/data/replica-2")
+    assert (inspected["clean"], inspected["state"]["state_format"]) == (True, 3)
+
+    file = next((new.folder / "data/replica-1").glob("state.*/data.mdb"))
+    file.write_bytes(file.read_bytes().replace(b"value 451", b"value 541"))
+    assert "damage: state:" in new.loyal(f"inspect {new.folder}/data/replica-1", 6)
+
+
+@pytest.mark.parametrize("release", ["2c1d6a4", "9ec6c4c"])
+def test_the_backup_of_a_release_restores_alike_into_both_formats(
+        tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:
+    run(f"tar -xSf {ROOT}/tests/released/{release}.tar.zst -C {tmp_path}")
+    answers = []
+    for state_format in (2, 3):
+        folder = tmp_path / f"new{state_format}"
+        made = json.loads(run(f"loyal -w json restore b.lkv {folder} --base-port 0 --state-format {state_format}",
+                              cwd=tmp_path))
+        assert made["state_format"] == state_format
+        new = Cluster(folder, at_end)
+        answers.append([new.json("get --prefix ''")["items"], new.loyal("history a")])
+        new.loyal("cluster down")
+    assert answers[0][0] and answers[0] == answers[1]
+
+
+@from_each_release
+def test_a_released_client_is_told_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
+    programs = programs_of(old_version)
+    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3")
+    old = Cluster(cluster.folder, at_end, up=False, programs=programs)
+    old.loyal("put k v")
+    began = time.monotonic()
+    assert "upgrade the client" in old.loyal("backup old.lkv", 5)
+    assert time.monotonic() - began < 30, "it must not wait for its patience to run out"
+    cluster.loyal("backup new.lkv")
+    old.loyal("backup verify new.lkv", 6)
+    old.loyal("restore new.lkv restored", 6)
+    assert not (tmp_path / "restored").exists()
