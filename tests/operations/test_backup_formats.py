@@ -59,6 +59,24 @@ def test_a_backup_under_load_restores_into_a_cluster_that_survives_a_lost_disk(
     assert "damage: state:" in new.loyal(f"inspect {new.folder}/data/replica-1", 6)
 
 
+def test_a_compacted_and_already_restored_cluster_restores_again(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3")
+    for name in ("first", "second"):
+        for line in ("put a 1", "put b 1", "del b", "put c 1", "put a 22"):
+            cluster.loyal(line)
+        compacted = cluster.json("put d 333")["revision"]
+        for line in ("put b 4444", "del c", "put a 55555", f"compact {compacted}", f"backup {name}.lkv"):
+            cluster.loyal(line)
+        items = cluster.json("get --prefix ''")["items"]
+        facts = cluster.json(f"backup verify {name}.lkv")
+        assert (facts["keys"], facts["value_bytes"]) == (3, 12)
+        cluster.loyal("cluster down")
+        cluster.loyal(f"restore {name}.lkv {name} --base-port 0")
+        cluster = Cluster(tmp_path / name, at_end)
+        assert cluster.json("get --prefix ''")["items"] == items
+        assert cluster.loyal(f"get a --rev {compacted}") == "22"
+
+
 @pytest.mark.parametrize("release", ["2c1d6a4", "9ec6c4c"])
 def test_the_backup_of_a_release_restores_alike_into_both_formats(
         tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:

@@ -275,6 +275,10 @@ def test_folders_from_before_and_after_a_conversion(tmp_path, at_end):
         return report["basis_sequence"]
 
     cluster.loyal("put early1 changed")
+    assert cluster.json("backup --checkpoint before.lkv")["state_format"] == 2
+    assert cluster.json("backup after.lkv")["state_format"] == 3
+    for file in ("before.lkv", "after.lkv"):
+        cluster.loyal(f"backup verify {file}")
     converted = min(each["executed"] for each in cluster.status().values())
     assert check({"unconverted": 2, 0: 3, 1: 3}) < converted, "the replay must begin in format 2"
     cluster.loyal("cluster up")
