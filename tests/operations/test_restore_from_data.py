@@ -8,6 +8,7 @@ import signal
 import subprocess
 import threading
 import tomllib
+from pathlib import Path
 
 import pytest
 from rig import ROOT, Cluster, Running, run, soon
@@ -248,7 +249,7 @@ def test_a_state_without_a_log_is_one_replicas_word(ended, at_end):
     assert everything(restored(ended, at_end)) == ended.items
 
 
-def test_folders_from_before_and_after_a_conversion(tmp_path, at_end):
+def test_folders_from_before_and_after_a_conversion(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     cluster = Cluster(tmp_path / "cluster", at_end, f"{SMALL} --state-format 2")
     write_blocks(cluster, 70, "early")
     settle(cluster)
@@ -257,7 +258,7 @@ def test_folders_from_before_and_after_a_conversion(tmp_path, at_end):
     cluster.loyal("cluster up")
     cluster.loyal("members set state_format=3 --timeout 90s")
 
-    def check(expected_folders):
+    def check(expected_folders: dict[int | str, int]) -> int:
         settle(cluster)
         items, history = everything(cluster), cluster.loyal("history early1")
         cluster.loyal("cluster down")
@@ -272,7 +273,7 @@ def test_folders_from_before_and_after_a_conversion(tmp_path, at_end):
             new = restored(cluster, at_check_end)
             assert (everything(new), new.loyal("history early1")) == (items, history)
         shutil.rmtree(new.folder)
-        return report["basis_sequence"]
+        return int(report["basis_sequence"])
 
     cluster.loyal("put early1 changed")
     assert cluster.json("backup --checkpoint before.lkv")["state_format"] == 2

@@ -39,7 +39,8 @@ class InspectTest : public ::testing::Test {
         folder_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
-        EXPECT_EQ(said({"cluster", "init", (folder_ / "c").string(), "--base-port", "0"}).exit, 0);
+        EXPECT_EQ(said({"cluster", "init", (folder_ / "c").string(), "--base-port", "0", "--state-format", "2"}).exit,
+                  0);
         cluster_ = *config::load_cluster(folder_ / "c");
         data_ = cluster_.data_path(0);
     }
@@ -168,6 +169,7 @@ void InspectTest::expect_clean(const fs::path& log_file) const {
     EXPECT_EQ(document["log"]["voting"]["prepared"]["block"]["height"], 3);
     EXPECT_EQ(document["log"]["voting"]["amnesiac"], false);
     EXPECT_GE(document["state"]["records"].get<int>(), 1);
+    EXPECT_EQ(document["state"]["state_format"], 2);
     EXPECT_THAT(inspect("simple").out, HasSubstr("clean"));
     EXPECT_THAT(inspect("table").out, HasSubstr("committed"));
     EXPECT_EQ(fs::file_size(log_file), size);
