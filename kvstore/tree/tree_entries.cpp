@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/tree/tree_digests.h"
 
 namespace loyal::kvstore {
 
@@ -27,10 +28,8 @@ VersionRef read_ref(crypto::CanonicalReader& in) {
     return {id, in.digest()};
 }
 
-// The content is hashed separately, so that a proof can reveal a key without its value.
 crypto::Digest digest_of_record(std::uint8_t table, ByteView key, ByteView content) {
-    const crypto::Digest inner = crypto::digest_of("tree-content", content);
-    return crypto::Hasher("tree-entry").update({&table, 1}).update(key).update(inner.view()).finish();
+    return tree_entry_digest(table, key, tree_content_digest(content));
 }
 
 bool is_key_entry(ByteView tree_key, ByteView content) {

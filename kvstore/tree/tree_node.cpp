@@ -8,6 +8,7 @@
 #include "base/big_endian.h"
 #include "crypto/canonical.h"
 #include "crypto/checksum.h"
+#include "kvstore/tree/tree_digests.h"
 #include "kvstore/tree/tree_entries.h"
 #include "kvstore/tree/tree_tables.h"
 
@@ -159,18 +160,16 @@ std::uint64_t NodeView::records_before(std::size_t count) const {
     return records;
 }
 
-// The body is hashed separately, so that a path of digests proves one entry without revealing any other key.
 crypto::Digest NodeView::compute_digest() const {
-    crypto::CanonicalWriter out(node_head_bytes + (size_ + 1) * sizeof(crypto::Digest));
-    out.numbers(body_.front(), static_cast<std::uint16_t>(size_));
+    std::vector<crypto::Digest> entries(size_);
     Bytes key;
     for (std::size_t i = 0; i < size_; ++i) {
         if (is_leaf()) {
             copy_key(i, key);
         }
-        out.digest(is_leaf() ? entry_digest(key, content(i)) : child(i).digest);
+        entries[i] = is_leaf() ? entry_digest(key, content(i)) : child(i).digest;
     }
-    return crypto::digest_of("tree-node", out.digest(crypto::digest_of("tree-body", body_)).view());
+    return tree_node_digest(level(), entries, tree_body_digest(body_));
 }
 
 Result<NodeView> read_tree_node(const ReadTxn& txn, const NodeRef& ref) {
