@@ -42,6 +42,7 @@ enum class SignDomain : std::uint8_t {
     state_root = 26,
     approval = 27,
     description = 28,  // The signing domain for a replica's or client's description (config/description.h).
+    state_gap = 29,    // A replica's statement that a range of keys is empty (kvstore/checkpoint/tree_proof.h).
 };
 // Returns the bytes that a signature covers: "LKV1" | domain | cluster ID | epoch | body (protocol.md §2.2).
 [[nodiscard]] Bytes signed_bytes(const ClusterContext& context, SignDomain domain, ByteView body);

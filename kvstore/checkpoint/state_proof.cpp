@@ -22,6 +22,7 @@ using crypto::Digest;
 
 constexpr std::uint8_t kind_certified = 1;
 constexpr std::uint8_t kind_vouched = 2;
+constexpr std::uint8_t kind_tree_offset = 2;  // Added to the kind in state format 3.
 // From the header that carries the root to the highest one that somebody voted for.
 constexpr std::size_t headers_max = limits::fetch_blocks_max + limits::window_max;
 static_assert(headers_max < 256);
@@ -225,6 +226,12 @@ Result<Digest> root_over(const Salt& salt, const RecordProof& proof) {
     return digest;
 }
 
+void StateProof::set_tree(TreeProof proof) {
+    record = meta = {};
+    record.key = proof.range.begin;
+    tree = std::move(proof);
+}
+
 StateRoot StateProof::root() const {
     if (vouched) {
         return vouched->root;
@@ -238,8 +245,10 @@ Bytes encode_state_proof(const StateProof& proof) {
     LOYAL_ASSERT(proof.certified.has_value() != proof.vouched.has_value(),
                  "a state proof must have either a certificate or a signed root");
     CanonicalWriter out;
+    out.number(static_cast<std::uint8_t>((proof.certified ? kind_certified : kind_vouched) +
+                                         (proof.tree ? kind_tree_offset : 0)));
     if (proof.certified) {
-        out.number(kind_certified).number(static_cast<std::uint8_t>(proof.certified->headers.size()));
+        out.number(static_cast<std::uint8_t>(proof.certified->headers.size()));
         for (const Header& header : proof.certified->headers) {
             out.raw(consensus::encode_header(header));
         }
@@ -249,8 +258,11 @@ Bytes encode_state_proof(const StateProof& proof) {
         }
     } else {
         const SignedRoot& word = *proof.vouched;
-        out.number(kind_vouched).number(word.root.height.value).digest(word.root.root).number(word.replica.value);
+        out.number(word.root.height.value).digest(word.root.root).number(word.replica.value);
         out.signature(word.signature);
+    }
+    if (proof.tree) {
+        return out.raw(encode_tree_proof(*proof.tree)).take();
     }
     write_record(out, proof.record);
     write_record(out, proof.meta);
@@ -260,7 +272,9 @@ Bytes encode_state_proof(const StateProof& proof) {
 Result<StateProof> decode_state_proof(ByteView bytes) {
     CanonicalReader in(bytes);
     StateProof proof;
-    const auto kind = in.number<std::uint8_t>();
+    const auto stored_kind = in.number<std::uint8_t>();
+    const bool is_tree = stored_kind > kind_tree_offset;
+    const int kind = stored_kind - (is_tree ? kind_tree_offset : 0);
     if (kind == kind_certified) {
         if (!read_certified(in, proof.certified.emplace())) {
             return refuse_proof("the certificate is malformed");
@@ -273,6 +287,11 @@ Result<StateProof> decode_state_proof(ByteView bytes) {
         word.signature = in.signature();
     } else {
         return refuse_proof("the kind of proof is unknown");
+    }
+    if (is_tree) {
+        TreeProof tree = TRY(decode_tree_proof(in.raw(in.left())));
+        proof.set_tree(std::move(tree));
+        return proof;
     }
     if (!read_record(in, proof.record) || !read_record(in, proof.meta)) {
         return refuse_proof("a record is malformed");
@@ -291,7 +310,11 @@ Result<StateFacts> check_records(const Salt& salt, const StateProof& proof) {
     if (proof.meta.table != StateTable::meta || text_of(proof.meta.key) != meta_key || !proof.meta.content) {
         return not_proven("the proof lacks the state's meta record");
     }
-    const auto meta = decode_meta(*proof.meta.content);
+    return facts_of_meta(*proof.meta.content, root);
+}
+
+Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root) {
+    const auto meta = decode_meta(content);
     if (!meta) {
         return not_proven("the state's meta record in the proof is malformed");
     }

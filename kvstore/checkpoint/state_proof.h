@@ -1,13 +1,16 @@
 // A StateProof is a Merkle proof that, at a stable checkpoint, the replicated state held a given record or held no
-// record under a given key (protocol.md S2, S4). It contains the record, the other leaves of its bucket, the sibling
-// digests on the path to the root, and a quorum's certificate for that root. It also proves the state's `meta` record,
-// which gives the block, time and revision of that state. A key's absence is proved by listing all leaves of its
-// bucket, none of which has the key's leaf name.
+// record under a given key (protocol.md S2, S4). It contains a quorum's certificate for the state's root. It also
+// proves the state's `meta` record, which gives the block, time and revision of that state.
+//
+// In state format 2, it contains the record, the other leaves of its bucket, and the sibling digests on the path to the
+// root. A key's absence is proved by listing all leaves of its bucket, none of which has the key's leaf name. In state
+// format 3, it contains a TreeProof (tree_proof.h), which can also cover a range of keys.
 //
 // The encoding is little-endian and canonical:
 //   kind u8: 1 certified | headers u8+(header)* | view u64 | votes u16+(vote)*
 //            2 signed    | height u64 | root 32 | replica u16 | signature 64       (crash fault model)
-//   record | record of meta
+//            3 and 4: like 1 and 2, for state format 3
+//   record | record of meta (format 2), or a tree proof (format 3)
 //   record = table u8 | key u16+bytes | present u8 | [content u32+bytes] |
 //            neighbours u32+(name 16 | leaf 32)*, ascending |
 //            4 levels from the root down, each (which u16 | (digest 32)*)
@@ -24,6 +27,7 @@
 #include "base/result.h"
 #include "consensus/messages.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/checkpoint/tree_proof.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/state_digest.h"
 
@@ -65,6 +69,9 @@ struct StateProof {
     std::optional<SignedRoot> vouched;
     RecordProof record;
     RecordProof meta;
+    // Set in state format 3. Of `record` and `meta`, only `record.key` is then used, and repeats the range's first key.
+    std::optional<TreeProof> tree = {};
+    void set_tree(TreeProof proof);
     [[nodiscard]] StateRoot root() const;
     friend bool operator==(const StateProof&, const StateProof&) = default;
 };
@@ -79,9 +86,11 @@ struct StateFacts {
     consensus::Hlc hlc;  // The timestamp of that block.
     Revision revision;   // The store's revision after that block.
 };
-// Checks that both records hash up to the proof's root and that the `meta` record has the root's height. It does not
-// verify the signatures on the root; client/proof/verify_proof.h does that. Fails with Errc::unauthentic and the
-// reason.
+// Decodes the `meta` record of the state with this root. Fails with Errc::unauthentic if it is of another height.
+[[nodiscard]] Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root);
+// For format 2: checks that both records hash up to the proof's root and that the `meta` record has the root's height.
+// It does not verify the signatures on the root; client/proof/verify_proof.h does that. Fails with Errc::unauthentic
+// and the reason.
 [[nodiscard]] Result<StateFacts> check_records(const Salt& salt, const StateProof& proof);
 // Converts a certified root to a CheckpointProof whose certificate is for the highest block that all the votes commit.
 // Returns nullopt if `certified` is not in canonical form.
@@ -93,8 +102,8 @@ struct StateFacts {
 // the highest block that they commit. Returns nullopt if that is not possible, as in the crash fault model, which has
 // no certificates.
 [[nodiscard]] std::optional<CertifiedRoot> certified_root(const consensus::CheckpointProof& proof, std::size_t q);
-// Builds the Merkle proofs for a key and for the `meta` record. The caller must add the certificate or signature for
-// the root. Fails with the same errors as Checkpoints.
+// Builds the Merkle proofs of format 2 for a key and for the `meta` record. The caller must add the certificate or
+// signature for the root. Fails with the same errors as Checkpoints.
 [[nodiscard]] Result<StateProof> make_state_proof(const Checkpoints& checkpoints, consensus::Height checkpoint,
                                                   const Salt& salt, StateTable table, ByteView key);
 
