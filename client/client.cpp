@@ -217,10 +217,15 @@ void Client::receipt(ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done) {
 }
 
 void Client::state_proof(ReplicaId replica, Bytes key, OnStateProof done) {
+    state_proof_part(replica, {0, std::move(key)}, std::move(done));
+}
+
+void Client::state_proof_part(ReplicaId replica, wire::StateProofAsk ask, OnStateProof done) {
+    ask.knows_format_3 = true;
     auto shared = std::make_shared<OnStateProof>(std::move(done));
-    if (!state_->submit([state = state_.get(), shared, replica, key = std::move(key)]() mutable {
-            state->ask_for<wire::StateProofAnswer>(from_public_id(replica), wire::StateProofAsk{0, std::move(key)},
-                                                   {state->options.timeout_ms}, *shared);
+    if (!state_->submit([state = state_.get(), shared, replica, ask = std::move(ask)]() mutable {
+            state->ask_for<wire::StateProofAnswer>(from_public_id(replica), std::move(ask), {state->options.timeout_ms},
+                                                   *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));
     }

@@ -138,6 +138,7 @@ class Client {
     // Low-level requests for collecting proofs (client/proof/collect.h):
     // - receipt() fetches one replica's signed receipt for an operation that this client has completed.
     // - state_proof() fetches one replica's proof of a key's record at its newest stable checkpoint.
+    // - state_proof_part() fetches a page of the proof of a range, or a signature for one of its gaps.
     //
     // The responses are not verified. The errors are those of control(). In addition, Errc::unavailable means that the
     // replica cannot provide the proof yet, and Errc::invalid_argument means that it can no longer provide it.
@@ -145,6 +146,7 @@ class Client {
     using OnStateProof = std::function<void(const Result<wire::StateProofAnswer>&)>;
     void receipt(consensus::ReplicaId replica, wire::ReceiptAsk ask, OnReceipt done);
     void state_proof(consensus::ReplicaId replica, Bytes key, OnStateProof done);
+    void state_proof_part(consensus::ReplicaId replica, wire::StateProofAsk ask, OnStateProof done);
     // ---- Methods that start and cancel watches
     // Starts a watch, from now on or from a given revision. The callback `told` receives each change exactly once and
     // in order. It runs on the client's thread and may be slow, because replicas serve a watch that falls behind from

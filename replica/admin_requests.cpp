@@ -77,13 +77,15 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
 
 void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
     const kvstore::ClientRecord* record = clients_.clients().find(client);
-    if (record == nullptr || !kvstore::may(*record, {ask.key, std::nullopt}, kvstore::right_read)) {
-        audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{ask.key});
-        return refuse(link, ask.nonce, wire::RefusalCode::denied,
-                      "this client does not have permission to read that key");
+    const std::uint64_t nonce = ask.nonce;
+    if (record == nullptr || !kvstore::may(*record, {ask.key, ask.end}, kvstore::right_read)) {
+        audit_.denied(caller_of(clients_, link, client), "proof", kvstore::Range{ask.key, ask.end});
+        return refuse(link, nonce, wire::RefusalCode::denied,
+                      ask.end ? "this client does not have permission to read that range"
+                              : "this client does not have permission to read that key");
     }
-    if (!background_.submit_client({link, ask.nonce, std::nullopt, std::move(ask.key)})) {
-        refuse(link, ask.nonce, wire::RefusalCode::busy, background_busy_text);
+    if (!background_.submit_client({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}})) {
+        refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
     }
 }
 
@@ -93,7 +95,7 @@ void AdminRequests::reply(AnswerClient answer) {
     } else if (auto* proof = std::get_if<std::optional<consensus::CheckpointProof>>(&answer.answer)) {
         node_.client_backup(answer.link,
                             wire::CheckpointAnswer{answer.nonce, std::move(*proof), node_.executed_height()});
-    } else if (auto* state = std::get_if<Result<kvstore::StateProof>>(&answer.answer)) {
+    } else if (auto* state = std::get_if<Result<wire::StateProofAnswer>>(&answer.answer)) {
         node_.client_state_proof(answer.link, answer.nonce, std::move(*state));
     } else if (auto* news = std::get_if<SnapshotNews>(&answer.answer)) {
         node_.client_snapshot(answer.link, {answer.nonce, std::nullopt, node_.executed_height(), std::move(news->proof),

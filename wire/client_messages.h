@@ -77,10 +77,20 @@ struct ReceiptAsk {
     consensus::Seq seq;
     consensus::Height height;
 };
-// Requests a proof of a key's record, or of the key's absence, at the newest stable checkpoint.
+// Requests a proof of a key's record, or of the key's absence, at the newest stable checkpoint. In state format 3, it
+// can also request one page of the proof of a range.
 struct StateProofAsk {
     std::uint64_t nonce = 0;
     Bytes key;
+    // False for releases up to 0.2.0, which cannot decode a proof of state format 3 and set none of the later fields.
+    bool knows_format_3 = false;
+    std::optional<Bytes> end = {};  // Selects the range [key, end). An empty `end` means no upper bound.
+    std::uint32_t limit = 0;        // The maximum number of existing keys in the page; 0 means a full page.
+    bool reverse = false;           // If true, the page covers the end of the range instead of its beginning.
+    // If not 0, the client already has this checkpoint's certificate, and requests only a page of its state.
+    consensus::Height checkpoint = {};
+    // If true, the client requests a signed statement that the range holds no record at `checkpoint`, and no page.
+    bool wants_gap = false;
 };
 using ClientMessage = std::variant<Submit, Read, StatusRequest, Control, CheckpointAsk, StateAsk, ReceiptAsk,
                                    StateProofAsk, Watch, Unwatch>;
@@ -192,9 +202,12 @@ struct ReceiptAnswer {
     kvstore::Receipt receipt;
     crypto::Signature signature;  // The replica's signature over consensus::receipt_content().
 };
+// The response to a StateProofAsk. If the request named a checkpoint, `page` or `gap` is set and `proof` is unused.
 struct StateProofAnswer {
     std::uint64_t nonce = 0;
     kvstore::StateProof proof;
+    std::optional<kvstore::RangeProof> page = {};
+    std::optional<kvstore::SignedGap> gap = {};
 };
 using ReplicaMessage = std::variant<Welcome, Reply, Refusal, ReadReply, StatusReply, ControlReply, CheckpointAnswer,
                                     StateAnswer, ReceiptAnswer, StateProofAnswer, WatchEvents, WatchProgress, WatchEnd>;

@@ -28,8 +28,18 @@ void fill(v1::ClientFrame& out, const StateAsk& message) {
     detail::fill(*out.mutable_state_ask()->mutable_request(), message.request);
 }
 void fill(v1::ClientFrame& out, const StateProofAsk& message) {
-    out.mutable_state_proof_ask()->set_nonce(message.nonce);
-    assign(out.mutable_state_proof_ask()->mutable_key(), message.key);
+    v1::StateProofAsk& ask = *out.mutable_state_proof_ask();
+    ask.set_nonce(message.nonce);
+    assign(ask.mutable_key(), message.key);
+    ask.set_knows_format_3(message.knows_format_3);
+    ask.set_has_end(message.end.has_value());
+    if (message.end) {
+        assign(ask.mutable_end(), *message.end);
+    }
+    ask.set_limit(message.limit);
+    ask.set_reverse(message.reverse);
+    ask.set_checkpoint(message.checkpoint.value);
+    ask.set_wants_gap(message.wants_gap);
 }
 
 Result<ClientMessage> submit_from(const std::string& in) {
@@ -60,11 +70,22 @@ Result<ClientMessage> state_ask_from(const v1::StateAsk& in) {
 }
 
 Result<ClientMessage> state_proof_ask_from(const v1::StateProofAsk& in) {
-    if (in.key().empty()) {
-        return malformed("STATE-PROOF-ASK", "the key is empty");
+    constexpr const char* name = "STATE-PROOF-ASK";
+    if (in.key().empty() && !in.has_end()) {
+        return malformed(name, "the key is empty");
     }
-    TRY(check_at_most("STATE-PROOF-ASK", "the key size in bytes", in.key().size(), limits::key_bytes_max));
-    return StateProofAsk{in.nonce(), owned(in.key())};
+    TRY(check_at_most(name, "the key size in bytes", in.key().size(),
+                      in.has_end() ? kvstore::proof_bound_bytes_max : limits::tree_key_bytes_max));
+    TRY(check_at_most(name, "the size of the range end in bytes", in.end().size(), kvstore::proof_bound_bytes_max));
+    TRY(check_at_most(name, "the checkpoint's height", in.checkpoint(), limits::height_max));
+    return StateProofAsk{in.nonce(),
+                         owned(in.key()),
+                         in.knows_format_3(),
+                         in.has_end() ? std::optional(owned(in.end())) : std::nullopt,
+                         in.limit(),
+                         in.reverse(),
+                         consensus::Height(in.checkpoint()),
+                         in.wants_gap()};
 }
 
 }  // namespace

@@ -110,8 +110,16 @@ void fill(v1::ReplicaFrame& out, const ReceiptAnswer& message) {
 }
 
 void fill(v1::ReplicaFrame& out, const StateProofAnswer& message) {
-    out.mutable_state_proof_answer()->set_nonce(message.nonce);
-    assign(out.mutable_state_proof_answer()->mutable_proof(), kvstore::encode_state_proof(message.proof));
+    v1::StateProofAnswer& answer = *out.mutable_state_proof_answer();
+    answer.set_nonce(message.nonce);
+    if (message.page) {
+        assign(answer.mutable_page(), kvstore::encode_range_proof(*message.page));
+    } else if (message.gap) {
+        assign(answer.mutable_gap(), kvstore::gap_content(message.gap->statement));
+        assign(answer.mutable_signature(), message.gap->signature.bytes);
+    } else {
+        assign(answer.mutable_proof(), kvstore::encode_state_proof(message.proof));
+    }
 }
 
 // ---- Decoding
@@ -219,7 +227,20 @@ Result<ReplicaMessage> receipt_answer_from(const v1::ReceiptAnswer& in) {
 
 Result<ReplicaMessage> state_proof_answer_from(const v1::StateProofAnswer& in) {
     StateProofAnswer answer{in.nonce(), {}};
-    answer.proof = TRY(part_of("STATE-PROOF", kvstore::decode_state_proof(view(in.proof()))));
+    if (int{!in.proof().empty()} + int{!in.page().empty()} + int{!in.gap().empty()} > 1) {
+        return malformed("STATE-PROOF", "contains more than one of a proof, a page and a gap");
+    }
+    if (!in.page().empty()) {
+        answer.page = TRY(part_of("STATE-PROOF", kvstore::decode_range_proof(view(in.page()))));
+    } else if (!in.gap().empty()) {
+        kvstore::SignedGap& gap = answer.gap.emplace();
+        gap.statement = TRY(part_of("STATE-PROOF", kvstore::decode_gap_content(view(in.gap()))));
+        if (!fixed_bytes(in.signature(), gap.signature)) {
+            return malformed("STATE-PROOF", "a signature that is not 64 bytes");
+        }
+    } else {
+        answer.proof = TRY(part_of("STATE-PROOF", kvstore::decode_state_proof(view(in.proof()))));
+    }
     return answer;
 }
 

@@ -175,11 +175,17 @@ Answer<kvstore::Range> range_of(const GetOptions& options) {
 Answer<Exit> get(const Globals& globals, const GetOptions& options) {
     const kvstore::Range range = TRY(range_of(options));
     if (options.proof.wanted()) {
-        if (range.end || range.revision || range.at || options.count || options.keys_only ||
+        if (range.revision || range.at || options.count || options.keys_only ||
             options.consistency == Consistency::stale) {
             return refuse_input(
-                "--proof and --proof-state apply to a single key; they cannot be combined with --prefix, --to, --rev, "
-                "--at, --count, --keys-only or --consistency stale");
+                "--proof and --proof-state cannot be combined with --rev, --at, --count, --keys-only or --consistency "
+                "stale");
+        }
+        if (range.end && options.proof.state.empty()) {
+            return refuse_input("--proof applies to a single key; use --proof-state with --prefix or --to");
+        }
+        if (range.end) {
+            return get_range_with_proof(globals, range, options.limit, options.form, options.proof.state);
         }
         return get_with_proof(globals, range.begin, options.form, options.proof);
     }

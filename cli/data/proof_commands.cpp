@@ -1,5 +1,6 @@
 #include "cli/data/proof_commands.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -74,6 +75,25 @@ Answer<Exit> get_ordered(const Globals& globals, const Connection& connection, c
     return print_item(globals, document, item, form);
 }
 
+// Adds the checkpoint that a result comes from to its JSON document, or prints it as a note.
+void report_checkpoint(const Globals& globals, const proof::Proven& proven, const std::string& file, Json& document) {
+    const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
+    const std::int64_t age = age_ms(facts.hlc);
+    document["replicas"] = json_of(proven.signers);
+    document["path"] = "checkpoint";
+    document["state"] = Json{{"sequence", facts.height.value},
+                             {"revision", facts.revision.value},
+                             {"timestamp", json_of(facts.hlc)},
+                             {"age_ms", age}};
+    document["proof"] = file;
+    if (globals.format != OutputFormat::json) {
+        print_error(fmt::format(
+            "note: the result comes from the checkpoint at height {}, revision {} ({}, {:.1f} s ago) and "
+            "does not include later writes\n",
+            facts.height.value, facts.revision.value, rfc3339(facts.hlc.wall_ms()), static_cast<double>(age) / 1'000));
+    }
+}
+
 Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connection, const Bytes& key, TextForm form,
                                const std::string& file) {
     const proof::ProofVerifier verifier(connection.cluster);
@@ -83,23 +103,28 @@ Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connect
     const auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(save(proof, file));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
-    const std::int64_t age = age_ms(record.facts.hlc);
     Json document = proven_item(key, record.item);
-    document["replicas"] = json_of(proven.signers);
-    document["path"] = "checkpoint";
-    document["state"] = Json{{"sequence", record.facts.height.value},
-                             {"revision", record.facts.revision.value},
-                             {"timestamp", json_of(record.facts.hlc)},
-                             {"age_ms", age}};
-    document["proof"] = file;
-    if (globals.format != OutputFormat::json) {
-        print_error(
-            fmt::format("note: the result comes from the checkpoint at height {}, revision {} ({}, {:.1f} s ago) and "
-                        "does not include later writes\n",
-                        record.facts.height.value, record.facts.revision.value, rfc3339(record.facts.hlc.wall_ms()),
-                        static_cast<double>(age) / 1'000));
-    }
+    report_checkpoint(globals, proven, file, document);
     return print_item(globals, document, record.item, form);
+}
+
+// Prints the items in the same format as a `loyal get` without a proof. `rest` has the other fields of the JSON output.
+void print_proven_items(const Globals& globals, const std::vector<kvstore::Item>& items, TextForm form,
+                        const Json& rest) {
+    if (globals.format == OutputFormat::json) {
+        print("{\"items\":[");
+        for (const kvstore::Item& item : items) {
+            print((&item == items.data() ? "" : ",") +
+                  item_json(item, false).dump(-1, ' ', false, Json::error_handler_t::replace));
+        }
+        print("]," + rest.dump(-1, ' ', false, Json::error_handler_t::replace).substr(1) + "\n");
+    } else if (globals.format == OutputFormat::table) {
+        print(item_table(items, form, false));
+    } else {
+        for (const kvstore::Item& item : items) {
+            print(item_line(item, form, false) + "\n");
+        }
+    }
 }
 
 }  // namespace
@@ -134,9 +159,10 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files) {
         "--proof", files.receipt,
         "Read one key through consensus, and save a signed receipt of the result to this new file for `loyal verify`");
     command
-        ->add_option("--proof-state", files.state,
-                     "Read one key from the latest certified checkpoint, report the checkpoint's age, and save a proof "
-                     "of the value or of its absence to this new file")
+        ->add_option(
+            "--proof-state", files.state,
+            "Read from the latest certified checkpoint, report the checkpoint's age, and save to this new file a "
+            "proof of the key's value or absence, or of all keys in the range (state format 3)")
         ->excludes(receipt);
 }
 
@@ -146,6 +172,31 @@ Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm f
     Connection connection = TRY(connect(globals, {.shared = true}));
     return files.receipt.empty() ? get_at_checkpoint(globals, connection, key, form, file)
                                  : get_ordered(globals, connection, key, form, file);
+}
+
+Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range, std::uint64_t limit,
+                                  TextForm form, const std::string& file) {
+    TRY(check_proof_file(file));
+    Connection connection = TRY(connect(globals, {.shared = true}));
+    const proof::ProofVerifier verifier(connection.cluster);
+    const auto proof =
+        TRY(proof::collect_range_proof(*connection.client, verifier, {range.begin, *range.end, limit, range.reverse},
+                                       globals.timeout_or(default_timeout_ms))
+                .map_error(failure_of));
+    TRY(save(proof, file));
+    auto proven = TRY(verifier.check(proof).map_error(failure_of));
+    auto& record = std::get<proof::ProvenRecord>(proven.what);
+    std::vector<kvstore::Item>& items = record.range->items;
+    if (range.reverse) {
+        std::reverse(items.begin(), items.end());
+    }
+    Json rest{{"count", items.size()},
+              {"more", record.key != range.begin || record.range->end != *range.end},
+              {"revision", record.facts.revision.value},
+              {"snapshot", true}};
+    report_checkpoint(globals, proven, file, rest);
+    print_proven_items(globals, items, form, rest);
+    return Exit::done;
 }
 
 }  // namespace loyal::cli

@@ -27,8 +27,7 @@ struct ProofFiles {
     // Path of the file in which to save a receipt, the proof that the read was committed. Empty unless --proof was
     // given.
     std::string receipt;
-    // Path of the file in which to save a proof of the key's value at a checkpoint. Empty unless --proof-state was
-    // given.
+    // Path of the file in which to save a proof of the result at a checkpoint. Empty unless --proof-state was given.
     std::string state;
     [[nodiscard]] bool wanted() const { return !receipt.empty() || !state.empty(); }
 };
@@ -38,5 +37,9 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files);
 // - With --proof-state, the key is read from the latest stable checkpoint, and the proof refers to that checkpoint.
 [[nodiscard]] Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm form,
                                           const ProofFiles& files);
+// Reads a range from the latest stable checkpoint, prints at most `limit` of its keys (0 for all), and saves a proof
+// that they are complete.
+[[nodiscard]] Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range,
+                                                std::uint64_t limit, TextForm form, const std::string& file);
 
 }  // namespace loyal::cli

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/data/item_text.h"
 #include "client/proof/proof_file.h"
 #include "client/proof/verify_proof.h"
 
@@ -118,7 +119,16 @@ Json document_of_operation(const config::Cluster& cluster, const proof::ProvenOp
 
 Json document_of_record(const proof::ProvenRecord& proven) {
     Json document{{"op", "state"}, {"key", json_of(proven.key)}, {"value", nullptr}, {"item", nullptr}};
-    if (proven.item) {
+    if (proven.range) {
+        document = {{"op", "state"},
+                    {"key", json_of(proven.key)},
+                    {"to", proven.range->end.empty() ? Json() : json_of(proven.range->end)},
+                    {"items", Json::array()},
+                    {"count", proven.range->items.size()}};
+        for (const kvstore::Item& item : proven.range->items) {
+            document["items"].push_back(json_of_item(item));
+        }
+    } else if (proven.item) {
         document["value"] = json_of(proven.item->value);
         document["item"] = json_of_item(*proven.item);
     }
@@ -126,12 +136,14 @@ Json document_of_record(const proof::ProvenRecord& proven) {
     document["timestamp"] = json_of(proven.facts.hlc);
     document["sequence"] = proven.facts.height.value;
     document["block"] = proven.facts.block.hex();
+    document["state_format"] = static_cast<int>(proven.format);
+    document["gap_replicas"] = json_of(proven.gap_signers);
     return document;
 }
 
-std::string text_of_signers(const proof::Proven& proven) {
+std::string text_of_signers(const std::vector<consensus::ReplicaId>& signers) {
     std::string text;
-    for (const consensus::ReplicaId signer : proven.signers) {
+    for (const consensus::ReplicaId signer : signers) {
         text += (text.empty() ? "" : ", ") + std::to_string(signer.value);
     }
     return text;
@@ -188,10 +200,27 @@ std::string text_of_operation(const config::Cluster& cluster, const proof::Prove
     return text;
 }
 
+std::string text_of_proven_range(const Bytes& begin, const proof::ProvenRange& range, TextForm form) {
+    std::string text =
+        fmt::format("  keys from  {}\n  up to      {}\n  items      {} (no other key is in this range)\n",
+                    begin.empty() ? "(no lower bound)" : printable(begin, form),
+                    range.end.empty() ? "(no upper bound)" : printable(range.end, form), range.items.size());
+    for (const kvstore::Item& item : range.items) {
+        text += fmt::format("    {}\n", item_line(item, form, false));
+    }
+    return text;
+}
+
 std::string text_of_record(const proof::ProvenRecord& proven, TextForm form) {
-    return fmt::format("  state of   {}\n{}  revision   {} (of the store)\n  sequence   {}\n  time       {}\n",
-                       printable(proven.key, form), text_of_item(proven.item, form), proven.facts.revision.value,
-                       proven.facts.height.value, rfc3339(proven.facts.hlc.wall_ms()));
+    std::string text =
+        proven.range ? text_of_proven_range(proven.key, *proven.range, form)
+                     : fmt::format("  state of   {}\n{}", printable(proven.key, form), text_of_item(proven.item, form));
+    text += fmt::format("  revision   {} (of the store)\n  sequence   {}\n  time       {}\n",
+                        proven.facts.revision.value, proven.facts.height.value, rfc3339(proven.facts.hlc.wall_ms()));
+    if (!proven.gap_signers.empty()) {
+        text += fmt::format("  gaps       signed by replica {}\n", text_of_signers(proven.gap_signers));
+    }
+    return text;
 }
 
 Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
@@ -222,9 +251,9 @@ Answer<Exit> verify(const Globals& globals, const VerifyOptions& options) {
     print(fmt::format("proven: {}\n", options.file));
     print(operation != nullptr ? text_of_operation(cluster, *operation, options.form)
                                : text_of_record(*record, options.form));
-    print(fmt::format("  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(*proven), proven->replicas,
-                      proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value),
-                      cluster.cluster_id.hex()));
+    print(fmt::format(
+        "  signed by  replica {} of {}{}\n  cluster    {}\n", text_of_signers(proven->signers), proven->replicas,
+        proven->epoch.value == 0 ? "" : fmt::format(" in epoch {}", proven->epoch.value), cluster.cluster_id.hex()));
     return Exit::done;
 }
 

@@ -4,6 +4,6 @@ loyal_library(loyal_proof
     SOURCES proof_file.cpp verify_proof.cpp
     PUBLIC loyal_config loyal_data loyal_consensus loyal_crypto)
 loyal_library(loyal_proof_collect
-    SOURCES collect.cpp
+    SOURCES collect_receipt.cpp collect_state.cpp
     PUBLIC loyal_proof loyal_client
     PRIVATE Threads::Threads)

@@ -1,6 +1,6 @@
 // Collects proofs from the replicas. There are two kinds:
 // - A receipt, signed by f+1 replicas, proves the result of an operation that this client performed.
-// - A state proof, from one replica, proves a key's value at that replica's newest stable checkpoint.
+// - A state proof, from one replica, proves a key's value, or all keys of a range, at a stable checkpoint.
 //
 // Every response is verified, and those of Byzantine or lagging replicas are skipped. Proofs are collected under the
 // newest membership that the client knows, even if the ProofVerifier was created with an older one. These functions
@@ -28,5 +28,20 @@ namespace loyal::proof {
 // newest. Fails with a replica's error, for example Errc::unavailable if no replica has a stable checkpoint yet.
 [[nodiscard]] Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
                                                 std::uint64_t timeout_ms);
+
+struct ProofRange {
+    Bytes begin;
+    Bytes end;  // Exclusive. An empty `end` means no upper bound.
+    // If not 0, the proof covers only the part of the range that holds its first `limit` keys, or its last ones if
+    // `reverse` is set.
+    std::uint64_t limit = 0;
+    bool reverse = false;
+};
+// Collects a proof of all keys in a range, page by page, at one stable checkpoint. It starts again at a newer
+// checkpoint if the replicas discard that one meanwhile. `timeout_ms` applies to each page. Fails like
+// collect_state_proof(), and with Errc::invalid_argument if the cluster has state format 2 or the proof would exceed
+// range_proof_bytes_max.
+[[nodiscard]] Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier,
+                                                const ProofRange& range, std::uint64_t timeout_ms);
 
 }  // namespace loyal::proof

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::string_view magic = "LKVPROOF";
 constexpr std::uint16_t version_plain = 1, version_with_handovers = 2;
+constexpr std::uint16_t version_tree_offset = 2;  // Added to the version in state format 3.
 constexpr std::uint8_t kind_operation = 1;
 constexpr std::uint8_t kind_state = 2;
 constexpr std::size_t checksum_bytes = 32;
@@ -21,6 +22,17 @@ constexpr std::size_t head_bytes = 8 + 2 + 1 + 32 + 4;
 
 tl::unexpected<Error> damaged(const std::string& why) {
     return fail(Errc::corrupted, "a corrupt proof file: " + why);
+}
+
+std::uint16_t version_of(const Proof& proof) {
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    return static_cast<std::uint16_t>((proof.handovers.empty() ? version_plain : version_with_handovers) +
+                                      (state != nullptr && state->tree ? version_tree_offset : 0));
+}
+
+Result<Proof> with_matching_version(Proof proof, std::uint16_t version) {
+    return version_of(proof) == version ? Result<Proof>(std::move(proof))
+                                        : damaged("its version does not match its content");
 }
 
 Bytes encode_signed(const SignedReceipt& of) {
@@ -60,7 +72,7 @@ Result<SignedReceipt> decode_signed(ByteView bytes) {
 Bytes encode_proof(const Proof& proof) {
     const auto* receipt = std::get_if<SignedReceipt>(&proof.content);
     crypto::CanonicalWriter out;
-    out.raw(view_of(magic)).number(proof.handovers.empty() ? version_plain : version_with_handovers);
+    out.raw(view_of(magic)).number(version_of(proof));
     out.number(receipt != nullptr ? kind_operation : kind_state).digest(proof.cluster_id);
     out.sized(receipt != nullptr ? encode_signed(*receipt)
                                  : kvstore::encode_state_proof(std::get<kvstore::StateProof>(proof.content)));
@@ -78,16 +90,19 @@ Result<Proof> decode_proof(ByteView bytes) {
                     "not a proof file; create one with `loyal put|cas|del|get --proof` or `loyal get --proof-state`");
     }
     const auto version = in.number<std::uint16_t>();
-    if (in.ok() && version != version_plain && version != version_with_handovers) {
+    if (in.ok() && (version < version_plain || version > version_with_handovers + version_tree_offset)) {
         return fail(Errc::invalid_argument,
                     "a proof file of version " + std::to_string(version) +
-                        ", but this program supports only versions 1 and 2; use a newer release");
+                        ", but this program supports only versions 1 to 4; use a newer release");
     }
     if (bytes.size() < head_bytes + checksum_bytes) {
         return damaged("it is truncated");
     }
-    if (bytes.size() > proof_bytes_max) {
-        return damaged("it is larger than the limit of " + std::to_string(proof_bytes_max) + " bytes");
+    const bool is_tree = version > version_tree_offset;
+    const bool has_handovers = version - (is_tree ? version_tree_offset : 0) == version_with_handovers;
+    const std::size_t bytes_max = is_tree ? range_proof_bytes_max : proof_bytes_max;
+    if (bytes.size() > bytes_max) {
+        return damaged("it is larger than the limit of " + std::to_string(bytes_max) + " bytes");
     }
     const ByteView covered = bytes.first(bytes.size() - checksum_bytes);
     const crypto::Digest checksum = crypto::digest_of("proof-file", covered);
@@ -97,12 +112,12 @@ Result<Proof> decode_proof(ByteView bytes) {
     const auto kind = in.number<std::uint8_t>();
     Proof proof;
     proof.cluster_id = in.digest();
-    const ByteView content = in.sized(proof_bytes_max);
-    if (version == version_with_handovers) {
+    const ByteView content = in.sized(bytes_max);
+    if (has_handovers) {
         const ByteView handovers = in.sized(proof_bytes_max);
         proof.handovers.assign(handovers.begin(), handovers.end());
     }
-    if (!in.ok() || in.left() != checksum_bytes || proof.handovers.empty() != (version == version_plain)) {
+    if (!in.ok() || in.left() != checksum_bytes || proof.handovers.empty() == has_handovers) {
         return damaged("it is truncated or has trailing bytes");
     }
     if (kind == kind_operation) {
@@ -111,7 +126,7 @@ Result<Proof> decode_proof(ByteView bytes) {
             return damaged(receipt.error().message);
         }
         proof.content = std::move(*receipt);
-        return proof;
+        return with_matching_version(std::move(proof), version);
     }
     if (kind == kind_state) {
         auto state = kvstore::decode_state_proof(content);
@@ -119,7 +134,7 @@ Result<Proof> decode_proof(ByteView bytes) {
             return damaged(state.error().message);
         }
         proof.content = std::move(*state);
-        return proof;
+        return with_matching_version(std::move(proof), version);
     }
     return damaged("it holds an unknown kind of proof");
 }
@@ -131,7 +146,7 @@ Result<void> write_proof_file(const std::filesystem::path& path, const Proof& pr
 Result<Proof> read_proof_file(const std::filesystem::path& path) {
     std::error_code error;
     const std::uintmax_t whole = std::filesystem::file_size(path, error);
-    Bytes buffer(error ? 0 : std::min<std::uintmax_t>(whole, proof_bytes_max));
+    Bytes buffer(error ? 0 : std::min<std::uintmax_t>(whole, range_proof_bytes_max));
     const auto size = TRY(read_file(path, buffer, Secrecy::open_to_all));
     return decode_proof(ByteView(buffer).first(size)).map_error([&](const Error& why) {
         return Error{why.code, path.string() + " is " + why.message};

@@ -9,7 +9,8 @@
 //   kind 1, operation   receipt u32+bytes | signatures u16 + (replica u16 | signature 64)*, by ascending replica
 //   kind 2, state       a state proof
 // `replica` is a replica index. After a membership change (epoch 1 or later), the version is 2, and the epoch-change
-// certificates (`handovers u32+bytes`) follow the content (protocol rule G14). The checksum only distinguishes
+// certificates (`handovers u32+bytes`) follow the content (protocol rule G14). A proof of state format 3 has the
+// versions 3 and 4 instead of 1 and 2, so that an older release asks for an upgrade. The checksum only distinguishes
 // accidental corruption from forgery. It gives no security, because anyone can compute it.
 #pragma once
 
@@ -47,6 +48,8 @@ struct Proof {
 // The maximum size of a proof file. It is enough for the largest possible receipt or state proof, plus the certificates
 // of thousands of membership changes.
 inline constexpr std::size_t proof_bytes_max = std::size_t{32} << 20U;
+// The same limit for state format 3, whose proofs can hold a whole range.
+inline constexpr std::size_t range_proof_bytes_max = std::size_t{1} << 30U;
 
 [[nodiscard]] Bytes encode_proof(const Proof& proof);
 // Decodes a proof without verifying it. Fails with Errc::invalid_argument if the bytes are not a proof file or have an

@@ -1,9 +1,11 @@
 #include "client/proof/verify_proof.h"
 
+#include <set>
 #include <utility>
 
 #include "consensus/any_epoch.h"
 #include "consensus/receipt.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 
 namespace loyal::proof {
 
@@ -56,6 +58,90 @@ Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstor
                : not_proven("the replica's signature on the state root is invalid");
 }
 
+// ---- Records
+
+// Returns nullopt for a tombstone.
+std::optional<kvstore::Item> item_of(ByteView key, const kvstore::KeyView& view) {
+    if (view.deleted()) {
+        return std::nullopt;
+    }
+    return kvstore::Item{Bytes(key.begin(), key.end()),
+                         Bytes(view.value.begin(), view.value.end()),
+                         view.id.revision,
+                         view.created,
+                         view.version,
+                         view.timestamp,
+                         view.lease};
+}
+
+Result<ProvenRecord> linked_record_of(const kvstore::StateProof& proof, const kvstore::Salt& salt) {
+    const auto facts = TRY(kvstore::check_records(salt, proof));
+    if (proof.record.table != kvstore::StateTable::keys) {
+        return not_proven("its record does not describe a key");
+    }
+    ProvenRecord record{proof.record.key, std::nullopt, facts};
+    if (proof.record.content) {
+        const auto view = kvstore::decode_key_record(*proof.record.content);
+        if (!view) {
+            return not_proven(view.error().message);
+        }
+        record.item = item_of(record.key, *view);
+    }
+    return record;
+}
+
+// Returns the permanent IDs of the replicas that signed for any of the gaps.
+Result<std::vector<consensus::ReplicaId>> check_gaps(const kvstore::StateProof& proof,
+                                                     const std::vector<kvstore::KeyGap>& gaps,
+                                                     const ProofVerifier& verifier) {
+    if (proof.tree->gaps.size() != gaps.size()) {
+        return not_proven("it needs either a boundary key or signatures for each end of its range");
+    }
+    const consensus::Membership& members = verifier.membership();
+    std::set<consensus::ReplicaId> signers;
+    for (std::size_t gap = 0; gap < gaps.size(); ++gap) {
+        const std::vector<kvstore::GapSignature>& signatures = proof.tree->gaps[gap];
+        if (signatures.size() != members.quorum().w) {
+            return not_proven("a gap in its range has " + std::to_string(signatures.size()) +
+                              " signatures, but exactly " + std::to_string(members.quorum().w) + " are needed");
+        }
+        for (std::size_t i = 0; i < signatures.size(); ++i) {
+            const kvstore::GapSignature& each = signatures[i];
+            if (i > 0 && !(signatures[i - 1].replica < each.replica)) {
+                return not_proven("the signatures for a gap in its range are duplicated or out of order");
+            }
+            if (!verifier.gap_signature_ok({{proof.root(), gaps[gap], each.replica}, each.signature})) {
+                return not_proven("a signature for a gap in its range is invalid");
+            }
+            signers.emplace(members.number_of(each.replica));
+        }
+    }
+    return std::vector(signers.begin(), signers.end());
+}
+
+Result<ProvenRecord> tree_record_of(const kvstore::StateProof& proof, const ProofVerifier& verifier) {
+    const kvstore::RangeProof& range = proof.tree->range;
+    if (proof.record.key != range.begin || proof.record.content) {
+        return not_proven("it mixes state formats 2 and 3");
+    }
+    const auto facts = TRY(kvstore::check_tree_meta(*proof.tree, proof.root()));
+    const auto checked = TRY(kvstore::check_range_proof(range, proof.root().root));
+    ProvenRecord record{range.begin, std::nullopt, facts, consensus::StateFormat::tree};
+    record.gap_signers = TRY(check_gaps(proof, checked.gaps, verifier));
+    if (!checked.versions.empty() && text_of(checked.versions.front().key) == text_of(range.begin)) {
+        record.item = item_of(range.begin, checked.versions.front().now);
+    }
+    if (range.end) {
+        record.range = ProvenRange{*range.end, {}};
+        for (const kvstore::Version& version : checked.versions) {
+            if (auto item = item_of(version.key, version.now)) {
+                record.range->items.push_back(std::move(*item));
+            }
+        }
+    }
+    return record;
+}
+
 }  // namespace
 
 ProofVerifier::ProofVerifier(const config::Cluster& cluster)
@@ -68,24 +154,65 @@ ProofVerifier::ProofVerifier(const consensus::Membership& membership, const kvst
                              const crypto::SignatureVerifier& signatures)
     : membership_(membership), salt_(salt), signatures_(signatures), verifier_(membership_, signatures) {}
 
-Result<Proven> ProofVerifier::check(const Proof& proof) const {
+Result<consensus::Membership> ProofVerifier::members_of(const Proof& proof) const {
     if (proof.cluster_id != membership_.context.cluster_id) {
         return not_proven("it belongs to cluster " + proof.cluster_id.short_hex() + ", not to cluster " +
                           membership_.context.cluster_id.short_hex());
     }
-    const consensus::Membership members = TRY(consensus::carried_epoch(membership_, signatures_, proof.handovers));
-    const ProofVerifier then(members, salt_, signatures_);
-    const auto* receipt = std::get_if<SignedReceipt>(&proof.content);
-    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
-    Proven proven = TRY(receipt != nullptr ? then.check_receipt(*receipt) : then.check_state(*state));
-    TRY(consensus::check_within(membership_, members.epoch(),
-                                receipt != nullptr ? receipt->receipt.outcome.height : state->root().height));
+    return consensus::carried_epoch(membership_, signatures_, proof.handovers);
+}
+
+// Completes `proven`, whose signers are replica indexes of `members`.
+Result<Proven> ProofVerifier::in_epoch_of(const consensus::Membership& members, consensus::Height height,
+                                          Proven proven) const {
+    TRY(consensus::check_within(membership_, members.epoch(), height));
     for (consensus::ReplicaId& signer : proven.signers) {
         signer.value = members.number_of(signer);
     }
     proven.epoch = members.epoch();
     proven.replicas = members.replicas.size();
     return proven;
+}
+
+Result<Proven> ProofVerifier::check(const Proof& proof) const {
+    const consensus::Membership members = TRY(members_of(proof));
+    const ProofVerifier then(members, salt_, signatures_);
+    if (const auto* receipt = std::get_if<SignedReceipt>(&proof.content)) {
+        Proven proven = TRY(then.check_receipt(*receipt));
+        return in_epoch_of(members, receipt->receipt.outcome.height, std::move(proven));
+    }
+    const auto& state = std::get<kvstore::StateProof>(proof.content);
+    // Hashes first: signatures cost a hundred times as much.
+    ProvenRecord record = TRY(state.tree ? tree_record_of(state, then) : linked_record_of(state, salt_));
+    Proven proven = TRY(check_signed_root(state, members));
+    proven.what = std::move(record);
+    return proven;
+}
+
+Result<Proven> ProofVerifier::check_root(const Proof& proof) const {
+    const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
+    if (state == nullptr) {
+        return not_proven("it is not a state proof");
+    }
+    consensus::Membership members = TRY(members_of(proof));
+    return check_signed_root(*state, std::move(members));
+}
+
+Result<Proven> ProofVerifier::check_signed_root(const kvstore::StateProof& proof, consensus::Membership members) const {
+    // Gaps are signed when the proof is collected, which can be in a later epoch than that of the certificate.
+    if (proof.tree && !proof.tree->gaps.empty() && proof.certified) {
+        if (const consensus::Epoch epoch = consensus::epoch_of(proof.certified->view); epoch < members.epoch()) {
+            members = TRY(consensus::carried_epoch(membership_, signatures_, members.handovers_from({}, epoch.value)));
+        }
+    }
+    Proven proven;
+    TRY(check_word(consensus::MessageVerifier(members, signatures_), proof, proven.signers));
+    return in_epoch_of(members, proof.root().height, std::move(proven));
+}
+
+bool ProofVerifier::gap_signature_ok(const kvstore::SignedGap& gap) const {
+    return verifier_.signature_ok(gap.statement.replica, consensus::SignDomain::state_gap,
+                                  kvstore::gap_content(gap.statement), gap.signature);
 }
 
 bool ProofVerifier::signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
@@ -137,31 +264,6 @@ Result<Proven> ProofVerifier::check_receipt(const SignedReceipt& of) const {
         operation.range = std::move(*range);
     }
     proven.what = std::move(operation);
-    return proven;
-}
-
-Result<Proven> ProofVerifier::check_state(const kvstore::StateProof& proof) const {
-    // Hashes first: signatures cost a hundred times as much.
-    auto facts = TRY(kvstore::check_records(salt_, proof));
-    Proven proven;
-    TRY(check_word(verifier_, proof, proven.signers));
-    if (proof.record.table != kvstore::StateTable::keys) {
-        return not_proven("its record does not describe a key");
-    }
-    ProvenRecord record{proof.record.key, std::nullopt, std::move(facts)};
-    if (proof.record.content) {
-        const auto view = kvstore::decode_key_record(*proof.record.content);
-        if (!view) {
-            return not_proven(view.error().message);
-        }
-        if (!view->deleted()) {  // Otherwise the key was absent, and the record shows since when.
-            record.item = kvstore::Item{record.key,        Bytes(view->value.begin(), view->value.end()),
-                                        view->id.revision, view->created,
-                                        view->version,     view->timestamp,
-                                        view->lease};
-        }
-    }
-    proven.what = std::move(record);
     return proven;
 }
 

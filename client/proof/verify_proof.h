@@ -24,12 +24,21 @@ struct ProvenOperation {
     crypto::Digest block;
     crypto::Digest executed_digest;
 };
+// All keys that existed in a range, which begins at ProvenRecord::key.
+struct ProvenRange {
+    Bytes end;  // Exclusive. An empty `end` means no upper bound.
+    std::vector<kvstore::Item> items;
+};
 // The fact that a state proof establishes: the value that a key had at a given block height, or that the key did not
 // exist.
 struct ProvenRecord {
     Bytes key;
     std::optional<kvstore::Item> item;
     kvstore::StateFacts facts;
+    consensus::StateFormat format = consensus::StateFormat::linked_tables;
+    std::optional<ProvenRange> range = {};  // Set if the proof covers a range. `item` then describes its first bound.
+    // Permanent IDs of the replicas that signed for a gap, because the client could not read the key next to it.
+    std::vector<consensus::ReplicaId> gap_signers = {};
 };
 struct Proven {
     std::variant<ProvenOperation, ProvenRecord> what;
@@ -54,11 +63,19 @@ class ProofVerifier {
     // Returns true if `signature` is a valid signature of the receipt by a replica in this verifier's membership.
     [[nodiscard]] bool signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
                                     const ReplicaSignature& signature) const;
+    // The same for a replica's statement that a gap in a range holds no key.
+    [[nodiscard]] bool gap_signature_ok(const kvstore::SignedGap& gap) const;
+    // Verifies only the certificate or signature of a state proof's root, and returns its signers.
+    [[nodiscard]] Result<Proven> check_root(const Proof& proof) const;
     [[nodiscard]] const consensus::Membership& membership() const { return membership_; }
 
  private:
     [[nodiscard]] Result<Proven> check_receipt(const SignedReceipt& of) const;
-    [[nodiscard]] Result<Proven> check_state(const kvstore::StateProof& proof) const;
+    [[nodiscard]] Result<consensus::Membership> members_of(const Proof& proof) const;
+    [[nodiscard]] Result<Proven> check_signed_root(const kvstore::StateProof& proof,
+                                                   consensus::Membership members) const;
+    [[nodiscard]] Result<Proven> in_epoch_of(const consensus::Membership& members, consensus::Height height,
+                                             Proven proven) const;
 
     consensus::Membership membership_;
     kvstore::Salt salt_;

@@ -334,7 +334,8 @@ class Mutate final : public FaultModel {
         }
         if (const auto* reply = std::get_if<wire::ReplicaMessage>(&message)) {
             const auto* answer = std::get_if<wire::StateProofAnswer>(reply);
-            if (answer != nullptr && answer->proof.certified.has_value() == answer->proof.vouched.has_value()) {
+            if (answer != nullptr && !answer->page && !answer->gap &&
+                answer->proof.certified.has_value() == answer->proof.vouched.has_value()) {
                 return std::nullopt;  // the encoding holds exactly one of the two
             }
             auto decoded = wire::decode_replica(encoding_of(message));

@@ -19,7 +19,7 @@ class Repairer {
         visit_as<consensus::Envelope, consensus::Block>(field);
         if (all_) {
             visit_as<consensus::Vote, consensus::ViewChange, consensus::NewView, consensus::Handover,
-                     wire::OutcomeReply, wire::ReadReply, wire::ReceiptAnswer, kvstore::SignedRoot,
+                     wire::OutcomeReply, wire::ReadReply, wire::ReceiptAnswer, kvstore::SignedRoot, kvstore::SignedGap,
                      kvstore::SnapshotProof>(field);
         }
     }
@@ -118,6 +118,9 @@ class Repairer {
     }
     void fix(kvstore::SignedRoot& root) const {
         sign(root.signature, root.replica, SignDomain::state_root, kvstore::root_content(root.root, root.replica));
+    }
+    void fix(kvstore::SignedGap& gap) const {
+        sign(gap.signature, gap.statement.replica, SignDomain::state_gap, kvstore::gap_content(gap.statement));
     }
     void fix(kvstore::SnapshotProof& proof) const {
         for (kvstore::SnapshotProof::Word& word : proof.words) {

@@ -1,15 +1,18 @@
 // The Byzantine behaviour `lie-to-clients`: follows the protocol with its peers but sends false responses to all or
 // selected clients. It returns wrong outcomes for writes; stale, altered or missing values for reads; and misleading
-// hints about the view and time. Every false response is well-formed and carries a matching digest, so a client detects
-// it only by comparing the responses of f+1 replicas (P2, R3). A false response depends only on the true one, so all
-// replicas with this behaviour agree with each other, which is the worst case for f faulty replicas.
+// hints about the view and time. Every such response is well-formed and carries a matching digest, so a client detects
+// it only by comparing the responses of f+1 replicas (P2, R3). Its state proofs hide or alter keys. A false response
+// depends only on the true one, so all replicas with this behaviour agree with each other, which is the worst case for
+// f faulty replicas.
 #include <map>
 
 #include "consensus/receipt.h"
 #include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/tree/tree_entries.h"
 
 namespace loyal::faults {
 namespace {
@@ -54,10 +57,7 @@ class LieToClients final : public FaultModel {
     // Builds a self-consistent false receipt: the false outcome is the only leaf of a tree whose digest this replica
     // signs.
     void distort(wire::ReceiptAnswer& message) const;
-    void distort(wire::StateProofAnswer& message) const {
-        kvstore::RecordProof& record = message.proof.record;
-        record.content = record.content ? std::nullopt : std::optional(bytes_of("lie"));
-    }
+    void distort(wire::StateProofAnswer& message) const;
 
     // A client accepts a hint only from f+1 replicas, so a distant view and a clock one hour ahead must have no effect.
     static void mislead(consensus::View& view, consensus::Hlc& hlc) {
@@ -123,6 +123,47 @@ void LieToClients::distort(wire::ReceiptAnswer& message) const {
     message.signature = UnguardedSigner(context_).sign(
         consensus::SignDomain::receipt,
         consensus::receipt_content({{receipt.outcome.height, receipt.block_id}, *digest, self_}));
+}
+
+// Hides the first key behind its digest. The page still leads to the root, and claims a gap where that key is.
+void hide_first_key(kvstore::RangeProof& page) {
+    if (page.before) {
+        page.path.front().before.push_back(kvstore::boundary_digest(*page.before));
+        page.before.reset();
+    }
+    page.path.front().before.push_back(kvstore::version_digest(page.versions.front()));
+    page.versions.erase(page.versions.begin());
+}
+
+void falsify_page(kvstore::RangeProof& page) {
+    if (page.versions.empty() || page.path.empty()) {
+        page.begin = changed(page.begin);
+        return;
+    }
+    const std::uint64_t draw = mix(kvstore::version_digest(page.versions.front()).bytes[0] + page.versions.size());
+    if (page.versions.size() == 1 || draw % 4 == 0) {
+        page = {page.begin, page.end, {}, {}, {}, {}};  // the whole range is a gap
+    } else if (draw % 4 == 1) {
+        hide_first_key(page);
+    } else if (draw % 4 == 2) {
+        page.versions.pop_back();
+    } else {
+        page.versions.back() = changed(page.versions.back());
+    }
+}
+
+void LieToClients::distort(wire::StateProofAnswer& message) const {
+    if (message.gap) {  // a valid signature for a wider gap
+        kvstore::GapStatement& statement = message.gap->statement;
+        statement.gap = {};
+        message.gap->signature =
+            UnguardedSigner(context_).sign(consensus::SignDomain::state_gap, kvstore::gap_content(statement));
+    } else if (message.page || message.proof.tree) {
+        falsify_page(message.page ? *message.page : message.proof.tree->range);
+    } else {
+        kvstore::RecordProof& record = message.proof.record;
+        record.content = record.content ? std::nullopt : std::optional(bytes_of("lie"));
+    }
 }
 
 RangeResult LieToClients::false_range(RangeResult range, std::uint64_t draw) {

@@ -381,24 +381,31 @@ void ClientRequests::snapshot(LinkId link, wire::CheckpointAnswer answer) {
     send(link, *client, std::move(answer));
 }
 
-void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<kvstore::StateProof> proof) {
+void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer) {
     const auto client = routes_.client_of(link);
     if (!client) {
         return;
     }
-    if (proof && proof->vouched) {
-        kvstore::SignedRoot& word = *proof->vouched;
-        word.signature = sign_root(word.root);
-        if (word.signature.is_zero()) {
-            proof = fail(Errc::unavailable, "this replica cannot sign that state at the moment; try another replica");
-        }
+    const crypto::Signature* signature = nullptr;
+    if (answer && answer->gap) {
+        answer->gap->signature =
+            signer_.sign(consensus::signed_bytes(standing_.membership.context, consensus::SignDomain::state_gap,
+                                                 kvstore::gap_content(answer->gap->statement)));
+        signature = &answer->gap->signature;
+    } else if (answer && answer->proof.vouched) {
+        answer->proof.vouched->signature = sign_root(answer->proof.vouched->root);
+        signature = &answer->proof.vouched->signature;
     }
-    if (proof) {
-        send(link, *client, wire::StateProofAnswer{nonce, std::move(*proof)});
-    } else {
-        send(link, *client,
-             wire::Refusal{standing_.self, wire::RefusalCode::busy, true, {}, nonce, proof.error().message});
+    if (signature != nullptr && signature->is_zero()) {
+        answer = fail(Errc::unavailable, "this replica cannot sign that state at the moment; try another replica");
     }
+    if (answer) {
+        send(link, *client, std::move(*answer));
+        return;
+    }
+    const auto code =
+        answer.error().code == Errc::invalid_argument ? wire::RefusalCode::invalid : wire::RefusalCode::busy;
+    send(link, *client, wire::Refusal{standing_.self, code, true, {}, nonce, answer.error().message});
 }
 
 // ---- Watches

@@ -76,7 +76,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     void read(LinkId link, const consensus::ClientId& client, wire::Read request);
     void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer);
     void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
-    void state_proof(LinkId link, std::uint64_t nonce, Result<kvstore::StateProof> proof);
+    void state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer);
     void snapshot(LinkId link, wire::CheckpointAnswer answer);
     void send(LinkId link, const wire::ReplicaMessage& message);
     void watch(LinkId link, const consensus::ClientId& client, wire::Watch request);

@@ -17,7 +17,6 @@
 
 #include "consensus/core.h"
 #include "faults/fault_model.h"
-#include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/node/client_requests.h"
 #include "replica/node/clock_sync.h"
@@ -124,10 +123,10 @@ class Node {
     void client_receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask) {
         clients_.receipt(link, client, ask);
     }
-    // Sends a client the proof of a key's value that it requested. In the crash fault model, where checkpoints have no
-    // quorum certificate, this replica signs the proof first.
-    void client_state_proof(LinkId link, std::uint64_t nonce, Result<kvstore::StateProof> proof) {
-        clients_.state_proof(link, nonce, std::move(proof));
+    // Sends a client the state proof that it requested. This replica first signs a statement about a gap, and the root
+    // in the crash fault model, where checkpoints have no quorum certificate.
+    void client_state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer) {
+        clients_.state_proof(link, nonce, std::move(answer));
     }
     // Signs the root hash of a state snapshot and sends it to the client that requested the snapshot. Unlike a state
     // proof, it is signed in both the Byzantine and the crash fault model.

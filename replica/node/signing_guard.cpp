@@ -312,6 +312,11 @@ Result<void> SigningGuard::check_signed(ByteView message) const {
             return root.finish() && replica == self_ ? history_.allow(kvstore::StateRoot{height, digest})
                                                      : contradiction("data that is not a state root of this replica");
         }
+        case SignDomain::state_gap: {  // It names a root, which must be the only one signed for its height.
+            const auto gap = kvstore::decode_gap_content(content);
+            return gap && gap->replica == self_ ? history_.allow(gap->root)
+                                                : contradiction("data that is not a gap statement of this replica");
+        }
         default: return contradiction("a kind of message that the protocol core never signs");
     }
 }

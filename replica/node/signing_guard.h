@@ -53,8 +53,8 @@ class SigningHistory {
     // block or result was already signed for that height, or if the height is too old to be tracked.
     [[nodiscard]] Result<void> allow(const consensus::ReceiptStatement& receipt);
     // Checks the root hash of the state before it is signed. Fails if a different hash was already signed for that
-    // height, or if the height is too old to be tracked. Such hashes are signed for snapshots and, in the crash fault
-    // model, for checkpoints.
+    // height, or if the height is too old to be tracked. Such hashes are signed for snapshots, for the gaps in the
+    // proof of a range and, in the crash fault model, for checkpoints.
     [[nodiscard]] Result<void> allow(const kvstore::StateRoot& root);
 
     // Call it with each voting state that is about to be written to the log. From these states, this object tracks

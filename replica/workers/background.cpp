@@ -136,8 +136,8 @@ bool Background::submit_client(ServeClient task) {
 
 void Background::handle(const ServeClient& task) {
     --client_requests_;
-    if (task.key) {
-        keeper_.prove(task.link, task.nonce, *task.key);
+    if (task.proof) {
+        keeper_.prove(task.link, *task.proof);
     } else if (task.snapshot != consensus::Height(0)) {
         keeper_.tell_snapshot(task.link, task.nonce, task.snapshot);
     } else {

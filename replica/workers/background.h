@@ -53,8 +53,8 @@ struct ServeClient {
     // The part of a checkpoint that the client wants for a backup. If it is nullopt, the client wants the certificate
     // of the newest checkpoint.
     std::optional<consensus::StateRequest> request;
-    // If set, the client wants a proof of this key's value rather than checkpoint data.
-    std::optional<Bytes> key = std::nullopt;
+    // If set, the client wants a state proof rather than checkpoint data.
+    std::optional<ProofTask> proof = std::nullopt;
     // If not 0, the client wants the snapshot that it requested for a backup, not one of the periodic checkpoints. The
     // value is the lowest block height at which that snapshot may have been taken.
     consensus::Height snapshot = {};

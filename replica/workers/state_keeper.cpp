@@ -116,11 +116,12 @@ std::optional<consensus::CheckpointProof> StateKeeper::newest_proof() const {
     return std::nullopt;
 }
 
-void StateKeeper::prove(std::uint64_t link, std::uint64_t nonce, ByteView key) {
-    tell_(AnswerClient{link, nonce, proof_of(key)});
+void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
+    tell_(AnswerClient{link, task.ask.nonce, proof_of(task)});
 }
 
-Result<kvstore::StateProof> StateKeeper::proof_of(ByteView key) {
+// Returns a state proof that has only its root.
+Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
     const auto checkpoint = newest_proof();
     if (!checkpoint) {
         return fail(Errc::unavailable, "this replica has no stable checkpoint yet: a checkpoint is taken every " +
@@ -136,21 +137,36 @@ Result<kvstore::StateProof> StateKeeper::proof_of(ByteView key) {
             Errc::unavailable,
             "this replica's certificate for the newest checkpoint is too large for a proof; try another replica");
     }
-    const kvstore::StateRoot root = checkpoint->root();
-    auto proof = kvstore::make_state_proof(*recovery_.servable(), root.height, options_.setup.checkpoints.salt,
-                                           kvstore::StateTable::keys, key);
-    if (!proof) {
-        if (proof.error().code == Errc::corrupted) {
-            damaged(proof.error().message);
-        }
-        return fail(Errc::unavailable, "this replica cannot read its checkpoint at the moment; try another replica");
-    }
+    kvstore::StateProof proof;
     if (certified) {
-        proof->certified = std::move(certified);
+        proof.certified = std::move(certified);
     } else {
-        proof->vouched = kvstore::SignedRoot{root, options_.self, {}};
+        proof.vouched = kvstore::SignedRoot{checkpoint->root(), options_.self, {}};
     }
     return proof;
+}
+
+Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
+    const kvstore::CheckpointOptions& settings = options_.setup.checkpoints;
+    const bool names_checkpoint = task.ask.checkpoint != consensus::Height(0);
+    auto root = names_checkpoint ? kvstore::StateProof() : newest_certified_root();
+    const auto height =
+        !root ? std::nullopt : std::optional(names_checkpoint ? task.ask.checkpoint : root->root().height);
+    TRY(check_proof_request(task.ask, settings, height));
+    if (!root) {
+        return tl::unexpected(root.error());
+    }
+    const kvstore::Checkpoints* checkpoints = recovery_.servable();
+    auto answer = checkpoints == nullptr ? fail(Errc::unavailable, "no state")
+                  : names_checkpoint     ? answer_with_part(*checkpoints, task, options_.self)
+                                         : answer_with_proof(*checkpoints, settings.salt, task, std::move(*root));
+    if (answer || answer.error().code == Errc::invalid_argument) {
+        return answer;
+    }
+    if (answer.error().code == Errc::corrupted) {
+        damaged(answer.error().message);
+    }
+    return fail(Errc::unavailable, "this replica cannot read its checkpoint at the moment; try another replica");
 }
 
 consensus::StateChunk StateKeeper::part_of(const consensus::StateRequest& request) {

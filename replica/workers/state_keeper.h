@@ -27,6 +27,7 @@
 #include "kvstore/log/consensus_log.h"
 #include "replica/disk/state_folder.h"
 #include "replica/node/state_recovery.h"
+#include "replica/workers/proof_answers.h"
 #include "replica/workers/scrub_pace.h"
 
 namespace loyal::replica {
@@ -54,12 +55,12 @@ struct SnapshotNews {
 // The response to a client's request for backup data or a proof. It holds one of the following:
 // - a part of a checkpoint;
 // - the certificate of the newest local checkpoint, or nullopt if there is none;
-// - a proof of a key's value;
+// - a state proof, or a part of one;
 // - the progress of a snapshot.
 struct AnswerClient {
     std::uint64_t link = 0;
     std::uint64_t nonce = 0;
-    std::variant<consensus::StateChunk, std::optional<consensus::CheckpointProof>, Result<kvstore::StateProof>,
+    std::variant<consensus::StateChunk, std::optional<consensus::CheckpointProof>, Result<wire::StateProofAnswer>,
                  SnapshotNews>
         answer;
 };
@@ -106,9 +107,9 @@ class StateKeeper final : private RecoveryListener {
     void stable(consensus::Height height);
     void fetch(const consensus::FetchState& target);
     void serve(consensus::ReplicaId to, const consensus::StateRequest& request);
-    // Produces a proof of a key's value, or of its absence, at the newest stable checkpoint. In the crash fault model
-    // there is no certificate for the root hash, and the caller must sign it.
-    void prove(std::uint64_t link, std::uint64_t nonce, ByteView key);
+    // Produces a state proof, or a part of one. The caller must sign a statement about a gap, and the root hash in the
+    // crash fault model, which has no certificates.
+    void prove(std::uint64_t link, const ProofTask& task);
     // Serves a part of a checkpoint for a client's backup. If `request` is nullopt, serves the newest checkpoint's
     // certificate instead.
     void serve_client(std::uint64_t link, std::uint64_t nonce, const std::optional<consensus::StateRequest>& request);
@@ -139,7 +140,8 @@ class StateKeeper final : private RecoveryListener {
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
     [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof() const;
-    [[nodiscard]] Result<kvstore::StateProof> proof_of(ByteView key);
+    [[nodiscard]] Result<kvstore::StateProof> newest_certified_root() const;
+    [[nodiscard]] Result<wire::StateProofAnswer> proof_of(const ProofTask& task);
     [[nodiscard]] Clock::time_point recover(Clock::time_point now);
     [[nodiscard]] Clock::time_point take_and_scrub(Clock::time_point now);
     [[nodiscard]] ScrubPace::Step scrub();

@@ -57,7 +57,7 @@ TEST(ProofFile, what_is_no_proof_and_what_is_damaged_are_told_apart) {
     EXPECT_EQ(decode_proof({}).error().code, Errc::invalid_argument);
     EXPECT_EQ(decode_proof(view_of("hello, world")).error().code, Errc::invalid_argument);
     Bytes newer = good;
-    newer[8] = 3;
+    newer[8] = 5;
     EXPECT_EQ(decode_proof(newer).error().code, Errc::invalid_argument);
     EXPECT_EQ(decode_proof(ByteView(good).first(good.size() - 1)).error().code, Errc::corrupted);
     EXPECT_EQ(decode_proof(ByteView(good).first(9)).error().code, Errc::corrupted);

@@ -333,7 +333,15 @@ ClientMessage any_client_message() {
         case 3: return CheckpointAsk{number(), coin() ? any_height() : Height()};
         case 4: return StateAsk{number(), any_state_request()};
         case 5: return ReceiptAsk{number(), SessionId(number()), Seq(number()), any_height()};
-        case 6: return StateProofAsk{number(), any_key()};
+        case 6:
+            return StateProofAsk{number(),
+                                 any_key(),
+                                 coin(),
+                                 coin() ? std::optional(any_bytes(8)) : std::nullopt,
+                                 static_cast<std::uint32_t>(number()),
+                                 coin(),
+                                 any_height(),
+                                 coin()};
         default: return Control{number(), string_of(any_bytes(20))};
     }
 }
@@ -377,6 +385,28 @@ kvstore::RecordProof any_record_proof() {
     return record;
 }
 
+kvstore::RunPath any_run_path() {
+    return up_to<kvstore::RunLevel>(3, [] {
+        const auto any_node = [] {
+            return kvstore::RunLevel::Node{static_cast<std::uint16_t>(number()), any_digest()};
+        };
+        return kvstore::RunLevel{up_to<crypto::Digest>(2, any_digest), up_to<kvstore::RunLevel::Node>(2, any_node),
+                                 up_to<crypto::Digest>(2, any_digest)};
+    });
+}
+
+kvstore::RangeProof any_range_proof() {
+    const auto any_boundary = [] {
+        return coin() ? std::optional(kvstore::RangeBoundary{any_key(), any_digest()}) : std::nullopt;
+    };
+    return {any_bytes(8),
+            coin() ? std::optional(any_bytes(8)) : std::nullopt,
+            any_boundary(),
+            any_boundary(),
+            up_to<Bytes>(3, [] { return Bytes(pick<std::size_t>(60, 90), 7); }),
+            any_run_path()};
+}
+
 kvstore::StateProof any_state_proof() {
     kvstore::StateProof proof;
     if (coin()) {
@@ -386,7 +416,21 @@ kvstore::StateProof any_state_proof() {
     }
     proof.record = any_record_proof();
     proof.meta = any_record_proof();
+    if (coin()) {
+        proof.set_tree({any_range_proof(), any_bytes(20), any_run_path(), {{{any_replica(), any_signature()}}}});
+    }
     return proof;
+}
+
+StateProofAnswer any_state_proof_answer() {
+    if (coin()) {
+        return {number(), any_state_proof()};
+    }
+    if (coin()) {
+        return {number(), {}, any_range_proof()};
+    }
+    const kvstore::GapStatement statement{{any_height(), any_digest()}, {any_bytes(8), any_bytes(8)}, any_replica()};
+    return {number(), {}, std::nullopt, kvstore::SignedGap{statement, any_signature()}};
 }
 
 ReplicaMessage any_replica_message() {
@@ -430,7 +474,7 @@ ReplicaMessage any_replica_message() {
                                     pick<std::uint32_t>(0, kvstore::buckets)};
         case 6: return StateAnswer{number(), any_state_chunk()};
         case 7: return ReceiptAnswer{number(), any_receipt(), any_signature()};
-        case 8: return StateProofAnswer{number(), any_state_proof()};
+        case 8: return any_state_proof_answer();
         default: return ControlReply{number(), string_of(any_bytes(20))};
     }
 }
@@ -567,13 +611,14 @@ bool equal(const ReceiptAsk& a, const ReceiptAsk& b) {
     return a.nonce == b.nonce && a.session == b.session && a.seq == b.seq && a.height == b.height;
 }
 bool equal(const StateProofAsk& a, const StateProofAsk& b) {
-    return a.nonce == b.nonce && a.key == b.key;
+    return a.nonce == b.nonce && a.key == b.key && a.knows_format_3 == b.knows_format_3 && a.end == b.end &&
+           a.limit == b.limit && a.reverse == b.reverse && a.checkpoint == b.checkpoint && a.wants_gap == b.wants_gap;
 }
 bool equal(const ReceiptAnswer& a, const ReceiptAnswer& b) {
     return a.nonce == b.nonce && a.receipt == b.receipt && a.signature == b.signature;
 }
 bool equal(const StateProofAnswer& a, const StateProofAnswer& b) {
-    return a.nonce == b.nonce && a.proof == b.proof;
+    return a.nonce == b.nonce && a.proof == b.proof && a.page == b.page && a.gap == b.gap;
 }
 bool equal(const StateAnswer& a, const StateAnswer& b) {
     return a.nonce == b.nonce && equal(a.chunk, b.chunk);

@@ -155,6 +155,20 @@ struct GuardedReceipts : ::testing::Test {
     consensus::Recovered recovered;
 };
 
+TEST_F(GuardedReceipts, a_gap_is_signed_only_for_the_one_root_of_its_height) {
+    const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
+    const auto signs_gap = [&](const std::string& state, std::uint16_t replica) {
+        const kvstore::StateRoot root{Height(7), crypto::digest_of("state", view_of(state))};
+        return signs(guard, consensus::SignDomain::state_gap,
+                     kvstore::gap_content({root, {bytes_of("k"), {}}, ReplicaId(replica)}));
+    };
+    EXPECT_TRUE(signs_gap("a", 2));
+    EXPECT_FALSE(signs_gap("b", 2));
+    EXPECT_FALSE(signs_root(guard, 7, "b"));
+    EXPECT_FALSE(signs_gap("a", 3));
+    EXPECT_FALSE(signs(guard, consensus::SignDomain::state_gap, view_of("junk")));
+}
+
 TEST_F(GuardedReceipts, one_state_a_height) {
     const SigningGuard guard(key, context_of_test(), 4, ReplicaId(2), recovered);
     EXPECT_TRUE(signs_receipt(guard, 7, "a"));

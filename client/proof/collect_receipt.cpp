@@ -1,0 +1,132 @@
+#include "client/proof/collect.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "client/proof/collecting.h"
+
+namespace loyal::proof {
+
+namespace {
+
+using namespace detail;
+using consensus::ReplicaId;
+
+class ReceiptCollection {
+ public:
+    ReceiptCollection(client::Client& client, const ProofVerifier& verifier, const kvstore::Operation& operation,
+                      const client::WriteResult& done)
+        : client_(client),
+          verifier_(verifier),
+          operation_(kvstore::encode_operation(operation)),
+          outcome_(done.outcome),
+          ask_{0, done.session, done.outcome.seq, done.outcome.height} {}
+
+    [[nodiscard]] Result<Proof> run(Clock::time_point deadline);
+
+ private:
+    void ask(ReplicaId replica);  // Takes a replica index, as everywhere in this class.
+    [[nodiscard]] std::size_t replicas() const { return verifier_.membership().replicas.size(); }
+    // Records a response. Returns the signed receipt once f+1 replicas have signed the same one.
+    [[nodiscard]] std::optional<SignedReceipt> take(ReplicaId from, const wire::ReceiptAnswer& answer);
+
+    client::Client& client_;
+    const ProofVerifier& verifier_;
+    Bytes operation_;
+    kvstore::Outcome outcome_;
+    wire::ReceiptAsk ask_;
+    std::shared_ptr<Answers<wire::ReceiptAnswer>> answers_ = std::make_shared<Answers<wire::ReceiptAnswer>>();
+    std::map<Bytes, SignedReceipt> receipts_;  // by the receipt's encoding
+    std::multimap<Clock::time_point, ReplicaId> again_;
+    std::size_t never_ = 0;  // Number of replicas that have failed permanently.
+    std::string why_;        // The most recent error.
+};
+
+void ReceiptCollection::ask(ReplicaId replica) {
+    const ReplicaId number(verifier_.membership().number_of(replica));
+    client_.receipt(number, ask_, [answers = answers_, replica](const Result<wire::ReceiptAnswer>& answer) {
+        answers->put(replica, answer);
+    });
+}
+
+std::optional<SignedReceipt> ReceiptCollection::take(ReplicaId from, const wire::ReceiptAnswer& answer) {
+    const kvstore::Receipt& receipt = answer.receipt;
+    const auto digest = kvstore::executed_digest_of(receipt);
+    const ReplicaSignature signature{from, answer.signature};
+    const bool is_asked =
+        receipt.operation == operation_ && receipt.outcome == outcome_ && receipt.session == ask_.session && digest;
+    if (!is_asked || !verifier_.signature_ok(receipt, *digest, signature)) {
+        if (is_asked && verifier_.membership().epoch().value > 0) {
+            again_.emplace(Clock::now() + ask_again, from);  // it may still be in the epoch before
+        } else {
+            ++never_;
+        }
+        why_ = "replica " + std::to_string(verifier_.membership().number_of(from)) +
+               " returned a receipt that is invalid or belongs to another operation";
+        return std::nullopt;
+    }
+    SignedReceipt& of =
+        receipts_.try_emplace(kvstore::encode_receipt(receipt), SignedReceipt{receipt, {}}).first->second;
+    const auto place = std::lower_bound(of.signatures.begin(), of.signatures.end(), from,
+                                        [](const ReplicaSignature& each, ReplicaId id) { return each.replica < id; });
+    if (place == of.signatures.end() || place->replica != from) {
+        of.signatures.insert(place, signature);
+    }
+    return of.signatures.size() == verifier_.membership().quorum().w ? std::optional(of) : std::nullopt;
+}
+
+Result<Proof> ReceiptCollection::run(Clock::time_point deadline) {
+    const std::size_t w = verifier_.membership().quorum().w;
+    for (std::uint16_t id = 0; id < replicas(); ++id) {
+        ask(ReplicaId(id));
+    }
+    while (replicas() - never_ >= w && epoch_of(client_) == verifier_.membership().epoch()) {
+        const auto now = Clock::now();
+        if (now >= deadline) {
+            return fail(Errc::timed_out, "the operation was executed, but fewer than " + std::to_string(w) +
+                                             " replicas returned its receipt in time" +
+                                             (why_.empty() ? "" : ": " + why_));
+        }
+        while (!again_.empty() && again_.begin()->first <= now) {
+            ask(again_.begin()->second);
+            again_.erase(again_.begin());
+        }
+        auto given = answers_->next_until(again_.empty() ? deadline : std::min(deadline, again_.begin()->first));
+        if (!given) {
+            continue;
+        }
+        const auto& [from, answer] = *given;
+        if (answer) {
+            if (auto complete = take(from, *answer)) {
+                const consensus::Membership& members = verifier_.membership();
+                return Proof{members.context.cluster_id, std::move(*complete), members.handovers_from({})};
+            }
+        } else if (answer.error().code == Errc::unavailable) {
+            why_ = answer.error().message;
+            again_.emplace(Clock::now() + ask_again, from);
+        } else {
+            why_ = answer.error().message;
+            ++never_;
+        }
+    }
+    return fail(Errc::not_found, "the operation was executed, but its receipt is not available from " +
+                                     std::to_string(w) + " replicas: " + why_);
+}
+
+}  // namespace
+
+Result<Proof> collect_receipt(client::Client& client, const ProofVerifier& verifier,
+                              const kvstore::Operation& operation, const client::WriteResult& done,
+                              std::uint64_t timeout_ms) {
+    const auto deadline = Clock::now() + std::chrono::milliseconds(timeout_ms);
+    Proof proof = TRY(in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
+        return ReceiptCollection(client, ProofVerifier(cluster), operation, done).run(deadline);
+    }));
+    TRY(verifier.check(proof));
+    return proof;
+}
+
+}  // namespace loyal::proof

@@ -1,0 +1,374 @@
+// Collects state proofs. The first response fixes the checkpoint. In state format 3, the other pages of a range and the
+// signatures for its gaps are then requested for that checkpoint.
+#include <algorithm>
+#include <map>
+#include <memory>
+
+#include "client/proof/collect.h"
+#include "client/proof/collecting.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
+
+namespace loyal::proof {
+
+namespace {
+
+using namespace detail;
+using consensus::ReplicaId;
+using kvstore::PageRequest;
+using std::chrono::milliseconds;
+using StateAnswers = Answers<wire::StateProofAnswer>;
+
+// How long to wait for other replicas after the first valid proof, in case they have a newer checkpoint. The round trip
+// to a quorum is added.
+constexpr milliseconds newer_wait{50};
+// How long to retry while replicas are about to get a checkpoint or its certificate.
+constexpr milliseconds certificate_wait{2'000};
+// How long to wait for a page before asking another replica as well. The round trip to a quorum is added.
+constexpr milliseconds page_wait{1'000};
+// How often a range is begun before giving up because its checkpoint keeps being discarded.
+constexpr int range_attempts_max = 3;
+
+Error invalid_proof_from(ReplicaId replica, const Error& why) {
+    return {Errc::unauthentic,
+            "replica " + std::to_string(replica.value) + " returned an invalid proof: " + why.message};
+}
+
+// One attempt to collect a proof, under one membership and at one checkpoint. Replicas are named by their IDs.
+class StateCollection {
+ public:
+    StateCollection(client::Client& client, const config::Cluster& cluster, const ProofVerifier& verifier)
+        : client_(client), cluster_(cluster), verifier_(verifier), signers_(cluster) {}
+
+    // Returns the newest valid proof that the replicas have for the key, or for the first page of the range.
+    [[nodiscard]] Result<Proof> first_page(const PageRequest& request, Clock::time_point deadline);
+    // Extends the result of first_page() to the rest of `range`.
+    [[nodiscard]] Result<Proof> other_pages(Proof first, const ProofRange& range, milliseconds page_timeout);
+
+ private:
+    void ask(ReplicaId replica, const wire::StateProofAsk& request, const std::shared_ptr<StateAnswers>& answers);
+    [[nodiscard]] Result<Proof> verified(kvstore::StateProof state, const PageRequest& request,
+                                         Clock::time_point deadline);
+    [[nodiscard]] Result<kvstore::RangeProof> next_page(const kvstore::StateRoot& root, const PageRequest& request,
+                                                        Clock::time_point deadline);
+    [[nodiscard]] Result<void> accept_page(const kvstore::RangeProof& page, const kvstore::StateRoot& root,
+                                           const PageRequest& request, Clock::time_point deadline);
+    [[nodiscard]] Result<std::vector<kvstore::GapSignature>> sign_gap(const kvstore::StateRoot& root,
+                                                                      const kvstore::KeyGap& gap,
+                                                                      Clock::time_point deadline);
+    [[nodiscard]] Bytes handovers_to_root(const kvstore::StateProof& state) const;
+    [[nodiscard]] Result<void> attach_gaps(Proof& proof) const;
+
+    client::Client& client_;
+    const config::Cluster& cluster_;
+    const ProofVerifier& verifier_;
+    const ProofVerifier signers_;  // Verifies the signatures for gaps, which are made in the epoch of `cluster_`.
+    ReplicaId source_;             // The replica that sent the last valid page.
+    // The signatures collected so far, by the content that replica 0 would sign.
+    std::map<Bytes, std::vector<kvstore::GapSignature>> gaps_;
+};
+
+void StateCollection::ask(ReplicaId replica, const wire::StateProofAsk& request,
+                          const std::shared_ptr<StateAnswers>& answers) {
+    client_.state_proof_part(replica, request, [answers, replica](const Result<wire::StateProofAnswer>& answer) {
+        answers->put(replica, answer);
+    });
+}
+
+// ---- Gaps
+
+Result<std::vector<kvstore::GapSignature>> StateCollection::sign_gap(const kvstore::StateRoot& root,
+                                                                     const kvstore::KeyGap& gap,
+                                                                     Clock::time_point deadline) {
+    const wire::StateProofAsk request{.key = gap.begin, .end = gap.end, .checkpoint = root.height, .wants_gap = true};
+    const auto answers = std::make_shared<StateAnswers>();
+    for (const config::ReplicaEntry& replica : cluster_.replicas) {
+        ask(ReplicaId(replica.id), request, answers);
+    }
+    const consensus::Membership& members = signers_.membership();
+    const std::size_t needed = members.quorum().w;
+    const auto retry_until = Clock::now() + certificate_wait;
+    std::vector<kvstore::GapSignature> signatures;
+    std::deque<std::pair<Clock::time_point, ReplicaId>> again;
+    Error why{Errc::timed_out, "the replicas did not respond in time"};
+    for (std::size_t possible = cluster_.replicas.size(); possible >= needed && signatures.size() < needed;) {
+        auto given = answers->next_until(again.empty() ? deadline : std::min(deadline, again.front().first));
+        if (!given && Clock::now() >= deadline) {
+            break;
+        }
+        if (!given) {
+            ask(again.front().second, request, answers);
+            again.pop_front();
+            continue;
+        }
+        const auto& [from, answer] = *given;
+        if (answer && answer->gap && answer->gap->statement.root == root && answer->gap->statement.gap == gap &&
+            signers_.gap_signature_ok(*answer->gap) &&
+            members.number_of(answer->gap->statement.replica) == from.value) {
+            signatures.push_back({answer->gap->statement.replica, answer->gap->signature});
+            continue;
+        }
+        why = answer ? invalid_proof_from(from, {Errc::unauthentic, "its signature is not valid for the gap"})
+                     : answer.error();
+        if (why.code == Errc::unavailable && Clock::now() < retry_until) {
+            again.emplace_back(Clock::now() + ask_again, from);
+        } else {
+            --possible;
+        }
+    }
+    if (signatures.size() < needed) {
+        // A refusal to sign means that the page was false, and not that the caller's request was invalid.
+        return fail(
+            why.code == Errc::invalid_argument ? Errc::unauthentic : why.code,
+            "fewer than " + std::to_string(needed) + " replicas confirmed that no key is missing: " + why.message);
+    }
+    std::sort(signatures.begin(), signatures.end(), [](const auto& a, const auto& b) { return a.replica < b.replica; });
+    return signatures;
+}
+
+// A certificate may be of an earlier epoch than the replica that gives it.
+Bytes StateCollection::handovers_to_root(const kvstore::StateProof& state) const {
+    const consensus::Membership now = client_.cluster().membership();
+    const consensus::Epoch epoch = state.certified ? consensus::epoch_of(state.certified->view) : now.epoch();
+    return now.handovers_from({}, epoch.value);
+}
+
+Result<void> StateCollection::attach_gaps(Proof& proof) const {
+    auto& state = std::get<kvstore::StateProof>(proof.content);
+    const auto checked = TRY(kvstore::check_range_proof(state.tree->range, state.root().root));
+    state.tree->gaps.clear();
+    for (const kvstore::KeyGap& gap : checked.gaps) {
+        if (const auto found = gaps_.find(kvstore::gap_content({state.root(), gap, {}})); found != gaps_.end()) {
+            state.tree->gaps.push_back(found->second);
+        }
+    }
+    proof.handovers = checked.gaps.empty() ? handovers_to_root(state) : signers_.membership().handovers_from({});
+    return {};
+}
+
+// ---- Pages
+
+// A Byzantine replica can hide keys in a gap, so a page counts only once its gaps are signed.
+Result<void> StateCollection::accept_page(const kvstore::RangeProof& page, const kvstore::StateRoot& root,
+                                          const PageRequest& request, Clock::time_point deadline) {
+    const auto checked = TRY(kvstore::check_page(page, request, root.root));
+    for (const kvstore::KeyGap& gap : checked.gaps) {
+        Bytes name = kvstore::gap_content({root, gap, {}});
+        if (!gaps_.contains(name)) {
+            auto signatures = TRY(sign_gap(root, gap, deadline));
+            gaps_.emplace(std::move(name), std::move(signatures));
+        }
+    }
+    return {};
+}
+
+Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageRequest& request,
+                                        Clock::time_point deadline) {
+    if (!state.certified && !state.vouched) {
+        return fail(Errc::unauthentic, "it has no state root");
+    }
+    Bytes handovers = handovers_to_root(state);
+    Proof proof{cluster_.cluster_id, std::move(state), std::move(handovers)};
+    auto& given = std::get<kvstore::StateProof>(proof.content);
+    if (given.tree) {
+        given.tree->gaps.clear();
+        TRY(verifier_.check_root(proof));
+        TRY(accept_page(given.tree->range, given.root(), request, deadline));
+        TRY(attach_gaps(proof));
+    } else if (request.end || given.record.key != request.begin) {
+        return fail(Errc::unauthentic, "the proof is for other keys");
+    }
+    TRY(verifier_.check(proof));
+    return proof;
+}
+
+Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::time_point deadline) {
+    const auto answers = std::make_shared<StateAnswers>();
+    for (const config::ReplicaEntry& replica : cluster_.replicas) {
+        ask(ReplicaId(replica.id),
+            {.key = request.begin, .end = request.end, .limit = request.limit, .reverse = request.reverse}, answers);
+    }
+    std::optional<Proof> newest;
+    Error why{Errc::timed_out, "no replica responded in time"};
+    auto wait_until = deadline;
+    for (std::size_t missing = cluster_.replicas.size(); missing > 0; --missing) {
+        auto given = answers->next_until(wait_until);
+        if (!given) {
+            break;
+        }
+        auto& [from, answer] = *given;
+        if (!answer) {
+            why = answer.error();
+            continue;
+        }
+        if (newest && answer->proof.root().height <= std::get<kvstore::StateProof>(newest->content).root().height) {
+            continue;
+        }
+        // Half of the time is kept for the other replicas' proofs, in case the signatures for this one never come.
+        auto proof = verified(std::move(answer->proof), request, Clock::now() + (deadline - Clock::now()) / 2);
+        if (!proof) {
+            why = proof.error().code == Errc::unauthentic ? invalid_proof_from(from, proof.error()) : proof.error();
+            continue;
+        }
+        newest = std::move(*proof);
+        source_ = from;
+        wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
+    }
+    return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
+}
+
+// Asks the replica that sent the last page, and another one whenever a replica fails or is slow.
+Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot& root, const PageRequest& request,
+                                                       Clock::time_point deadline) {
+    std::deque<ReplicaId> unasked;
+    for (const config::ReplicaEntry& replica : cluster_.replicas) {
+        unasked.insert(replica.id == source_.value ? unasked.begin() : unasked.end(), ReplicaId(replica.id));
+    }
+    const wire::StateProofAsk message{.key = request.begin,
+                                      .end = request.end,
+                                      .limit = request.limit,
+                                      .reverse = request.reverse,
+                                      .checkpoint = root.height};
+    const auto answers = std::make_shared<StateAnswers>();
+    Error why{Errc::timed_out, "no replica responded in time"};
+    for (std::size_t missing = unasked.size(); missing > 0 && Clock::now() < deadline;) {
+        if (!unasked.empty()) {
+            ask(unasked.front(), message, answers);
+            unasked.pop_front();
+        }
+        auto given = answers->next_until(
+            unasked.empty() ? deadline : std::min(deadline, Clock::now() + page_wait + round_trip_of(client_)));
+        if (!given) {
+            continue;
+        }
+        --missing;
+        auto& [from, answer] = *given;
+        Result<void> accepted =
+            !answer         ? tl::unexpected(answer.error())
+            : !answer->page ? fail(Errc::unauthentic, "it is not a page")
+                            : accept_page(*answer->page, root, request, Clock::now() + (deadline - Clock::now()) / 2);
+        if (accepted) {
+            source_ = from;
+            return std::move(*answer->page);
+        }
+        if (why.code != Errc::unavailable) {  // That code lets the caller start again, so no other replaces it.
+            why = accepted.error().code == Errc::unauthentic ? invalid_proof_from(from, accepted.error())
+                                                             : accepted.error();
+        }
+    }
+    return tl::unexpected(why);
+}
+
+std::uint32_t page_limit_of(std::uint64_t keys) {
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(keys, kvstore::PageFill::versions_max));
+}
+
+Result<Proof> StateCollection::other_pages(Proof first, const ProofRange& range, milliseconds page_timeout) {
+    auto& state = std::get<kvstore::StateProof>(first.content);
+    const kvstore::StateRoot root = state.root();
+    kvstore::TreeProof tree = std::move(*state.tree);
+    kvstore::RangeProof page = std::move(tree.range);
+    kvstore::PageJoiner joiner(range.reverse);
+    std::uint64_t keys = 0, bytes = 0;
+    while (true) {
+        keys += static_cast<std::uint64_t>(std::count_if(page.versions.begin(), page.versions.end(), [](ByteView each) {
+            return !kvstore::decode_version(each)->now.deleted();
+        }));
+        bytes += kvstore::encode_range_proof(page).size();
+        if (bytes > range_proof_bytes_max - proof_bytes_max) {
+            return fail(Errc::invalid_argument, "the proof of this range would exceed the limit of " +
+                                                    std::to_string(range_proof_bytes_max >> 20U) +
+                                                    " MiB; prove it in smaller ranges");
+        }
+        const bool is_last = (range.reverse ? page.begin == range.begin : page.end == range.end) ||
+                             (range.limit != 0 && keys >= range.limit);
+        const PageRequest rest{range.reverse ? range.begin : *page.end, range.reverse ? page.begin : range.end,
+                               page_limit_of(range.limit == 0 ? 0 : range.limit - keys), range.reverse};
+        joiner.add(std::move(page));
+        if (is_last) {
+            break;
+        }
+        page = TRY(next_page(root, rest, Clock::now() + page_timeout));
+    }
+    tree.range = joiner.take();
+    state.set_tree(std::move(tree));
+    TRY(attach_gaps(first));
+    TRY(verifier_.check(first));
+    return first;
+}
+
+// Returns true if the block that carries the first checkpoint is committed. After a fast commit (N6), its certificate
+// follows a moment later.
+bool is_checkpoint_due(client::Client& client, const config::Cluster& cluster, const PageRequest& request) {
+    kvstore::Range range{request.begin, request.end, 1};
+    range.keys_only = true;
+    const auto timeout = certificate_wait + 2 * round_trip_of(client);
+    const client::ReadResult read =
+        client.read_sync(range, {.timeout_ms = static_cast<std::uint64_t>(timeout.count())});
+    return cluster.checkpoint_interval > 0 && read.executed.value >= 2 * cluster.checkpoint_interval;
+}
+
+bool is_unavailable(const Result<Proof>& proof) {
+    return !proof && proof.error().code == Errc::unavailable;
+}
+
+Result<Proof> await_first_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
+                               const PageRequest& request, Clock::time_point deadline) {
+    auto proof = collection.first_page(request, deadline);
+    if (is_unavailable(proof) && is_checkpoint_due(client, cluster, request)) {
+        const auto until = std::min(deadline, Clock::now() + certificate_wait + 2 * round_trip_of(client));
+        while (is_unavailable(proof) && Clock::now() + ask_again < until) {
+            std::this_thread::sleep_for(ask_again);
+            proof = collection.first_page(request, deadline);
+        }
+    }
+    return proof;
+}
+
+Result<void> check_proof_key(ByteView key) {
+    if (key.size() > limits::tree_key_bytes_max) {
+        return fail(Errc::invalid_argument, "a key has " + std::to_string(key.size()) + " bytes, but the limit is " +
+                                                std::to_string(limits::tree_key_bytes_max));
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                  std::uint64_t timeout_ms) {
+    TRY(check_proof_key(key));
+    const auto deadline = Clock::now() + milliseconds(timeout_ms);
+    return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
+        StateCollection collection(client, cluster, verifier);
+        return await_first_page(client, cluster, collection, {Bytes(key.begin(), key.end())}, deadline);
+    });
+}
+
+Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier, const ProofRange& range,
+                                  std::uint64_t timeout_ms) {
+    TRY(check_proof_key(range.begin));
+    TRY(check_proof_key(range.end));
+    const milliseconds timeout(timeout_ms);
+    const PageRequest request{range.begin, range.end, page_limit_of(range.limit), range.reverse};
+    for (int attempt = 1;; ++attempt) {
+        const auto deadline = Clock::now() + timeout;
+        const consensus::Epoch epoch = epoch_of(client);
+        bool has_begun = false;
+        auto proof = in_present_epoch(client, deadline, [&](const config::Cluster& cluster) -> Result<Proof> {
+            // Replicas of release 0.2.0 would take the request for that of a single key.
+            if (cluster.membership().state_formats().newest() != consensus::StateFormat::tree) {
+                return fail(Errc::invalid_argument, kvstore::needs_format_3_text("a proof of a range"));
+            }
+            StateCollection collection(client, cluster, verifier);
+            Proof first = TRY(await_first_page(client, cluster, collection, request, deadline));
+            has_begun = true;
+            return collection.other_pages(std::move(first), range, timeout);
+        });
+        const bool may_restart = is_unavailable(proof) || (!proof && epoch_of(client) != epoch);
+        if (!has_begun || !may_restart || attempt == range_attempts_max) {
+            return proof;
+        }
+    }
+}
+
+}  // namespace loyal::proof

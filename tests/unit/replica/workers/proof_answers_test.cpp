@@ -1,0 +1,51 @@
+// Which requests for state proofs a replica serves in each state format.
+#include "replica/workers/proof_answers.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace loyal::replica {
+namespace {
+
+using consensus::Height;
+
+// A cluster that converts to format 3 at `tree_from`, or never.
+Result<void> request_at(const wire::StateProofAsk& ask, std::optional<Height> tree_from, std::optional<Height> height) {
+    return check_proof_request(ask, {.salt = {}, .grid = 32, .formats = {tree_from}}, height);
+}
+
+TEST(ProofAnswers, a_released_client_is_served_in_format_2_and_told_to_upgrade_in_format_3) {
+    const wire::StateProofAsk released{1, bytes_of("k")};
+    EXPECT_TRUE(request_at(released, std::nullopt, Height(32)));
+    EXPECT_TRUE(request_at(released, Height(40), Height(32)));
+    for (const std::optional<Height> height : {std::optional(Height(64)), std::optional<Height>()}) {
+        const auto refused = request_at(released, Height(40), height);
+        ASSERT_FALSE(refused);
+        EXPECT_EQ(refused.error().code, Errc::invalid_argument);
+        EXPECT_THAT(refused.error().message, testing::HasSubstr("upgrade the client"));
+    }
+}
+
+TEST(ProofAnswers, ranges_and_long_keys_need_a_checkpoint_of_format_3) {
+    for (const wire::StateProofAsk& ask : {wire::StateProofAsk{1, bytes_of("a"), true, bytes_of("b")},
+                                           wire::StateProofAsk{1, Bytes(limits::key_bytes_max + 1, 'k'), true}}) {
+        EXPECT_TRUE(request_at(ask, Height(40), Height(64)));
+        EXPECT_EQ(request_at(ask, Height(40), Height(32)).error().code, Errc::unavailable);
+        EXPECT_THAT(request_at(ask, std::nullopt, Height(32)).error().message,
+                    testing::HasSubstr("loyal members set state_format=3"));
+    }
+}
+
+TEST(ProofAnswers, a_page_or_a_gap_must_name_a_checkpoint_and_a_range) {
+    const auto is_served = [](std::optional<Bytes> end, std::uint64_t checkpoint) {
+        const wire::StateProofAsk ask{1, bytes_of("a"), true, std::move(end), 0, false, Height(checkpoint), true};
+        return request_at(ask, Height(0), Height(checkpoint)).has_value();
+    };
+    EXPECT_TRUE(is_served(Bytes(), 64));
+    EXPECT_FALSE(is_served(std::nullopt, 64));
+    EXPECT_FALSE(is_served(Bytes(), 0));
+    EXPECT_FALSE(is_served(Bytes(), 65)) << "only an operator may keep a backup's snapshot alive by reading it";
+}
+
+}  // namespace
+}  // namespace loyal::replica
