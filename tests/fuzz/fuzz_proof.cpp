@@ -1,6 +1,6 @@
 // The content of a proof file, in a file whose length and checksum are right: what verifies is true, and its one
-// encoding. The first byte says of which kind it is, and of which fault model. The corpus is made by `loyal-mutations
-// --corpus`, anew when the world of the proofs changes: old ones verify then, and say what is no longer so.
+// encoding. The first byte selects the kind of proof, the fault model and the state format. Regenerate the corpus with
+// `loyal-mutations --corpus` when the world of the proofs changes, because old inputs then prove outdated facts.
 #include <cstdint>
 #include <cstdlib>
 
@@ -23,12 +23,19 @@ void require(bool truth) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     static const mutations::ProofWorld byzantine(consensus::FaultModel::byzantine);
     static const mutations::ProofWorld crash(consensus::FaultModel::crash);
+    static const mutations::ProofWorld tree_byzantine(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
+    static const mutations::ProofWorld tree_crash(consensus::FaultModel::crash, consensus::StateFormat::tree);
     if (size == 0) {
         return 0;
     }
-    const mutations::ProofWorld& world = (data[0] & 2U) == 0 ? byzantine : crash;
+    const bool is_crash = (data[0] & 2U) != 0, is_tree = (data[0] & 4U) != 0;
+    const mutations::ProofWorld& world = is_tree    ? (is_crash ? tree_crash : tree_byzantine)
+                                         : is_crash ? crash
+                                                    : byzantine;
     crypto::CanonicalWriter file;
-    file.raw(view_of("LKVPROOF")).number(std::uint16_t{1}).number(static_cast<std::uint8_t>(1 + (data[0] & 1U)));
+    file.raw(view_of("LKVPROOF"))
+        .number(static_cast<std::uint16_t>(is_tree ? 3 : 1))
+        .number(static_cast<std::uint8_t>(1 + (data[0] & 1U)));
     file.digest(world.verifier().membership().context.cluster_id).sized(ByteView(data, size).subspan(1));
     const Bytes stored = mutations::with_fresh_checksum(file.digest({}).take());
     const auto proof = proof::decode_proof(stored);

@@ -92,7 +92,7 @@ Tally run_jobs(const mutations::ProofWorld& world, std::uint64_t count, std::uin
     return total;
 }
 
-int report(const char* model, const mutations::ProofWorld& world, const Tally& tally) {
+int report(const std::string& model, const mutations::ProofWorld& world, const Tally& tally) {
     fmt::print(
         "{}: {} mutants of {} proofs: {} unreadable, {} refused, {} unchanged, {} prove something else that is "
         "true, {} FALSE\n",
@@ -106,13 +106,13 @@ int report(const char* model, const mutations::ProofWorld& world, const Tally& t
 }
 
 // A few of each kind, as fuzz_proof.cpp reads them.
-void write_corpus(const mutations::ProofWorld& world, std::uint8_t model, const std::string& folder) {
+void write_corpus(const mutations::ProofWorld& world, std::uint8_t selector, const std::string& prefix) {
     constexpr std::size_t content_at = 8 + 2 + 1 + 32 + 4;
     constexpr std::size_t checksum_bytes = 32;
     for (std::size_t i = 0; i < world.proofs().size(); i += 17) {
         const Bytes& proof = world.proofs()[i];
-        std::ofstream file(folder + "/" + (model == 0 ? "byzantine_" : "crash_") + std::to_string(i), std::ios::binary);
-        file.put(static_cast<char>(model | (proof[10] - 1U)));
+        std::ofstream file(prefix + std::to_string(i), std::ios::binary);
+        file.put(static_cast<char>(selector | (proof[10] - 1U)));
         file.write(reinterpret_cast<const char*>(proof.data() + content_at),
                    static_cast<std::streamsize>(proof.size() - content_at - checksum_bytes));
     }
@@ -125,7 +125,7 @@ int main(int argc, char** argv) {
     std::uint64_t seed = 1;
     std::uint64_t jobs = 1;
     CLI::App app("Mutates receipts and proofs of state; fails when a mutant proves what is false.", "loyal-mutations");
-    app.add_option("--count", count, "How many mutants, a fifth of them of the crash fault model")
+    app.add_option("--count", count, "How many mutants per state format, a fifth of them of the crash fault model")
         ->capture_default_str();
     app.add_option("--seed", seed, "Which ones")->capture_default_str();
     app.add_option("--jobs", jobs, "Threads")->check(CLI::Range(1, 64))->capture_default_str();
@@ -133,14 +133,20 @@ int main(int argc, char** argv) {
     app.add_option("--corpus", corpus, "Only write inputs for the fuzz target of proofs into this folder");
     CLI11_PARSE(app, argc, argv);
     fmt::print("seed {}\n", seed);
-    const mutations::ProofWorld byzantine(consensus::FaultModel::byzantine);
-    const mutations::ProofWorld crash(consensus::FaultModel::crash);
-    if (!corpus.empty()) {
-        write_corpus(byzantine, 0, corpus);
-        write_corpus(crash, 2, corpus);
-        return 0;
+    int failed = 0;
+    for (const bool is_tree : {false, true}) {
+        for (const bool is_crash : {false, true}) {
+            const mutations::ProofWorld world(
+                is_crash ? consensus::FaultModel::crash : consensus::FaultModel::byzantine,
+                is_tree ? consensus::StateFormat::tree : consensus::StateFormat::linked_tables);
+            const std::string name = std::string(is_tree ? "tree_" : "") + (is_crash ? "crash" : "byzantine");
+            if (corpus.empty()) {
+                failed |= report(name, world, run_jobs(world, is_crash ? count / 5 : count - count / 5, seed, jobs));
+            } else {
+                write_corpus(world, static_cast<std::uint8_t>((is_crash ? 2 : 0) | (is_tree ? 4 : 0)),
+                             corpus + "/" + name + "_");
+            }
+        }
     }
-    const int first = report("byzantine", byzantine, run_jobs(byzantine, count - count / 5, seed, jobs));
-    const int second = report("crash", crash, run_jobs(crash, count / 5, seed, jobs));
-    return first != 0 || second != 0 ? 1 : 0;
+    return failed;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "crypto/canonical.h"
+#include "tests/mutations/tree_proofs.h"
 
 namespace loyal::mutations {
 
@@ -179,7 +180,14 @@ void ProofMutator::exchange(proof::SignedReceipt& into, const proof::SignedRecei
 }
 
 void ProofMutator::exchange(kvstore::StateProof& into, const kvstore::StateProof& from) {
-    switch (below(10)) {
+    if (into.tree && from.tree && below(8) != 0) {
+        for (std::size_t edits = 1 + below(2); edits > 0; --edits) {
+            mutate_tree_proof(*into.tree, *from.tree, keys_, random_);
+        }
+        return;
+    }
+    constexpr std::size_t of_the_root = 8;
+    switch (into.tree ? of_the_root : below(10)) {
         case 0:
         case 1:
         case 2:

@@ -23,7 +23,8 @@ class ProofMutator {
     [[nodiscard]] std::size_t below(std::size_t end) { return end == 0 ? 0 : random_() % end; }
     // As often of a state as of an operation, whatever there is more of.
     [[nodiscard]] const Bytes& any_proof() {
-        const std::vector<std::size_t>& kind = below(2) == 0 && !states_.empty() ? states_ : operations_;
+        const std::vector<std::size_t>& kind =
+            operations_.empty() || (below(2) == 0 && !states_.empty()) ? states_ : operations_;
         return proofs_[kind[below(kind.size())]];
     }
     void change_bytes(Bytes& file);

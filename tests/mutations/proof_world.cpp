@@ -8,7 +8,9 @@
 #include "consensus/receipt.h"
 #include "crypto/canonical.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/state/state_machine.h"
+#include "tests/mutations/tree_proofs.h"
 #include "tests/unit/kvstore/memory_store.h"
 
 namespace loyal::mutations {
@@ -86,7 +88,7 @@ struct ProofWorld::Built {
     std::vector<std::shared_ptr<const kvstore::BlockResults>> results;
 };
 
-ProofWorld::ProofWorld(consensus::FaultModel model) {
+ProofWorld::ProofWorld(consensus::FaultModel model, consensus::StateFormat format) : format_(format) {
     crypto::initialize();
     membership_.context = {crypto::digest_of("test", view_of("mutations")), consensus::Epoch(0)};
     membership_.fault_model = model;
@@ -99,8 +101,12 @@ ProofWorld::ProofWorld(consensus::FaultModel model) {
     verifier_ = std::make_unique<proof::ProofVerifier>(membership_, salt_, signatures_);
     Built built;
     execute_blocks(built);
-    prove_operations(built);
-    prove_states(built);
+    if (format == consensus::StateFormat::tree) {  // Receipts do not depend on the format.
+        prove_trees(built);
+    } else {
+        prove_operations(built);
+        prove_states(built);
+    }
 }
 
 ProofWorld::~ProofWorld() = default;
@@ -112,12 +118,17 @@ void ProofWorld::execute_blocks(Built& built) {
         kvstore::client_with("client", client.public_key(), kvstore::right_read | kvstore::right_write);
     options.checkpoints = interval;
     options.salt = salt_;
+    options.formats = consensus::StateFormats::always(format_);
     built.machine = must(kvstore::StateMachine::open(built.store, options), "a state machine");
-    built.checkpoints = must(kvstore::Checkpoints::open(built.store, {salt_, interval}), "checkpoints");
+    built.checkpoints =
+        must(kvstore::Checkpoints::open(built.store, {.salt = salt_, .grid = interval, .formats = options.formats}),
+             "checkpoints");
     std::map<Height, crypto::Digest> roots;
     std::uint64_t seq = 1;
     for (std::uint64_t height = 1; height <= heights; ++height) {
-        const std::vector<Operation> operations = operations_of(height);
+        const bool is_tree = format_ == consensus::StateFormat::tree;
+        std::vector<Operation> operations = is_tree ? tree_operations_of(height) : std::vector<Operation>();
+        std::ranges::move(operations_of(height), std::back_inserter(operations));
         std::vector<consensus::Envelope> envelopes;
         if (!operations.empty()) {
             consensus::EnvelopeContent content;
@@ -134,6 +145,7 @@ void ProofWorld::execute_blocks(Built& built) {
         }
         consensus::Header header;
         header.height = Height(height);
+        header.execution_rules = is_tree ? consensus::execution_rules_newest : 0;
         header.parent = built.chain.empty() ? consensus::genesis_block(membership_.context).id : built.chain.back()->id;
         auto body = std::make_shared<const Bytes>(consensus::make_body(envelopes));
         header.body_root = consensus::body_root_of(*body);
@@ -194,7 +206,7 @@ void ProofWorld::keep(const proof::Proof& proof) {
     if (const auto* operation = std::get_if<proof::ProvenOperation>(&proven.what)) {
         operations_.insert(operation_claim(*operation));
     }
-    by_claim_.emplace(claim_of(proven), file);
+    by_claim_.emplace(claim_of(proof, proven), file);
     proofs_.push_back(file);
 }
 
@@ -256,32 +268,59 @@ void ProofWorld::prove_states(Built& built) {
             keys_.push_back(key);
         }
     }
-    const bool crash = membership_.fault_model == consensus::FaultModel::crash;
     for (const kvstore::StateRoot& root : built.checkpoints->roots()) {
         if (root.height.value + interval > heights) {
             continue;
         }
         for (const Bytes& key : keys_) {
-            auto proof =
+            keep_signed(
+                built, root,
                 must(kvstore::make_state_proof(*built.checkpoints, root.height, salt_, kvstore::StateTable::keys, key),
-                     "a proof of state");
-            for (const auto& voters : signer_sets(crash ? membership_.quorum().w : membership_.quorum().q)) {
-                if (crash) {
-                    const consensus::ReplicaId replica(voters.front());
-                    proof.vouched = kvstore::SignedRoot{root, replica,
-                                                        replicas_[voters.front()].sign(consensus::signed_bytes(
-                                                            membership_.context, consensus::SignDomain::state_root,
-                                                            kvstore::root_content(root, replica)))};
-                } else {
-                    proof.certified = certificate_of(built, root.height, voters);
-                }
-                keep({membership_.context.cluster_id, proof});
-            }
+                     "a proof of state"));
         }
     }
 }
 
-ProofWorld::Claim ProofWorld::claim_of(const proof::Proven& proven) {
+void ProofWorld::prove_trees(const Built& built) {
+    keys_ = tree_bounds();
+    const kvstore::StateRoot root = built.checkpoints->roots().front();
+    const auto gap_signers = signer_sets(membership_.quorum().w);
+    std::size_t gaps = 0;
+    for (kvstore::TreeProof& tree :
+         must(sample_tree_proofs(must(built.checkpoints->tree(root.height), "a tree")), "proofs")) {
+        for (const kvstore::KeyGap& gap : must(kvstore::check_range_proof(tree.range, root.root), "a range").gaps) {
+            auto& signatures = tree.gaps.emplace_back();
+            for (const std::uint16_t signer : gap_signers[gaps / 2 % gap_signers.size()]) {
+                const consensus::ReplicaId replica(signer);
+                signatures.push_back({replica, replicas_[signer].sign(consensus::signed_bytes(
+                                                   membership_.context, consensus::SignDomain::state_gap,
+                                                   kvstore::gap_content({root, gap, replica})))});
+            }
+        }
+        gaps += tree.gaps.size();
+        kvstore::StateProof proof;
+        proof.set_tree(std::move(tree));
+        keep_signed(built, root, std::move(proof));
+    }
+}
+
+void ProofWorld::keep_signed(const Built& built, const kvstore::StateRoot& root, kvstore::StateProof proof) {
+    const bool crash = membership_.fault_model == consensus::FaultModel::crash;
+    for (const auto& voters : signer_sets(crash ? membership_.quorum().w : membership_.quorum().q)) {
+        if (crash) {
+            const consensus::ReplicaId replica(voters.front());
+            proof.vouched = kvstore::SignedRoot{
+                root, replica,
+                replicas_[voters.front()].sign(consensus::signed_bytes(
+                    membership_.context, consensus::SignDomain::state_root, kvstore::root_content(root, replica)))};
+        } else {
+            proof.certified = certificate_of(built, root.height, voters);
+        }
+        keep({membership_.context.cluster_id, proof});
+    }
+}
+
+ProofWorld::Claim ProofWorld::claim_of(const proof::Proof& proof, const proof::Proven& proven) {
     crypto::CanonicalWriter out;
     if (const auto* operation = std::get_if<proof::ProvenOperation>(&proven.what)) {
         out.raw(operation_claim(*operation));
@@ -289,11 +328,40 @@ ProofWorld::Claim ProofWorld::claim_of(const proof::Proven& proven) {
         const auto& record = std::get<proof::ProvenRecord>(proven.what);
         out.number(record.facts.height.value);
         put_record(out, record.key, record.item);
+        // In format 3, a range is closed either by boundary keys or by signatures, which makes different proofs.
+        if (const auto& tree = std::get<kvstore::StateProof>(proof.content).tree) {
+            out.number(static_cast<std::uint8_t>(record.range.has_value()));
+            out.sized(record.range ? record.range->end : Bytes());
+            out.numbers(static_cast<std::uint8_t>(tree->range.before.has_value()),
+                        static_cast<std::uint8_t>(tree->range.after.has_value()));
+            for (const auto& signatures : tree->gaps) {
+                for (const kvstore::GapSignature& each : signatures) {
+                    out.number(each.replica.value);
+                }
+            }
+        }
     }
     for (const consensus::ReplicaId signer : proven.signers) {
         out.number(signer.value);
     }
     return out.take();
+}
+
+std::string ProofWorld::objection_to_range(const proof::ProvenRecord& record) const {
+    if (!record.range) {
+        return {};
+    }
+    crypto::CanonicalWriter held, claimed;
+    for (const auto& [key, encoded] : states_.at(record.facts.height)) {
+        if (text_of(key) >= text_of(record.key) &&
+            (record.range->end.empty() || text_of(key) < text_of(record.range->end))) {
+            held.raw(encoded);
+        }
+    }
+    for (const kvstore::Item& item : record.range->items) {
+        put_record(claimed, item.key, item);
+    }
+    return held.take() == claimed.take() ? "" : "it proves other keys than the range held";
 }
 
 std::string ProofWorld::objection(ByteView file, const proof::Proof& proof, const proof::Proven& proven) const {
@@ -324,8 +392,11 @@ std::string ProofWorld::objection(ByteView file, const proof::Proof& proof, cons
         if (!is_true) {
             return "it proves a value or an absence that was not";
         }
+        if (std::string why = objection_to_range(record); !why.empty()) {
+            return why;
+        }
     }
-    const auto original = by_claim_.find(claim_of(proven));
+    const auto original = by_claim_.find(claim_of(proof, proven));
     if (original != by_claim_.end() &&
         !std::equal(file.begin(), file.end(), original->second.begin(), original->second.end())) {
         return "it proves what another proof by the same replicas proves, with other bytes";

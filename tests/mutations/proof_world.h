@@ -18,7 +18,8 @@ namespace loyal::mutations {
 
 class ProofWorld {
  public:
-    explicit ProofWorld(consensus::FaultModel model = consensus::FaultModel::byzantine);
+    explicit ProofWorld(consensus::FaultModel model = consensus::FaultModel::byzantine,
+                        consensus::StateFormat format = consensus::StateFormat::linked_tables);
     ~ProofWorld();
     ProofWorld(const ProofWorld&) = delete;
     ProofWorld& operator=(const ProofWorld&) = delete;
@@ -37,6 +38,9 @@ class ProofWorld {
     void execute_blocks(Built& built);
     void prove_operations(const Built& built);
     void prove_states(Built& built);
+    void prove_trees(const Built& built);
+    // Keeps `proof` once for each set of replicas that can sign its root.
+    void keep_signed(const Built& built, const kvstore::StateRoot& root, kvstore::StateProof proof);
     void keep(const proof::Proof& proof);
     [[nodiscard]] std::vector<std::vector<std::uint16_t>> signer_sets(std::size_t size) const;
     [[nodiscard]] consensus::Vote vote_for(const consensus::BlockRef& head, std::uint16_t voter) const;
@@ -44,8 +48,10 @@ class ProofWorld {
                                                                        const std::vector<std::uint16_t>& voters) const;
 
     using Claim = Bytes;
-    [[nodiscard]] static Claim claim_of(const proof::Proven& proven);
+    [[nodiscard]] static Claim claim_of(const proof::Proof& proof, const proof::Proven& proven);
+    [[nodiscard]] std::string objection_to_range(const proof::ProvenRecord& record) const;
 
+    consensus::StateFormat format_;
     consensus::Membership membership_;
     std::vector<crypto::Identity> replicas_;
     crypto::Ed25519Verifier signatures_;

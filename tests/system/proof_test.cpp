@@ -98,9 +98,12 @@ TEST(Proof, a_tampered_file_proves_nothing_and_other_files_are_no_proofs) {
 TEST(Proof, of_the_state_at_a_checkpoint) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
-        ClusterOfProcesses cluster(
-            {"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments", "--checkpoint-interval", "32"});
+        ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
+                                    "--checkpoint-interval", "32", "--state-format", "2"});
         cluster.up();
+        const Ran range = cluster.loyal({"get", "--prefix", "k", "--proof-state", cluster.path("range")});
+        EXPECT_EQ(range.exit, 2);
+        EXPECT_THAT(range.error, HasSubstr("loyal members set state_format=3"));
         const Ran early = cluster.loyal({"get", "k", "--proof-state", cluster.path("early")});
         EXPECT_EQ(early.exit, 3) << early.error;
         EXPECT_THAT(early.error, HasSubstr("checkpoint"));
@@ -133,6 +136,75 @@ TEST(Proof, of_the_state_at_a_checkpoint) {
         bad[bad.size() / 2] = static_cast<char>(bad[bad.size() / 2] ^ 1);
         write_text(absent, bad);
         EXPECT_EQ(verify(cluster, absent).exit, 6);
+    }
+}
+
+// Runs `get WORDS... --proof-state` as `client`, and returns what `loyal verify` finds in the file.
+json proven_state(const ClusterOfProcesses& cluster, const std::string& client, std::vector<std::string> words,
+                  int exit = 0) {
+    const std::string file = cluster.path("state.proof");
+    std::filesystem::remove(file);
+    words.insert(words.begin(), {"--as", client, "get", "--proof-state", file, "-w", "json"});
+    const Ran ran = cluster.loyal(words);
+    EXPECT_EQ(ran.exit, exit) << ran.error;
+    json document = proof_document(cluster, file);
+    if (ran.exit == exit) {
+        document["printed"] = json::parse(ran.out);
+        document["names_carol"] = read_text(file).find("carol") != std::string::npos;
+    }
+    return document;
+}
+
+void check_proofs_of_format_3(const ClusterOfProcesses& cluster, std::size_t gap_signers) {
+    json key = proven_state(cluster, "bob", {"bob/1001"});
+    EXPECT_EQ(key["value"], "value 1001");
+    EXPECT_EQ(key["state_format"], 3);
+    EXPECT_TRUE(key["gap_replicas"].empty());
+    EXPECT_TRUE(proven_state(cluster, "bob", {"bob/1002"}, 1)["value"].is_null()) << "a tombstone";
+    for (const std::string client : {"default", "bob"}) {
+        SCOPED_TRACE(client);
+        json absent = proven_state(cluster, client, {"bob/nothing"}, 1);
+        json all = proven_state(cluster, client, {"--prefix", "bob/"});
+        EXPECT_TRUE(absent["value"].is_null());
+        EXPECT_EQ(all["count"], 2'099);
+        EXPECT_EQ(all["printed"]["items"].size(), 2'099U);
+        EXPECT_EQ(all["items"][2'098]["value"], "value 3099");
+        for (json* document : {&absent, &all}) {
+            EXPECT_EQ((*document)["names_carol"], client == "default");
+            EXPECT_EQ((*document)["gap_replicas"].size() >= gap_signers, client == "bob");
+        }
+    }
+    json last = proven_state(cluster, "bob", {"bob/", "--to", "bob/3", "--reverse", "--limit", "1500"});
+    EXPECT_EQ(last["key"], "bob/1500");
+    EXPECT_EQ(last["count"], 1'500);
+    EXPECT_EQ(last["printed"]["items"][0]["key"], "bob/2999");
+    EXPECT_EQ(last["printed"]["more"], true);
+    EXPECT_EQ(cluster.loyal({"--as", "bob", "get", "--prefix", "b", "--proof-state", cluster.path("no")}).exit, 5);
+}
+
+TEST(Proof, of_keys_absences_and_ranges_in_state_format_3) {
+    for (const bool crash : {false, true}) {
+        SCOPED_TRACE(crash ? "crash" : "byzantine");
+        ClusterOfProcesses cluster({"--fault-model", crash ? "crash" : "byzantine", "--replicas", crash ? "3" : "4",
+                                    "--experiments", "--checkpoint-interval", "32", "--state-format", "3"});
+        cluster.up();
+        ASSERT_EQ(cluster.loyal({"auth", "add-client", "bob", "--rights", "rw", "--prefix", "bob/"}).exit, 0);
+        std::string records = "alice/1\tsecret\ncarol/1\tsecret\n", filler;
+        for (int i = 1'000; i < 3'100; ++i) {  // three pages
+            records += "bob/" + std::to_string(i) + "\tvalue " + std::to_string(i) + "\n";
+        }
+        ASSERT_EQ(cluster.loyal({"import", "-"}, records).exit, 0);
+        ASSERT_EQ(cluster.loyal({"del", "bob/1002"}).exit, 0);
+        for (int i = 0; i < 100; ++i) {  // The second checkpoint from now makes the first one stable.
+            filler += "put other " + std::to_string(i) + "\n";
+        }
+        ASSERT_EQ(cluster.loyal({"shell"}, filler).exit, 0);
+        if (!crash) {
+            // The gaps are then signed in a later epoch than the checkpoint's certificate.
+            ASSERT_EQ(cluster.loyal({"members", "set", "history_revisions=500000"}).exit, 0);
+            ASSERT_EQ(cluster.loyal({"traitor", "0", "lie-to-clients"}).exit, 0);
+        }
+        check_proofs_of_format_3(cluster, crash ? 1 : 2);
     }
 }
 

@@ -25,7 +25,7 @@ loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_f
     LABELS unit memory)
 
 loyal_test(proof_test
-    SOURCES proof_test.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/proof_mutator.cpp
-            ${PROJECT_SOURCE_DIR}/tests/mutations/proof_world.cpp
+    SOURCES proof_test.cpp tree_proof_test.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/proof_mutator.cpp
+            ${PROJECT_SOURCE_DIR}/tests/mutations/proof_world.cpp ${PROJECT_SOURCE_DIR}/tests/mutations/tree_proofs.cpp
     LINK loyal_proof loyal_kvstore
     LABELS unit memory)

@@ -1,0 +1,254 @@
+// Proofs of state format 3: their pages against a plain map, what they reveal, and how the verifier treats gaps.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+
+#include "client/proof/verify_proof.h"
+#include "kvstore/checkpoint/tree_prover.h"
+#include "kvstore/tree/tree_loader.h"
+#include "tests/mutations/proof_mutator.h"
+#include "tests/mutations/proof_world.h"
+#include "tests/unit/kvstore/memory_store.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using KeyValues = std::map<std::string, std::optional<std::string>>;  // nullopt is a tombstone
+
+constexpr std::string_view session_key = "a session's key";
+
+// A tree of the given keys, followed by a session and a meta record.
+class LoadedTree {
+ public:
+    explicit LoadedTree(const KeyValues& keys) {
+        crypto::initialize();
+        TreeLoader loader(store_);
+        EXPECT_TRUE(loader.begin());
+        Revision revision;
+        for (const auto& [key, value] : keys) {
+            Version version{view_of(key), {}, std::nullopt, {}};
+            version.now.id.revision = revision = revision.next();
+            version.now.version = value ? 1 : 0;
+            version.now.value = value ? view_of(*value) : ByteView();
+            Bytes encoded;
+            append_version(encoded, version);
+            EXPECT_TRUE(loader.add_version(encoded));
+            const KeyEntry entry{{version.now.id, version_digest(encoded)}, value.has_value()};
+            EXPECT_TRUE(loader.add_record(StateTable::keys, view_of(key), encode_key_entry(entry)));
+        }
+        EXPECT_TRUE(loader.add_record(StateTable::sessions, view_of(session_key), view_of("content")));
+        EXPECT_TRUE(loader.add_record(StateTable::meta, view_of(meta_key), encode_meta({})));
+        root = loader.finish({consensus::Height(4), revision}).value();
+        tree.txn = std::move(store_.begin_read().value());
+        tree.root = read_tree_roots(*tree.txn).value().current;
+    }
+
+ private:
+    test::MemoryStore store_;
+
+ public:
+    KeptTree tree;
+    crypto::Digest root;
+};
+
+ClientRecord reader_of(const std::string& prefix) {
+    return {"reader", {}, {{bytes_of(prefix), right_read}}};
+}
+const ClientRecord admin = client_with("admin", {}, rights_all);
+
+bool reveals(const RangeProof& proof, std::string_view text) {
+    return text_of(encode_range_proof(proof)).find(text) != std::string_view::npos;
+}
+
+// Requests, checks and joins all pages, as a client does.
+RangeProof joined_pages(const LoadedTree& loaded, PageRequest request, const ClientRecord& reader) {
+    PageJoiner joiner(request.reverse);
+    for (bool is_last = false; !is_last;) {
+        const Bytes sent = encode_range_proof(prove_page(loaded.tree, request, reader).value());
+        EXPECT_LT(sent.size() + (512U << 10U), limits::frame_bytes_max);
+        RangeProof page = decode_range_proof(sent).value();
+        const auto checked = check_page(page, request, loaded.root);
+        EXPECT_TRUE(checked) << checked.error().message;
+        is_last = page.begin == request.begin && page.end == request.end;
+        if (request.reverse) {
+            request.end = page.begin;
+        } else {
+            request.begin = *page.end;
+        }
+        joiner.add(std::move(page));
+    }
+    return joiner.take();
+}
+
+KeyValues proven_keys(const LoadedTree& loaded, const RangeProof& proof) {
+    KeyValues keys;
+    const CheckedRange checked = check_range_proof(proof, loaded.root).value();
+    for (const Version& version : checked.versions) {
+        keys[std::string(text_of(version.key))] =
+            version.now.deleted() ? std::nullopt : std::optional(std::string(text_of(version.now.value)));
+    }
+    for (const KeyGap& gap : checked.gaps) {
+        EXPECT_TRUE(is_empty_gap(loaded.tree, gap).value());
+    }
+    return keys;
+}
+
+TEST(TreeProof, pages_of_any_size_and_direction_join_to_one_proof_of_the_keys_in_the_range) {
+    for (std::uint64_t seed = 0; seed < 12; ++seed) {
+        SCOPED_TRACE(seed);
+        std::mt19937_64 random(seed);
+        // A small alphabet with the zero byte produces keys that directly follow each other.
+        const auto any_text = [&](std::size_t size) {
+            std::string text;
+            std::generate_n(std::back_inserter(text), size, [&] { return "\0ab\xff"[random() % 4]; });
+            return text;
+        };
+        KeyValues keys;
+        for (std::uint64_t i = 0; i < seed * 15; ++i) {
+            const std::string key = any_text(1 + random() % 4) + std::string(random() % 2 * 600, 'x');
+            keys[key] = random() % 4 == 0 ? std::nullopt : std::optional(any_text(random() % 9));
+        }
+        const LoadedTree loaded(keys);
+        for (int round = 0; round < 25; ++round) {
+            const std::string prefix = any_text(random() % 3), begin = prefix + any_text(random() % 3);
+            const Bytes end = random() % 2 == 0 ? end_of_prefix(view_of(prefix)) : bytes_of(prefix + any_text(3));
+            if (!end.empty() && text_of(end) <= begin) {
+                continue;
+            }
+            const ClientRecord reader = random() % 3 == 0 ? admin : reader_of(prefix);
+            const RangeProof whole = prove_page(loaded.tree, {bytes_of(begin), end}, reader).value();
+            const KeyValues expected(keys.lower_bound(begin),
+                                     end.empty() ? keys.end() : keys.lower_bound(std::string(text_of(end))));
+            ASSERT_EQ(proven_keys(loaded, whole), expected);
+            for (const bool reverse : {false, true}) {
+                const auto limit = static_cast<std::uint32_t>(1 + random() % 9);
+                ASSERT_TRUE(joined_pages(loaded, {bytes_of(begin), end, limit, reverse}, reader) == whole);
+            }
+        }
+    }
+}
+
+TEST(TreeProof, a_key_that_exists_is_proven_without_any_other_key) {
+    const LoadedTree loaded({{"before", "secret"}, {"key", "value"}, {"later", "secret"}});
+    const RangeProof proof = prove_page(loaded.tree, {bytes_of("key")}, admin).value();
+    EXPECT_EQ(proven_keys(loaded, proof), (KeyValues{{"key", "value"}}));
+    EXPECT_TRUE(check_range_proof(proof, loaded.root)->gaps.empty());
+    for (const char* text : {"before", "later", "secret", "session"}) {
+        EXPECT_FALSE(reveals(proof, text)) << text;
+    }
+}
+
+TEST(TreeProof, a_boundary_reveals_no_value_and_only_a_key_that_the_client_may_read) {
+    const LoadedTree loaded({{"alice/1", "secret"}, {"bob/1", "value"}, {"carol/1", "secret"}});
+    const PageRequest of_bob{bytes_of("bob/"), bytes_of("bob0")};
+    const RangeProof open = prove_page(loaded.tree, of_bob, reader_of("")).value();
+    EXPECT_TRUE(reveals(open, "alice/1") && reveals(open, "carol/1"));
+    EXPECT_FALSE(reveals(open, "secret"));
+    EXPECT_TRUE(check_range_proof(open, loaded.root)->gaps.empty());
+
+    const RangeProof closed = prove_page(loaded.tree, of_bob, reader_of("bob/")).value();
+    EXPECT_FALSE(reveals(closed, "alice") || reveals(closed, "carol"));
+    EXPECT_EQ(
+        check_range_proof(closed, loaded.root)->gaps,
+        (std::vector<KeyGap>{{bytes_of("bob/"), bytes_of("bob/1")}, {bound_after(view_of("bob/1")), *of_bob.end}}));
+    EXPECT_FALSE(is_empty_gap(loaded.tree, {of_bob.begin, *of_bob.end}).value());
+
+    EXPECT_FALSE(reveals(prove_page(loaded.tree, {bytes_of("zed")}, reader_of("")).value(), session_key));
+    EXPECT_TRUE(reveals(prove_page(loaded.tree, {bytes_of("zed")}, admin).value(), session_key));
+}
+
+TEST(TreeProof, the_longest_keys_and_values_fit_in_frames) {
+    KeyValues keys;
+    for (int i = 0; i < 700; ++i) {
+        std::string key = std::to_string(1000 + i);
+        key.resize(limits::tree_key_bytes_max, '\xff');
+        keys[key] = std::string(i % 300 > 1 ? 1 : i % 2 == 0 ? 1'000'000 : limits::value_bytes_max, 'v');
+    }
+    const LoadedTree loaded(keys);
+    const RangeProof proof = joined_pages(loaded, {{}, Bytes()}, admin);
+    EXPECT_GT(proof.path.size(), 5U);
+    EXPECT_TRUE(proven_keys(loaded, proof) == keys);
+    EXPECT_TRUE(joined_pages(loaded, {{}, Bytes(), 0, true}, admin) == proof);
+}
+
+TEST(TreeProof, tombstones_count_towards_the_size_of_a_page) {
+    KeyValues keys;
+    for (std::size_t i = 0; i <= PageFill::versions_max; ++i) {
+        keys[std::to_string(i)] = std::nullopt;
+    }
+    const LoadedTree loaded(keys);
+    EXPECT_EQ(prove_page(loaded.tree, {{}, Bytes(), 1}, admin)->versions.size(), PageFill::versions_max);
+}
+
+TEST(TreeProof, a_true_page_is_rejected_if_it_is_not_the_requested_one) {
+    const LoadedTree loaded({{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}});
+    const PageRequest request{bytes_of("a"), bytes_of("z"), 2};
+    const auto accepts = [&](const PageRequest& served) {
+        return check_page(prove_page(loaded.tree, served, admin).value(), request, loaded.root).has_value();
+    };
+    EXPECT_TRUE(accepts(request));
+    EXPECT_FALSE(accepts({request.begin, request.end, 1}));
+    EXPECT_FALSE(accepts({request.begin, request.end, 3}));
+    EXPECT_FALSE(accepts({request.begin, request.end, 2, true}));
+    EXPECT_FALSE(accepts({bytes_of("b"), request.end, 2}));
+    EXPECT_FALSE(accepts({request.begin}));
+    EXPECT_EQ(prove_page(loaded.tree, {bytes_of("b"), bytes_of("a")}, admin).error().code, Errc::invalid_argument);
+}
+
+// ---- Whole proof files
+
+const mutations::ProofWorld& tree_world() {
+    static const mutations::ProofWorld world(consensus::FaultModel::byzantine, StateFormat::tree);
+    return world;
+}
+
+proof::Proof proof_with_two_gaps() {
+    for (const Bytes& file : tree_world().proofs()) {
+        if (auto read = proof::decode_proof(file); std::get<StateProof>(read->content).tree->gaps.size() == 2) {
+            return *read;
+        }
+    }
+    ADD_FAILURE() << "the world has no proof with two gaps";
+    return {};
+}
+
+TEST(TreeProofFile, each_gap_needs_exactly_w_signatures_of_its_own) {
+    proof::Proof file = proof_with_two_gaps();
+    EXPECT_EQ(std::get<proof::ProvenRecord>(tree_world().verifier().check(file).value().what).gap_signers.size(), 2U);
+    auto& gaps = std::get<StateProof>(file.content).tree->gaps;
+    const auto lower = gaps[0], upper = gaps[1];
+    using Gaps = std::vector<std::vector<GapSignature>>;
+    for (const Gaps& other : {Gaps{}, Gaps{lower}, Gaps{upper, lower}, Gaps{lower, lower}, Gaps{lower, {upper[0]}},
+                              Gaps{lower, {upper[0], upper[0]}}, Gaps{lower, {upper[1], upper[0]}}}) {
+        gaps = other;
+        EXPECT_FALSE(tree_world().verifier().check(file));
+    }
+}
+
+TEST(TreeProofFile, a_proof_of_one_format_does_not_verify_as_the_other) {
+    const mutations::ProofWorld linked_world;
+    const proof::Proof linked = proof::decode_proof(linked_world.proofs().back()).value();
+    const proof::Proof tree = proof_with_two_gaps();
+    for (const auto& [records, root] : {std::pair(linked, tree), std::pair(tree, linked)}) {
+        proof::Proof mixed = records;
+        EXPECT_TRUE(tree_world().verifier().check(mixed));
+        Bytes file = proof::encode_proof(mixed);
+        file[8] = proof::encode_proof(root)[8];  // the file's version
+        EXPECT_FALSE(proof::decode_proof(mutations::with_fresh_checksum(file)));
+        std::get<StateProof>(mixed.content).certified = std::get<StateProof>(root.content).certified;
+        EXPECT_FALSE(tree_world().verifier().check(mixed));
+    }
+}
+
+TEST(TreeProofFile, the_judge_of_the_mutations_notices_a_missing_key) {
+    const proof::Proof file = proof_with_two_gaps();
+    proof::Proven proven = tree_world().verifier().check(file).value();
+    EXPECT_EQ(tree_world().objection(proof::encode_proof(file), file, proven), "");
+    std::get<proof::ProvenRecord>(proven.what).range->items.pop_back();
+    EXPECT_NE(tree_world().objection(proof::encode_proof(file), file, proven), "");
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
