@@ -34,7 +34,7 @@ inline std::chrono::milliseconds round_trip_of(const client::Client& client) {
 // be combined (G12), and requests go unanswered during an epoch change.
 template <class Collect>
 Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadline, const Collect& collect) {
-    std::optional<Clock::time_point> settled;
+    Clock::time_point settled = Clock::time_point::max();
     while (true) {
         const config::Cluster cluster = client.cluster();
         const consensus::Epoch epoch = cluster.membership().epoch();
@@ -46,12 +46,13 @@ Result<Proof> in_present_epoch(client::Client& client, Clock::time_point deadlin
             (void)client.poll_status_sync(epoch_wait_ms);
         }
         if (epoch_of(client) != epoch) {
-            settled.reset();
+            settled = Clock::time_point::max();
             continue;
         }
         // Replicas that have just entered an epoch may briefly lack the last commits, and so cannot prove anything.
-        settled = settled.value_or(Clock::now() + std::chrono::milliseconds(epoch_wait_ms) + 2 * round_trip_of(client));
-        if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= *settled) {
+        settled =
+            std::min(settled, Clock::now() + std::chrono::milliseconds(epoch_wait_ms) + 2 * round_trip_of(client));
+        if (epoch.value == 0 || proof.error().code != Errc::unavailable || Clock::now() >= settled) {
             return proof;
         }
         std::this_thread::sleep_for(ask_again);
