@@ -1,7 +1,5 @@
 #include "client/backup/tree_stream.h"
 
-#include <unordered_set>
-
 #include "crypto/canonical.h"
 #include "crypto/random.h"
 #include "kvstore/tree/tree_reader.h"
@@ -12,15 +10,26 @@ namespace {
 using kvstore::NodeRef;
 using kvstore::StateTable;
 
-Result<void> check_children(const kvstore::ReadTxn& txn, const kvstore::NodeView& parent,
-                            std::unordered_set<std::uint64_t>& seen) {
-    for (std::size_t i = 0; !parent.is_leaf() && i < parent.size(); ++i) {
-        const NodeRef ref = parent.child(i);
-        const kvstore::NodeView child = TRY(kvstore::read_tree_node(txn, ref));
-        if (child.level() + 1 != parent.level() || !seen.insert(ref.number).second) {
-            return fail(Errc::corrupted, "the nodes of the state do not form a tree");
+// `last_key` is the last key before the subtree, and becomes the subtree's last key. Keys must ascend strictly, so no
+// node can be reached twice.
+Result<void> check_subtree(const kvstore::ReadTxn& txn, const NodeRef& ref, std::optional<std::size_t> level,
+                           Bytes& last_key) {
+    const kvstore::NodeView node = TRY(kvstore::read_tree_node(txn, ref));
+    bool is_valid = node.level() == level.value_or(node.level()) && node.keys_before(node.size()) == ref.keys &&
+                    node.records_before(node.size()) == ref.records;
+    Bytes key;
+    for (std::size_t i = 0; is_valid && i < node.size(); ++i) {
+        node.copy_key(i, key);
+        if (node.is_leaf()) {
+            is_valid = kvstore::key_less(last_key, key);
+            last_key = key;
+        } else {
+            TRY(check_subtree(txn, node.child(i), node.level() - 1, last_key));
+            is_valid = last_key == key;
         }
-        TRY(check_children(txn, child, seen));
+    }
+    if (!is_valid || node.compute_digest() != ref.digest) {
+        return fail(Errc::corrupted, "the nodes of the state do not form a tree");
     }
     return {};
 }
@@ -46,12 +55,8 @@ Result<void> visit_records(const kvstore::ReadTxn& txn, const NodeRef& root, con
 }  // namespace
 
 Result<void> check_tree_shape(const kvstore::ReadTxn& txn, const NodeRef& root) {
-    if (root.number == 0) {
-        return {};
-    }
-    std::unordered_set<std::uint64_t> seen;
-    const kvstore::NodeView node = TRY(kvstore::read_tree_node(txn, root));
-    return check_children(txn, node, seen);
+    Bytes last_key;
+    return root.number == 0 ? Result<void>() : check_subtree(txn, root, std::nullopt, last_key);
 }
 
 Result<void> visit_tree(const kvstore::ReadTxn& txn, const NodeRef& root, const TreeVisitor& visitor,

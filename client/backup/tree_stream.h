@@ -19,8 +19,8 @@ struct TreeVisitor {
 // A function that passes a whole state to a visitor. It can be called more than once.
 using TreeStream = std::function<Result<void>(const TreeVisitor&)>;
 
-// Checks that the stored nodes below `root` form a tree. Checksums do not rule out a forged cycle, which a reader would
-// follow forever.
+// Checks that the stored nodes below `root` form a sorted tree with the right digests and counts. Checksums do not rule
+// out a forged cycle, which a reader would follow forever, or a forged separator, which would hide records from it.
 [[nodiscard]] Result<void> check_tree_shape(const kvstore::ReadTxn& txn, const kvstore::NodeRef& root);
 // Streams one version of a stored tree, and checks each version against the digest in its record. The memory is that of
 // one VersionScan of `version_batch`.

@@ -260,11 +260,16 @@ TEST_F(StoredTree, with_a_cycle_is_refused) {
     ASSERT_TRUE(check_tree_shape(*txn, root));
     const kvstore::NodeView top = kvstore::read_tree_node(*txn, root).value();
     const kvstore::NodeRef child = top.child(0);
+    const kvstore::NodeView leaf = kvstore::read_tree_node(*txn, top.child(1)).value();
+    const Bytes repeated_leaf = kvstore::stored_tree_node(child, leaf.body(), {});
     const Bytes own_parent = kvstore::stored_tree_node(child, top.body(), std::vector(top.size(), child.number));
-    ASSERT_TRUE(txn->put(kvstore::tree_nodes.index, kvstore::node_key(child.number), own_parent));
-    const auto checked = check_tree_shape(*txn, root);
-    ASSERT_FALSE(checked);
-    EXPECT_THAT(checked.error().message, HasSubstr("do not form a tree"));
+    ASSERT_TRUE(leaf.is_leaf());
+    for (const Bytes& forged : {own_parent, repeated_leaf}) {
+        ASSERT_TRUE(txn->put(kvstore::tree_nodes.index, kvstore::node_key(child.number), forged));
+        const auto checked = check_tree_shape(*txn, root);
+        ASSERT_FALSE(checked);
+        EXPECT_THAT(checked.error().message, HasSubstr("do not form a tree"));
+    }
 }
 
 }  // namespace
