@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "client/proof/collect.h"
 #include "client/proof/collecting.h"
@@ -18,8 +19,8 @@ using kvstore::PageRequest;
 using std::chrono::milliseconds;
 using StateAnswers = Answers<wire::StateProofAnswer>;
 
-// How long to wait for other replicas after the first valid proof, in case they have a newer checkpoint. The round trip
-// to a quorum is added.
+// How long to wait for the other replicas once a quorum has responded and one proof is valid, in case they have a newer
+// checkpoint. The round trip to a quorum is added.
 constexpr milliseconds newer_wait{50};
 // How long to retry while replicas are about to get a checkpoint or its certificate.
 constexpr milliseconds certificate_wait{2'000};
@@ -62,7 +63,8 @@ class StateCollection {
     const config::Cluster& cluster_;
     const ProofVerifier& verifier_;
     const ProofVerifier signers_;  // Verifies the signatures for gaps, which are made in the epoch of `cluster_`.
-    ReplicaId source_;             // The replica that sent the last valid page.
+    std::size_t pages_ = 0;
+    std::set<ReplicaId> slow_;  // The replicas that failed to send a page in time.
     // The signatures collected so far, by the content that replica 0 would sign.
     std::map<Bytes, std::vector<kvstore::GapSignature>> gaps_;
 };
@@ -191,6 +193,9 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
     Error why{Errc::timed_out, "no replica responded in time"};
     auto wait_until = deadline;
     for (std::size_t missing = cluster_.replicas.size(); missing > 0; --missing) {
+        if (newest && cluster_.replicas.size() - missing >= signers_.membership().quorum().q) {
+            wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
+        }
         auto given = answers->next_until(wait_until);
         if (!given) {
             break;
@@ -210,18 +215,24 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
             continue;
         }
         newest = std::move(*proof);
-        source_ = from;
-        wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
+        wait_until = std::min(wait_until, Clock::now() + page_wait + round_trip_of(client_));
     }
     return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
 }
 
-// Asks the replica that sent the last page, and another one whenever a replica fails or is slow.
+// Asks the replicas in turn, so that none can throttle the whole range and all keep the checkpoint. Another one is
+// asked whenever a replica fails or is slow.
 Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot& root, const PageRequest& request,
                                                        Clock::time_point deadline) {
     std::deque<ReplicaId> unasked;
     for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        unasked.insert(replica.id == source_.value ? unasked.begin() : unasked.end(), ReplicaId(replica.id));
+        unasked.emplace_back(replica.id);
+    }
+    const auto slow =
+        std::stable_partition(unasked.begin(), unasked.end(), [this](ReplicaId id) { return !slow_.contains(id); });
+    if (slow != unasked.begin()) {
+        std::rotate(unasked.begin(), unasked.begin() + static_cast<std::ptrdiff_t>(pages_++) % (slow - unasked.begin()),
+                    slow);
     }
     const wire::StateProofAsk message{.key = request.begin,
                                       .end = request.end,
@@ -233,6 +244,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
     for (std::size_t missing = unasked.size(); missing > 0 && Clock::now() < deadline;) {
         if (!unasked.empty()) {
             ask(unasked.front(), message, answers);
+            slow_.insert(unasked.front());
             unasked.pop_front();
         }
         auto given = answers->next_until(
@@ -247,7 +259,7 @@ Result<kvstore::RangeProof> StateCollection::next_page(const kvstore::StateRoot&
             : !answer->page ? fail(Errc::unauthentic, "it is not a page")
                             : accept_page(*answer->page, root, request, Clock::now() + (deadline - Clock::now()) / 2);
         if (accepted) {
-            source_ = from;
+            slow_.erase(from);
             return std::move(*answer->page);
         }
         if (why.code != Errc::unavailable) {  // That code lets the caller start again, so no other replaces it.
