@@ -92,12 +92,23 @@ void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::
                       ask.end ? "this client does not have permission to read that range"
                               : "this client does not have permission to read that key");
     }
-    if (!background_.submit_client({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}})) {
-        refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
+    // A page of a range costs milliseconds, so one client must not fill the background thread's queue with them.
+    constexpr std::ptrdiff_t pages_per_client_max = 16;
+    const bool is_page = ask.end.has_value();
+    const auto is_own = [&](const auto& entry) { return entry.second == client; };
+    if ((is_page && std::count_if(pages_.begin(), pages_.end(), is_own) >= pages_per_client_max) ||
+        !background_.submit_client({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}})) {
+        return refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
+    }
+    if (is_page) {
+        pages_.emplace(std::pair(link, nonce), client);
     }
 }
 
 void AdminRequests::reply(AnswerClient answer) {
+    if (const auto page = pages_.find({answer.link, answer.nonce}); page != pages_.end()) {
+        pages_.erase(page);
+    }
     if (auto* chunk = std::get_if<consensus::StateChunk>(&answer.answer)) {
         node_.client_backup(answer.link, wire::StateAnswer{answer.nonce, std::move(*chunk)});
     } else if (auto* proof = std::get_if<std::optional<consensus::CheckpointProof>>(&answer.answer)) {

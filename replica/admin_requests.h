@@ -4,6 +4,7 @@
 // loop.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "faults/control.h"
@@ -53,6 +54,8 @@ class AdminRequests {
     AuditLog& audit_;
     const EvidenceStore& evidence_;
     Experiments* const experiments_;
+    // The client of each request for a page of a range proof that is being served, by connection and nonce.
+    std::multimap<std::pair<LinkId, std::uint64_t>, consensus::ClientId> pages_;
 };
 
 }  // namespace loyal::replica

@@ -386,6 +386,9 @@ void ClientRequests::state_proof(LinkId link, std::uint64_t nonce, Result<wire::
     if (!client) {
         return;
     }
+    if (answer && answer->gap && !core_.serving()) {  // The signing guard would count its refusal as a defect.
+        answer = fail(Errc::unavailable, "this replica is recovering; try another replica");
+    }
     const crypto::Signature* signature = nullptr;
     if (answer && answer->gap) {
         answer->gap->signature =
