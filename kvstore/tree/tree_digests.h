@@ -1,4 +1,4 @@
-// The hashes of the state's tree, which nodes and proofs share (docs/internals/storage-tree.md). Contents and bodies
+// The hashes of the state's tree, which nodes and proofs share (docs/internals/storage.md). Contents and bodies
 // are hashed separately, so that a proof can reveal an entry without the other keys of its node, and a key without its
 // value.
 #pragma once
