@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "client/long_keys.h"
 
 namespace loyal::client {
 
@@ -212,6 +213,10 @@ void Session::send_probes() {
 std::vector<Outgoing> Session::take_outgoing() {
     std::vector<Outgoing> outgoing = outbox_.take_messages();
     for (Outgoing& out : watches_.book().take_outgoing()) {
+        auto* watch = std::get_if<wire::Watch>(&out.message);
+        if (watch != nullptr && watch->end && !takes_long_keys(cluster_.membership)) {
+            kvstore::shorten_bounds(watch->begin, *watch->end);
+        }
         outgoing.push_back(std::move(out));
     }
     return outgoing;

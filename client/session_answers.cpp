@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "client/long_keys.h"
 #include "client/session_writes.h"
 #include "kvstore/operation/limit_errors.h"
 
@@ -15,15 +16,42 @@ using kvstore::Status;
 
 namespace {
 
+std::optional<kvstore::Operation> operation_in(const SentEnvelope& envelope, const SentOperation& operation) {
+    auto sent =
+        kvstore::decode_operations(ByteView(envelope.encoded).subspan(operation.encoded_at, operation.encoded_size), 1);
+    return sent ? std::optional(std::move(sent->front().operation)) : std::nullopt;
+}
+
 // Returns the error message for an operation that exceeded a limit, and an empty string for any other outcome.
 std::string limit_message(const SentEnvelope& envelope, const SentOperation& operation,
                           const kvstore::Outcome& outcome) {
     if (outcome.status != Status::exhausted && outcome.status != Status::too_large) {
         return "";
     }
-    const auto sent =
-        kvstore::decode_operations(ByteView(envelope.encoded).subspan(operation.encoded_at, operation.encoded_size), 1);
-    return sent ? kvstore::explain_status(sent->front().operation, outcome.status, outcome.result) : "";
+    const auto sent = operation_in(envelope, operation);
+    return sent ? kvstore::explain_status(*sent, outcome.status, outcome.result) : "";
+}
+
+// Handles Status::invalid. Returns the operation's result, or nullopt if it must be sent again as `operation.asked`.
+std::optional<WriteResult> result_of_invalid(const consensus::Membership& membership, const SentEnvelope& envelope,
+                                             SentOperation& operation, const Agreed& agreed) {
+    WriteResult result{Certainty::not_applied, agreed.outcome, members_of(agreed.replicas), not_applied_prefix};
+    auto sent = operation_in(envelope, operation);
+    if (!sent || !kvstore::has_long_key(*sent) ||
+        membership.state_formats().at(agreed.outcome.height) == consensus::StateFormat::tree) {
+        result.why += "the replicas rejected the operation as malformed";
+        result.malformed = true;
+        return result;
+    }
+    if (!takes_long_keys(membership)) {
+        kvstore::shorten_bounds(*sent);
+        if (kvstore::has_long_key(*sent)) {
+            result.why += invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(*sent));
+            return result;
+        }
+    }
+    operation.asked.encoded = kvstore::encode_operation(*sent);
+    return std::nullopt;
 }
 
 }  // namespace
@@ -98,14 +126,11 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             return;
         }
         case Status::invalid:
-            settle(envelope, operation,
-                   {Certainty::not_applied,
-                    outcome,
-                    members_of(agreed.replicas),
-                    std::string(not_applied_prefix) + "the replicas rejected the operation as malformed",
-                    false,
-                    {},
-                    true});
+            if (auto result = result_of_invalid(cluster_.membership, envelope, operation, agreed)) {
+                settle(envelope, operation, std::move(*result));
+            } else {
+                ask_again_alone(envelope, operation);
+            }
             return;
         case Status::denied:
             settle(envelope, operation,

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "client/long_keys.h"
 #include "client/session_reads.h"
 
 namespace loyal::client {
@@ -90,6 +91,9 @@ wire::Read SessionReads::request_of(const PendingRead& read) const {
     wire::Read request;
     request.nonce = read.round.nonce;
     request.query = read.query;
+    if (kvstore::has_long_key(request.query) && !takes_long_keys(cluster_.membership)) {
+        kvstore::shorten_bounds(request.query);
+    }
     if (auto* range = std::get_if<kvstore::Range>(&request.query); range != nullptr && read.pin && !range->revision) {
         range->revision = read.pin->revision;
     }

@@ -4,11 +4,26 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "client/long_keys.h"
 
 namespace loyal::client {
 
 using consensus::ReplicaId;
 using kvstore::Status;
+
+namespace {
+
+// Returns true if the query has a long key that is not a range bound.
+bool names_long_key(const kvstore::Query& query) {
+    if (!kvstore::has_long_key(query)) {
+        return false;
+    }
+    kvstore::Query shortened = query;
+    kvstore::shorten_bounds(shortened);
+    return kvstore::has_long_key(shortened);
+}
+
+}  // namespace
 
 SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, SessionWrites& writes,
                            SessionOutbox& outbox)
@@ -24,6 +39,10 @@ SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, 
 void SessionReads::read(kvstore::Query query, OnRead done, std::optional<ReplicaId> stale_from,
                         const CallOptions& call) {
     if (PendingRead* added = add(std::move(query), std::move(done), stale_from, call)) {
+        if (names_long_key(added->query) && !takes_long_keys(cluster_.membership)) {
+            added->stale_from.reset();
+            return order(*added);
+        }
         enqueue(*added, window_.share_for(added->query));
     }
 }
@@ -239,6 +258,9 @@ void SessionReads::ordered_answer(PendingRead& read, const WriteResult& result) 
             answer.why = "this client does not have permission to read";
             answer.revision = result.outcome.revision;
             answer.replicas = result.replicas;
+        } else if (is_long_key_rejected(result)) {
+            answer.why = invalid_prefix + kvstore::explain_long_key(kvstore::longest_key_bytes(read.query));
+            answer.status = Status::invalid;
         }
         return finish(read, std::move(answer));
     }

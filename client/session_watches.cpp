@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "client/long_keys.h"
 
 namespace loyal::client {
 
@@ -17,10 +18,9 @@ SessionWatches::SessionWatches(const SessionOptions& options, ClusterView& clust
 
 void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     std::string wrong;
-    if (watched.begin.size() > limits::key_bytes_max || (watched.end && watched.end->size() > limits::key_bytes_max)) {
-        const std::size_t longest = std::max(watched.begin.size(), watched.end ? watched.end->size() : std::size_t{0});
-        wrong = "the key has " + std::to_string(longest) + " bytes; at most " + std::to_string(limits::key_bytes_max) +
-                " are allowed";
+    const std::size_t longest = std::max(watched.begin.size(), watched.end ? watched.end->size() : std::size_t{0});
+    if (longest > limits::tree_key_bytes_max) {
+        wrong = kvstore::explain_oversized_key("key", longest);
     } else if (watched.begin.empty() && !watched.end) {
         wrong = "the key is empty";
     } else if (watched.from && watched.from->value == 0) {
@@ -39,6 +39,23 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
         book_.end(id, closed_ ? WatchNews::Ending::closed : WatchNews::Ending::invalid, {},
                   closed_ ? "the session is closed" : wrong);
         return;
+    }
+    if (!watched.end && longest > limits::key_bytes_max && !takes_long_keys(cluster_.membership)) {
+        // A read through consensus shows whether the cluster has converted meanwhile (client/long_keys.h).
+        auto done = [this, id, longest, from = std::exchange(watched.from, {})](const WriteResult& result) {
+            if (is_long_key_rejected(result)) {
+                book_.end(id, WatchNews::Ending::invalid, {}, kvstore::explain_long_key(longest));
+            } else if (result.certainty == Certainty::done) {
+                book_.begin(id, wire::end_of(from ? from->minus(1) : result.outcome.revision));
+            } else if (result.denied && result.certainty != Certainty::maybe_applied) {
+                deny(id);
+            } else {
+                book_.end(id, WatchNews::Ending::unavailable, {}, "cannot start the watch: " + result.why);
+            }
+        };
+        kvstore::Range key{.begin = watched.begin, .keys_only = true};
+        book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
+        return writes_.write(std::move(key), Patience(cluster_.now_ms(), options_), std::move(done));
     }
     book_.add(id, std::move(watched), std::move(told), cluster_.now_ms());
     if (from_now) {
@@ -67,6 +84,8 @@ void SessionWatches::start() {
     range.begin = book_.find(ids.front())->begin;
     if (range.begin.empty()) {
         range.begin.push_back(0);
+    } else if (range.begin.size() > limits::key_bytes_max && !takes_long_keys(cluster_.membership)) {
+        range.begin.resize(limits::key_bytes_max);
     }
     range.keys_only = true;
     starting_ = true;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "client/long_keys.h"
 #include "crypto/canonical.h"
 
 namespace loyal::client {
@@ -70,6 +71,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
     const bool may_take_no_room = kvstore::takes_no_room(operation);
     const bool needs_upgrade = kvstore::execution_rules_of(operation) == consensus::execution_rules_newest;
+    const bool alone = kvstore::has_long_key(operation) && !takes_long_keys(cluster_.membership);
     std::vector<kvstore::Operation> one;
     one.push_back(std::move(operation));
     Bytes encoded = kvstore::encode_operations(one);
@@ -80,7 +82,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
         return;
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
-    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, false, cluster_.now_ms(),
+    waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone, cluster_.now_ms(),
                              std::move(patience), std::move(done), order, needs_upgrade});
 }
 

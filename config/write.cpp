@@ -57,7 +57,7 @@ signature = "{}"
 
 void write_settings(Out out, const Cluster& cluster) {
     fmt::format_to(out, R"([limits]
-# Not configurable: keys up to {} bytes, values up to {} bytes.
+# Not configurable: keys up to {} bytes ({} in state format 2), values up to {} bytes.
 window = {}  # maximum number of blocks in flight, 1 to {}
 log_quota_bytes = {}  # maximum size of a replica's log; 0 derives it from checkpoint_interval ({} here)
 checkpoint_interval = {}  # blocks between two checkpoints of the state; must be the same on every replica
@@ -76,8 +76,8 @@ tenure_ms = {}  # Byzantine model only: a busy primary is rotated after this tim
 tenure_blocks = {}  # ... or after this many blocks; 0 means no limit on blocks
 recovery_rotation_ms = {}  # minimum interval between view changes that let a replica recover from lost votes
 )",
-                   limits::key_bytes_max, limits::value_bytes_max, cluster.window, limits::window_max,
-                   cluster.log_quota_bytes, log_quota_of(cluster), cluster.checkpoint_interval,
+                   limits::tree_key_bytes_max, limits::key_bytes_max, limits::value_bytes_max, cluster.window,
+                   limits::window_max, cluster.log_quota_bytes, log_quota_of(cluster), cluster.checkpoint_interval,
                    cluster.history_revisions, limits::history_revisions_min, limits::history_revisions_max,
                    cluster.timers.heartbeat_ms, cluster.timers.order_latency_ms, cluster.timers.progress_min_ms,
                    cluster.timers.progress_max_ms, cluster.timers.precision_ms, cluster.timers.message_delay_ms,

@@ -593,7 +593,8 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
             return;  // closed meanwhile
         }
         Result<kvstore::ReadAnswer> answer = state_.machine->read(client->second, request.query);
-        if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument) {
+        if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument &&
+            answer.error().code != Errc::unavailable) {
             return state_failed("read", answer.error());
         }
         deliver(

@@ -105,6 +105,7 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
         ++lone_clock_->blocks;
     }
     const consensus::Height known = chain_.height();
+    chain_.set_formats(membership_.state_formats());
     if (auto finding = chain_.executed(name_of(host), block, result)) {
         disagreed_ = disagreed_ || chain_.disagreed();
         violation(*finding);

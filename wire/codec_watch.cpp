@@ -70,8 +70,8 @@ void fill(v1::ReplicaFrame& out, const WatchEnd& message) {
 }
 
 Result<ClientMessage> watch_from(const v1::Watch& in) {
-    TRY(check_at_most("WATCH", "the key size in bytes", in.begin().size(), limits::key_bytes_max));
-    TRY(check_at_most("WATCH", "the size of the range end in bytes", in.end().size(), limits::key_bytes_max));
+    TRY(check_at_most("WATCH", "the key size in bytes", in.begin().size(), limits::tree_key_bytes_max));
+    TRY(check_at_most("WATCH", "the size of the range end in bytes", in.end().size(), limits::tree_key_bytes_max));
     if ((in.begin().empty() && !in.has_end()) || (!in.has_end() && !in.end().empty())) {
         return malformed("WATCH", "specifies neither a key nor a valid range");
     }

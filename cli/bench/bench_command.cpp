@@ -42,9 +42,9 @@ Answer<BenchPlan> plan_of(const Globals& globals, const BenchArguments& argument
         arguments.prefix.empty() ? fmt::format("bench/{:08x}/", plan.seed & 0xFFFFFFFFU) : arguments.prefix;
     plan.drain_ms = globals.timeout_or(default_timeout_ms) + 2'000;
     const std::size_t key_bytes_min = plan.shape.prefix.size() + std::to_string(plan.shape.keys - 1).size();
-    if (plan.shape.key_bytes > limits::key_bytes_max) {
-        return refuse_input(
-            fmt::format("--key-bytes {} is too large; the maximum is {}", plan.shape.key_bytes, limits::key_bytes_max));
+    if (plan.shape.key_bytes > limits::tree_key_bytes_max) {
+        return refuse_input(fmt::format("--key-bytes {} is too large; the maximum is {}", plan.shape.key_bytes,
+                                        limits::tree_key_bytes_max));
     }
     if (plan.shape.key_bytes < key_bytes_min) {
         return refuse_input(fmt::format("--key-bytes {} is too small; {} keys with a {}-byte prefix need at least {}",
@@ -230,7 +230,7 @@ void add_bench_command(CLI::App& app, CommandContext& context) {
     command->add_option("--keys", plan.shape.keys, "Number of distinct keys to operate on")
         ->check(CLI::Range(std::uint64_t{1}, keys_max))
         ->capture_default_str();
-    command->add_option("--key-bytes", plan.shape.key_bytes, "Size of each key in bytes, at most 480")
+    command->add_option("--key-bytes", plan.shape.key_bytes, "Size of each key in bytes, at most 4096")
         ->capture_default_str();
     command->add_option("--prefix", arguments->prefix,
                         "Reuse the keys that an earlier run stored under this prefix; give the same --keys and "

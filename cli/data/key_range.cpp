@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "cli/terminal/bytes_argument.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::cli {
@@ -39,9 +40,8 @@ Answer<KeyRange> KeyRangeArguments::read(TextForm form) const {
     range.begin = TRY(by_prefix    ? decode_text(prefix_, form, "prefix")
                       : is_range() ? decode_text(key_, form, "key")
                                    : key_argument(key_, form));
-    if (range.begin.size() > limits::key_bytes_max) {
-        return refuse_input(fmt::format("the {} is {} bytes long; the maximum is {} bytes",
-                                        by_prefix ? "prefix" : "key", range.begin.size(), limits::key_bytes_max));
+    if (range.begin.size() > limits::tree_key_bytes_max) {
+        return refuse_input(kvstore::explain_oversized_key(by_prefix ? "prefix" : "key", range.begin.size()));
     }
     if (by_prefix) {
         range.end = kvstore::end_of_prefix(range.begin);

@@ -64,9 +64,9 @@ Failure failure_of_wait(const client::Failure& failure) {
 }
 
 Answer<void> check_lock_name(const std::string& text) {
-    if (text.empty() || text.size() > limits::key_bytes_max) {
-        return refuse_input(
-            fmt::format("the name must be 1 to {} bytes long, but it is {} bytes", limits::key_bytes_max, text.size()));
+    if (text.empty() || text.size() > limits::tree_key_bytes_max) {
+        return refuse_input(fmt::format("the name must be 1 to {} bytes long, but it is {} bytes",
+                                        limits::tree_key_bytes_max, text.size()));
     }
     return {};
 }
@@ -237,7 +237,7 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
         "A command given after -- runs with LOYAL_FENCING_TOKEN, LOYAL_LOCK and LOYAL_LEASE in its\n"
         "environment, and loyal exits with the command's exit code. If the lock is lost, the command\n"
         "receives SIGTERM, then SIGKILL after 2 seconds, and loyal exits with code 1.");
-    lock->add_option("name", lock_options->name, "Name of the lock, 1 to 480 bytes")->required()->type_name("NAME");
+    lock->add_option("name", lock_options->name, "Name of the lock, 1 to 4096 bytes")->required()->type_name("NAME");
     add_shared(lock, lock_options);
     takes_program(lock, context);
     when_chosen(lock, context, [&context, lock_options] {
@@ -253,7 +253,7 @@ void add_lock_commands(CLI::App& app, CommandContext& context) {
         "  loyal elect scheduler --observe\n\n"
         "A command given after -- starts once this process is the leader, and is terminated if the\n"
         "leadership is lost. See `loyal lock --help` for its environment and the exit codes.");
-    elect_command->add_option("name", elect_options->name, "Name of the election, 1 to 480 bytes")
+    elect_command->add_option("name", elect_options->name, "Name of the election, 1 to 4096 bytes")
         ->required()
         ->type_name("NAME");
     elect_command

@@ -293,7 +293,7 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
                     "loyal put greeting hello\n  loyal put photo @photo.jpg\n  date | loyal put now -\n"
                     "  loyal put --hex 00ff 01\n  loyal put -- -key- -value-\n  loyal put session me --ttl 30s\n"
                     "  loyal put --literal handle @anna\n  loyal put job done --fence worker=7");
-    put_command->add_option("key", put_options->key, "Key to write, 1 to 480 bytes")->required();
+    put_command->add_option("key", put_options->key, "Key to write, 1 to 4096 bytes")->required();
     CLI::Option* value = put_command->add_option(
         "value", put_options->value,
         "Value to store, at most 1.5 MiB; - reads it from standard input, and @FILE from a file");

@@ -9,6 +9,7 @@
 #include "base/connection_estimate.h"
 #include "base/duration.h"
 #include "base/limits.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::cli {
 
@@ -123,10 +124,10 @@ client::CallOptions write_options(const Globals& globals, const config::Cluster&
 
 Answer<void> check_key(ByteView key) {
     if (key.empty()) {
-        return refuse_input("the key is empty; keys must be 1 to 480 bytes long");
+        return refuse_input("the key is empty; keys must be 1 to 4096 bytes long");
     }
-    if (key.size() > limits::key_bytes_max) {
-        return refuse_input(fmt::format("the key has {} bytes; the limit is {}", key.size(), limits::key_bytes_max));
+    if (key.size() > limits::tree_key_bytes_max) {
+        return refuse_input(kvstore::explain_oversized_key("key", key.size()));
     }
     return {};
 }

@@ -9,6 +9,7 @@
 
 #include "base/duration.h"
 #include "base/limits.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::cli {
 
@@ -109,9 +110,8 @@ Answer<kvstore::Fence> fence_argument(const std::string& text) {
         return refuse_input(fmt::format(
             "--fence {}: expected NAME=TOKEN, where TOKEN is the fencing token printed by `loyal lock NAME`", text));
     }
-    if (equals > limits::key_bytes_max) {
-        return refuse_input(
-            fmt::format("--fence: the lock name has {} bytes; the limit is {}", equals, limits::key_bytes_max));
+    if (equals > limits::tree_key_bytes_max) {
+        return refuse_input("--fence: " + kvstore::explain_oversized_key("lock name", equals));
     }
     const std::uint64_t token = TRY(number_argument(text.substr(equals + 1), "a fencing token"));
     return kvstore::Fence{bytes_of(text.substr(0, equals)), token};

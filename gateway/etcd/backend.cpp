@@ -94,7 +94,8 @@ Ending Backend::ending_of(const client::Failure& failure) {
     switch (failure.status) {
         case kvstore::Status::not_found: return errors::no_key.value();
         case kvstore::Status::denied: return errors::denied.value();
-        case kvstore::Status::invalid:  // The translation has already rejected every other invalid request.
+        // A long key in state format 2. The translation has already rejected every other invalid request.
+        case kvstore::Status::invalid: return {Code::invalid_argument, failure.why};
         case kvstore::Status::too_large: return errors::too_large.value();
         case kvstore::Status::compacted: return errors::compacted.value();
         case kvstore::Status::future_revision: return errors::future_revision.value();

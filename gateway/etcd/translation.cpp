@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::gateway {
 
@@ -144,14 +145,16 @@ Reply<kvstore::Range> keys_of(const std::string& key, const std::string& range_e
     if (key.empty()) {
         return errors::empty_key;
     }
-    const auto bound = [](const std::string& text) {
-        return text.size() > limits::key_bytes_max ? kvstore::key_after(view_of(text)) : bytes_of(text);
-    };
-    kvstore::Range keys{bound(key)};
-    if (key.size() > limits::key_bytes_max && (range_end.empty() || keys.begin.empty())) {
-        keys.end = keys.begin = bytes_of(key.substr(0, limits::key_bytes_max));  // no key at all
-    } else if (!range_end.empty()) {
-        keys.end = range_end == std::string_view("\0", 1) ? Bytes() : bound(range_end);
+    kvstore::Range keys{bytes_of(key)};
+    if (!range_end.empty()) {
+        keys.end = range_end == std::string_view("\0", 1) ? Bytes() : bytes_of(range_end);
+    } else if (key.size() > limits::key_bytes_max) {
+        // A key that the cluster cannot store must be absent instead of invalid. A range has that effect in both state
+        // formats, because the client shortens its bounds for format 2.
+        keys.end = bytes_of(key + '\0');
+    }
+    if (keys.end) {
+        kvstore::shorten_bounds(keys.begin, *keys.end, limits::tree_key_bytes_max);
     }
     return keys;
 }
@@ -194,9 +197,8 @@ Reply<kvstore::Put> translate(const etcd::PutRequest& request) {
     if (request.value().size() > limits::value_bytes_max) {
         return errors::too_large;
     }
-    if (request.key().size() > limits::key_bytes_max) {
-        return refuse(Code::invalid_argument, fmt::format("the key has {} bytes; LoyalKV allows at most {}",
-                                                          request.key().size(), limits::key_bytes_max));
+    if (request.key().size() > limits::tree_key_bytes_max) {
+        return refuse(Code::invalid_argument, kvstore::explain_oversized_key("key", request.key().size()));
     }
     return kvstore::Put{.key = bytes_of(request.key()),
                         .value = bytes_of(request.value()),
@@ -219,7 +221,11 @@ Reply<kvstore::Txn> translate(const etcd::TxnRequest& request) {
     if (!kvstore::is_consistent(txn)) {
         return errors::duplicate_key;
     }
-    return txn;
+    kvstore::Operation whole = std::move(txn);
+    if (kvstore::encode_operation(whole).size() + limits::envelope_overhead_bytes_max > limits::envelope_bytes_max) {
+        return errors::too_large;
+    }
+    return std::get<kvstore::Txn>(std::move(whole));
 }
 
 void fill(etcd::KeyValue& kv, const kvstore::Item& item) {

@@ -23,8 +23,8 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
     trimmed.DiscardUnknownFields();
     if (trimmed.has_create_request()) {
         etcd::WatchCreateRequest& create = *trimmed.mutable_create_request();
-        create.set_key(create.key().substr(0, 2 * limits::key_bytes_max));
-        create.set_range_end(create.range_end().substr(0, 2 * limits::key_bytes_max));
+        create.set_key(create.key().substr(0, 2 * limits::tree_key_bytes_max));
+        create.set_range_end(create.range_end().substr(0, 2 * limits::tree_key_bytes_max));
         create.clear_filters();
         const auto& filters = request.create_request().filters();
         for (const auto filter : {etcd::WatchCreateRequest::NOPUT, etcd::WatchCreateRequest::NODELETE}) {

@@ -59,7 +59,7 @@ ChangeView read_change(crypto::CanonicalReader& in, consensus::Hlc timestamp) {
     id.part = in.number<std::uint32_t>();
     const auto flags = in.number<std::uint8_t>();
     const auto key_size = in.number<std::uint16_t>();
-    if ((flags & ~change_flags) != 0 || key_size == 0 || key_size > limits::key_bytes_max) {
+    if ((flags & ~change_flags) != 0 || key_size == 0 || key_size > limits::tree_key_bytes_max) {
         in.reject();
         return change;
     }

@@ -260,8 +260,8 @@ Bytes end_of_prefix(ByteView prefix) {
 }
 
 Bytes key_after(ByteView key) {
-    if (key.size() >= limits::key_bytes_max) {
-        return end_of_prefix(key.first(limits::key_bytes_max));
+    if (key.size() >= limits::tree_key_bytes_max) {
+        return end_of_prefix(key.first(limits::tree_key_bytes_max));
     }
     Bytes next(key.begin(), key.end());
     next.push_back(0);

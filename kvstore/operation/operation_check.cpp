@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "crypto/identity.h"
 #include "kvstore/operation/branches.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/operation/operation.h"
 
 namespace loyal::kvstore {
@@ -18,12 +19,10 @@ tl::unexpected<Error> out_of_bounds(std::string why) {
 Result<void> check_key(ByteView key, const char* what = "key", bool may_be_empty = false) {
     if (key.empty() && !may_be_empty) {
         return out_of_bounds(std::string("the ") + what + " is empty; it must be 1 to " +
-                             std::to_string(limits::key_bytes_max) + " bytes long");
+                             std::to_string(limits::tree_key_bytes_max) + " bytes long");
     }
-    if (key.size() > limits::key_bytes_max) {
-        return out_of_bounds(std::string("the ") + what + " is " + std::to_string(key.size()) +
-                             " bytes long, but the limit is " + std::to_string(limits::key_bytes_max) +
-                             " bytes; use a shorter one");
+    if (key.size() > limits::tree_key_bytes_max) {
+        return out_of_bounds(explain_oversized_key(what, key.size()));
     }
     return {};
 }

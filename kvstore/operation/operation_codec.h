@@ -55,15 +55,15 @@ inline constexpr std::uint8_t grant_has_id = 1;
 inline constexpr std::uint8_t compact_keeps_changes = 1;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
-    LOYAL_ASSERT(key.size() <= limits::key_bytes_max, "a key must be validated before it is encoded");
+    LOYAL_ASSERT(key.size() <= limits::tree_key_bytes_max, "a key must be validated before it is encoded");
     out.number(static_cast<std::uint16_t>(key.size())).raw(key);
 }
 
-// Reads a key of at most limits::key_bytes_max bytes. An empty key is rejected unless `may_be_empty` is set, as it is
-// for the bounds of a range.
+// Reads a key of at most limits::tree_key_bytes_max bytes. An empty key is rejected unless `may_be_empty` is set, as it
+// is for the bounds of a range.
 [[nodiscard]] inline Bytes read_key(crypto::CanonicalReader& in, bool may_be_empty) {
     const auto size = in.number<std::uint16_t>();
-    if (size > limits::key_bytes_max || (size == 0 && !may_be_empty)) {
+    if (size > limits::tree_key_bytes_max || (size == 0 && !may_be_empty)) {
         in.reject();
     }
     const ByteView key = in.raw(size);

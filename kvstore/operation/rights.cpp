@@ -113,10 +113,10 @@ Result<StoredClient> decode_client(ByteView content) {
                  size <= limits::grants_per_client_max;
     for (std::uint16_t i = 0; i < size && sound; ++i) {
         const auto prefix_size = in.number<std::uint16_t>();
-        const ByteView prefix = in.raw(std::min<std::size_t>(prefix_size, limits::key_bytes_max + 1));
+        const ByteView prefix = in.raw(std::min<std::size_t>(prefix_size, limits::tree_key_bytes_max + 1));
         Grant grant{Bytes(prefix.begin(), prefix.end()), in.number<std::uint8_t>()};
         const bool ascends = stored.client.grants.empty() || stored.client.grants.back().prefix < grant.prefix;
-        sound = in.ok() && prefix_size <= limits::key_bytes_max && ascends && grant.rights != 0 &&
+        sound = in.ok() && prefix_size <= limits::tree_key_bytes_max && ascends && grant.rights != 0 &&
                 grant.rights <= rights_all;
         stored.client.grants.push_back(std::move(grant));
     }

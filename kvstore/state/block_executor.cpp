@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::kvstore {
 
@@ -27,12 +28,13 @@ Outcome remembered(Outcome outcome, bool repeatable) {
     return outcome;
 }
 
-// Returns true if feature version `rules` supports all the operations. A release that supports only that version cannot
-// decode newer operations, so every replica must treat them as malformed.
-bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t rules) {
-    return rules == consensus::execution_rules_newest ||
-           std::all_of(operations.begin(), operations.end(),
-                       [&](const EncodedOperation& each) { return execution_rules_of(each.operation) <= rules; });
+// Returns true if feature version `rules` and the state format support all the operations. An earlier release cannot
+// decode newer operations or long keys, so every replica must treat them as malformed.
+bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t rules, consensus::StateFormat format) {
+    return std::all_of(operations.begin(), operations.end(), [&](const EncodedOperation& each) {
+        return (rules == consensus::execution_rules_newest || execution_rules_of(each.operation) <= rules) &&
+               (format == consensus::StateFormat::tree || !has_long_key(each.operation));
+    });
 }
 
 }  // namespace
@@ -105,7 +107,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Submission submission{
         envelope, {envelope.client, envelope.session}, {envelope.client, envelope_result_bytes_max}, {}, nullptr};
     if (auto operations = decode_operations(envelope.operations, envelope.count);
-        operations && are_known(*operations, block_.header.execution_rules)) {
+        operations && are_known(*operations, block_.header.execution_rules, context_.format)) {
         submission.operations = std::move(*operations);
     }
     if (context_.rules.horizon) {

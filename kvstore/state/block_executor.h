@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "consensus/messages.h"
+#include "consensus/state_format.h"
 #include "kvstore/state/block_budget.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/live_state.h"
@@ -48,6 +49,7 @@ class BlockExecutor {
         std::uint64_t history_revisions = 0;
         Changes changes = Changes::listed;
         WorkLimits work_limits = {};
+        consensus::StateFormat format = consensus::StateFormat::linked_tables;
     };
     BlockExecutor(const Context& context, const consensus::Block& block);
 

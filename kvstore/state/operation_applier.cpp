@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_budget.h"
 #include "kvstore/state/queries.h"
 
@@ -119,12 +120,12 @@ Result<std::optional<OperationApplier::Erased>> OperationApplier::keys_of(const 
     if (!erase.end) {
         const auto found = TRY(writer_.reader().find(erase.key));
         erased.keys.push_back(erase.key);
-        erased.bytes = found ? found->value.size() : 0;
+        erased.bytes = found ? replaced_size(erase.key, found->value) : 0;
         return std::optional(std::move(erased));
     }
     bool too_many = false;
     const auto visit = [&](ByteView key, const KeyView& view) {
-        erased.bytes += view.value.size();
+        erased.bytes += replaced_size(key, view.value);
         too_many = erased.keys.size() == limits::delete_keys_max || !writer_.may_replace(erased.bytes);
         if (!too_many) {
             erased.keys.emplace_back(key.begin(), key.end());
@@ -165,7 +166,10 @@ Result<Applied> OperationApplier::erase(const Delete& erase) {
     if (!erased) {
         return whole ? refused(Status::too_large) : out_of_work();
     }
-    const std::uint64_t units = erased->keys.size() * price::key_change + erased->bytes / price::bytes_per_unit;
+    std::uint64_t units = erased->bytes / price::bytes_per_unit;
+    for (const Bytes& key : erased->keys) {
+        units += price::key_change + 2 * long_key_units(key);  // The key is looked up and written.
+    }
     if (!meter.can_afford(units)) {
         return out_of_work();
     }
@@ -295,7 +299,7 @@ Result<void> OperationApplier::measure_values(LeaseId id, std::size_t& bytes) {
     const auto keys = TRY(writer_.items_of(id, LeaseItem::key));
     for (auto key = keys.begin(); key != keys.end() && bytes <= limits::replaced_block_bytes; ++key) {
         const auto found = TRY(writer_.reader().find(*key));
-        bytes += found ? found->value.size() : 0;
+        bytes += found ? replaced_size(*key, found->value) : 0;
     }
     return {};
 }

@@ -19,7 +19,8 @@ LeaseState state_of(LeaseId id, const LeaseRecord& lease, const StateMeta& meta)
     return {id, lease.owner, lease.ttl_ms, left, lease.items};
 }
 
-Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, const LeaseQuery& query) {
+Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, const LeaseQuery& query,
+                                     std::size_t bytes_max) {
     const auto content = TRY(view.find(StateTable::leases, lease_key(query.lease)));
     if (!content) {
         return QueryAnswer{Status::no_lease, {}};
@@ -35,9 +36,11 @@ Result<QueryAnswer> answer_one_lease(StateView& view, const StateMeta& meta, con
         begin = lease_item_key(query.lease, LeaseItem::key, query.after_key);
         begin.push_back(0);
     }
+    std::size_t bytes = 0;
     const auto visit = [&](ByteView key, ByteView) -> Result<bool> {
         const auto item = TRY(parse_lease_item_key(key));
-        if (report.keys.size() == page_of(query.limit)) {
+        bytes += sizeof(std::uint16_t) + item.name.size();  // Only long keys can reach the byte limit.
+        if (report.keys.size() == page_of(query.limit) || bytes > bytes_max) {
             report.more = true;
             return false;
         }
@@ -77,13 +80,20 @@ Result<QueryAnswer> answer_lock(StateView& view, const LockQuery& query) {
     return QueryAnswer{Status::ok, encode_lock_report(lock.value_or(LockReport{}))};
 }
 
-QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& query, std::uint8_t rules) {
+QueryAnswer list_clients(const ClientDirectory& clients, const ClientQuery& query, std::uint8_t rules,
+                         std::size_t bytes_max) {
     ClientReport report;
+    std::size_t bytes = 0;
     const auto& names = clients.names();
     for (auto name = names.upper_bound(query.after); name != names.end(); ++name) {
         // The next page starts behind a name, so all clients with one name go on the same page.
         const std::vector<consensus::ClientId> ids = clients_named(clients, name->first, rules);
-        if (!report.clients.empty() && report.clients.size() + ids.size() > page_of(query.limit)) {
+        for (const consensus::ClientId& id : ids) {
+            bytes += sizeof(std::uint32_t) + encode_client(*clients.find(id)).size();
+        }
+        const bool is_full = report.clients.size() + ids.size() > page_of(query.limit) ||
+                             (bytes > bytes_max && rules >= consensus::execution_rules_block_budget);
+        if (!report.clients.empty() && is_full) {
             report.more = true;
             break;
         }
@@ -125,11 +135,11 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
         return answer_range(source, *range, found);
     }
     if (const auto* lease = std::get_if<LeaseQuery>(&query)) {
-        return lease->lease.value != 0 ? answer_one_lease(source.view, source.meta, *lease)
+        return lease->lease.value != 0 ? answer_one_lease(source.view, source.meta, *lease, bytes_max)
                                        : list_leases(source, *lease);
     }
     if (const auto* clients = std::get_if<ClientQuery>(&query)) {
-        return list_clients(source.clients, *clients, source.rules);
+        return list_clients(source.clients, *clients, source.rules, bytes_max);
     }
     if (std::holds_alternative<MembersQuery>(query)) {
         const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));

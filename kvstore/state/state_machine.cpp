@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/sorted_runs.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_executor.h"
 #include "kvstore/state/conversion.h"
 #include "kvstore/state/key_reader.h"
@@ -118,7 +119,7 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.hlc = block.header.hlc;
     const auto governance = live_.governance;
     BlockExecutor executor({*engine_, overlay_, live_, options_.charter, rules_, options_.history_revisions, changes,
-                            options_.work_limits},
+                            options_.work_limits, format_},
                            block);
     executed.replies.reserve(block.envelopes.size());
     for (const Envelope& envelope : block.envelopes) {
@@ -179,9 +180,11 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     const auto session = TRY(view.session({envelope.client, envelope.session}));
     AdmissionResult result = judge(envelope, session.get());
     const auto operations = decode_operations(envelope.operations, envelope.count);
+    const auto is_roomless = [this](const EncodedOperation& each) {
+        return takes_no_room(each.operation) && (options_.formats.tree_from || !has_long_key(each.operation));
+    };
     result.takes_no_room = operations && envelope.operations.size() <= limits::roomless_bytes_max &&
-                           std::all_of(operations->begin(), operations->end(),
-                                       [](const auto& each) { return takes_no_room(each.operation); });
+                           std::all_of(operations->begin(), operations->end(), is_roomless);
     return result;
 }
 
@@ -239,6 +242,11 @@ Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Q
 }
 
 Result<ReadAnswer> StateMachine::read(const Query& query) const {
+    if (format_ == StateFormat::linked_tables && has_long_key(query)) {
+        return options_.formats.tree_from
+                   ? fail(Errc::unavailable, "this replica has not converted its state to format 3 yet; try again")
+                   : fail(Errc::invalid_argument, explain_long_key(longest_key_bytes(query)));
+    }
     StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/limits.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::kvstore {
 
@@ -122,7 +123,7 @@ void StateView::count_read(std::uint64_t units, std::size_t bytes) {
 Result<std::optional<ByteView>> StateView::find(StateTable table, ByteView key) {
     TRY(meter_.check());
     const auto content = TRY(look_up(table, key));
-    count_read(price::seek, content ? content->size() : 0);
+    count_read(price::seek + long_key_units(key), content ? content->size() : 0);
     return content;
 }
 
@@ -224,7 +225,7 @@ Result<std::optional<Bytes>> StateView::walk_part(StateTable table, ByteView beg
         if (const auto content = best->content()) {
             markers.close();
             TRY(meter_.check());
-            count_read(price::row, content->size());
+            count_read(price::row + long_key_units(key), content->size());
             ++scanned_;
             const bool goes_on = TRY(visit(key, *content));
             if (!goes_on) {

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/messages.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::kvstore {
 
@@ -171,7 +172,7 @@ void StateWriter::remove_client(const consensus::ClientId& id) {
 // ---- History
 
 Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced) {
-    view_.meter().add(price::change);
+    view_.meter().add(price::change + long_key_units(change.key));
     change.author = view_of(author_);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (rules_ == 0 && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {
@@ -179,7 +180,8 @@ Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> repl
         change.previous_dropped = true;
         forget_before(change.now.id.revision, meta_.hlc);
     } else {
-        replaced_bytes_ += previous_bytes;
+        const bool existed = change.previous && !change.previous->deleted();
+        replaced_bytes_ += existed ? replaced_size(change.key, change.previous->value) : 0;
     }
     if (changes_) {
         changes_->push_back(to_change(change));

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/limits.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/state/operation_applier.h"
 
 namespace loyal::kvstore {
@@ -92,7 +93,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
             if (*status == Status::ok && !before && (put->keep_value || put->keep_lease)) {
                 status = Status::not_found;
             }
-            replaced += before ? before->value.size() : 0;
+            replaced += before ? replaced_size(put->key, before->value) : 0;
         } else if (const auto* erase = std::get_if<Delete>(&operation)) {
             status = check_fence(writer_.view(), erase->fence);
             if (status && *status == Status::ok) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "kvstore/operation/long_keys.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,6 +23,10 @@ constexpr std::uint64_t read_retry_ms = 100;
 std::size_t bytes_of_change(const Change& change) {
     return 64 + change.author.size() + change.key.size() + change.now.value.size() +
            (change.previous ? change.previous->value.size() : 0);
+}
+
+std::size_t long_key_bytes_of(const wire::Watch& asked) {
+    return kvstore::excess_bytes(asked.begin) + (asked.end ? kvstore::excess_bytes(*asked.end) : 0);
 }
 
 bool covers(const wire::Watch& asked, const Bytes& key) {
@@ -90,13 +95,15 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
         }
         remove(old);
     }
-    if (state.watches.size() >= bounds_.per_link || watches_.size() >= bounds_.total) {
+    if (state.watches.size() >= bounds_.per_link || watches_.size() >= bounds_.total ||
+        long_key_bytes_ + long_key_bytes_of(request) > bounds_.long_key_bytes) {
         ++counters_.refused;
         wire::WatchEnd refusal{request.id, request.nonce, ++state.sent, wire::WatchEndReason::too_many, {}};
         state.told_since = true;
         return port_.tell(link, refusal);
     }
     const Handle handle = next_handle_++;
+    long_key_bytes_ += long_key_bytes_of(request);
     index_.add(handle, request.begin, request.end);
     state.watches[request.id.value] = handle;
     Watch watch;
@@ -138,6 +145,7 @@ void WatchHub::remove(Handle handle) {
     LOYAL_ASSERT(found != watches_.end(), "a watch must not be removed twice");
     const Watch& watch = found->second;
     reads_.erase(watch.ticket);
+    long_key_bytes_ -= long_key_bytes_of(watch.asked);
     index_.remove(handle, watch.asked.begin, watch.asked.end);
     links_.at(watch.link).watches.erase(watch.asked.id.value);
     watches_.erase(found);

@@ -46,6 +46,8 @@ struct WatchBounds {
     std::size_t recent_bytes = limits::watch_recent_bytes_max;
     std::size_t backlog_bytes = limits::watch_backlog_bytes_max;
     std::size_t reads = limits::watch_reads_max;
+    // Limit on the bytes by which the keys and range ends of all watches exceed limits::key_bytes_max.
+    std::size_t long_key_bytes = std::size_t{64} << 20U;
 };
 
 struct WatchCounters {         // Counters of watch activity, for metrics. They only increase.
@@ -110,7 +112,7 @@ class WatchHub {
         std::uint64_t sent = 0;
         // True if a message was sent on this connection since its last progress notification (WatchProgress).
         bool told_since = false;
-        kvstore::ChangeId progress;
+        kvstore::ChangeId progress;  // The highest position in any progress notification on this connection.
         std::uint64_t progress_at = 0;
     };
     struct Recent {
@@ -129,6 +131,7 @@ class WatchHub {
     void queue_read(Handle handle, Watch& watch);
     void feed();
     void forget_recent();
+    [[nodiscard]] bool is_behind_progress(std::uint64_t link) const;
     [[nodiscard]] bool feed_one(Handle handle, Watch& watch, Budget& budget);
     void feed_recent(Watch& watch, Budget& budget);
     void begin_reads();
@@ -158,6 +161,7 @@ class WatchHub {
     // Start of the in-memory buffer of recent changes: the buffer holds every change after this position.
     kvstore::ChangeId recent_after_;
     std::size_t recent_bytes_ = 0;
+    std::size_t long_key_bytes_ = 0;
     std::uint64_t now_ms_ = 0;
     WatchCounters counters_;
 };

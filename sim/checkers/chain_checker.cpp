@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_budget.h"
 
 namespace loyal::sim {
@@ -155,7 +156,9 @@ Finding ChainChecker::execute_envelope(const consensus::Header& header, const co
     }
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
     const bool parses = operations && std::all_of(operations->begin(), operations->end(), [&](const auto& each) {
-                            return kvstore::execution_rules_of(each.operation) <= header.execution_rules;
+                            return kvstore::execution_rules_of(each.operation) <= header.execution_rules &&
+                                   (formats_.at(header.height) == consensus::StateFormat::tree ||
+                                    !kvstore::has_long_key(each.operation));
                         });
     std::size_t index = skipped;
     for (const Outcome& outcome : (replies++)->outcomes) {

@@ -15,6 +15,7 @@
 
 #include "base/limits.h"
 #include "client/session.h"
+#include "consensus/state_format.h"
 #include "kvstore/state/state_machine.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/checkers/store_model.h"
@@ -34,6 +35,9 @@ class ChainChecker {
         genesis_.add_genesis_client(client);
         model_.add_genesis_client(client);
     }
+
+    // Sets the state format of each height, which determines the longest valid key. The default is format 2.
+    void set_formats(const consensus::StateFormats& formats) { formats_ = formats; }
 
     // Checks a block that a correct replica has executed. Also call it when a replica re-executes a block after a
     // restart.
@@ -114,6 +118,7 @@ class ChainChecker {
     [[nodiscard]] static bool is_same_answer(const Execution& first, const kvstore::Outcome& now);
 
     std::uint64_t lease_margin_ms_;
+    consensus::StateFormats formats_;
     std::vector<AtHeight> heights_;  // What the checker has recorded about each executed block, indexed by height.
     StoreModel genesis_, model_;
     std::map<SessionKey, Session> sessions_;

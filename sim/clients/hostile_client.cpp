@@ -121,7 +121,7 @@ consensus::Envelope HostileClient::draw_envelope(Episode& episode) {
 
 Bytes HostileClient::draw_operations(Episode& episode, std::size_t count) {
     Random& random = episode.random;
-    OperationSource source(random, "h", outside_.present(), episode.odd_one_in != 0);
+    OperationSource source(random, "h", outside_.present(), episode.odd_one_in != 0, outside_.scenario.has_long_keys());
     std::vector<kvstore::Operation> operations;
     if (count > 0 && episode.odd() && random.one_in(4)) {
         // Its key lies before every range that is drawn, so that no transaction reads the value a hundred times.
@@ -167,7 +167,8 @@ wire::ClientMessage HostileClient::draw_read(Episode& episode) const {
     const OperationSource::Present present = outside_.present();
     const std::uint64_t nonce = one_of(random, 0, 1, UINT64_MAX);
     if (random.one_in(2)) {
-        wire::Read read{nonce, OperationSource(random, "h", present, true).query(), {}};
+        wire::Read read{
+            nonce, OperationSource(random, "h", present, true, outside_.scenario.has_long_keys()).query(), {}};
         read.min_executed = consensus::Height(one_of(random, 0, 0, 50, UINT64_MAX));
         read.want_result = random.one_in(2);
         read.stale = random.one_in(2);

@@ -2,6 +2,8 @@
 // does not otherwise define the evaluation order, and a seed must give the same run with every compiler.
 #include "sim/clients/operation_source.h"
 
+#include <utility>
+
 #include "base/limits.h"
 
 namespace loyal::sim {
@@ -19,6 +21,11 @@ Bytes OperationSource::key() {
     Bytes key = bytes_of(prefix_ + std::to_string(random_.below(4)));
     if (extreme()) {
         key.resize(limits::key_bytes_max, 0xFF);
+    }
+    if (long_keys_ && random_.one_in(5)) {
+        key.resize(
+            random_.pick(std::array{limits::key_bytes_max, limits::key_bytes_max + 1, limits::tree_key_bytes_max}),
+            0xFF);
     }
     return key;
 }
@@ -168,6 +175,7 @@ kvstore::Txn OperationSource::outermost_txn() {
 }
 
 kvstore::Txn OperationSource::largest_txn() {
+    const bool long_keys = std::exchange(long_keys_, false);  // So many long keys would not fit an envelope.
     kvstore::Txn txn;
     const kvstore::Compare repeated = compare();
     txn.compares.assign(limits::txn_parts_max, repeated);
@@ -175,6 +183,7 @@ kvstore::Txn OperationSource::largest_txn() {
         const kvstore::Range read = range();
         branch->assign(limits::txn_parts_max, read);
     }
+    long_keys_ = long_keys;
     return txn;
 }
 

@@ -28,9 +28,14 @@ class OperationSource {
         std::uint64_t wall_ms = 0;
     };
     // Creates a generator of random operations on keys that start with `prefix`. If `at_limits` is true, the sizes and
-    // numbers in those operations are often the largest or smallest valid ones.
-    OperationSource(Random& random, std::string prefix, Present present, bool at_limits)
-        : random_(random), prefix_(std::move(prefix)), present_(present), at_limits_(at_limits) {}
+    // numbers in those operations are often the largest or smallest valid ones. If `long_keys` is true, some keys
+    // are longer than state format 2 allows.
+    OperationSource(Random& random, std::string prefix, Present present, bool at_limits, bool long_keys = false)
+        : random_(random),
+          prefix_(std::move(prefix)),
+          present_(present),
+          at_limits_(at_limits),
+          long_keys_(long_keys) {}
 
     [[nodiscard]] kvstore::Operation write();
     [[nodiscard]] kvstore::Query query();
@@ -63,6 +68,7 @@ class OperationSource {
     std::string prefix_;
     Present present_;
     bool at_limits_;
+    bool long_keys_;
 };
 
 }  // namespace loyal::sim

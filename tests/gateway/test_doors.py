@@ -62,7 +62,7 @@ def test_bad_requests_are_named_and_change_nothing(gateway):
         ("kv/put", "{}{}", 400, "more"),
         ("kv/put", '{"key":"no base64!"}', 400, "base64"), ("kv/put", None, 405, "POST"),
         ("kv/put", '{"key":' + "[" * 100_000 + "]" * 100_000 + "}", 400, "not a valid etcd.PutRequest"),
-        ("kv/put", json.dumps({"key": b64("k" * 481)}), 400, "at most 480"),
+        ("kv/put", json.dumps({"key": b64("k" * 4097)}), 400, "the limit is 4096"),
         ("kv/put", json.dumps({"key": b64("k"), "value": b64("v" * (3 * 2**19 + 1))}), 400, "request is too large"),
         ("kv/put", " " * 5_000_000, 429, "larger than max"),
         ("kv/txn", '{"compare":[{"key":"aw==","target":"MODIFIED"}]}', 400, "MODIFIED"),

@@ -36,7 +36,7 @@ class Requests(random.Random):
         return self.choice([-1, 0, 1, 2, *range(max(self.now - 8, 2), self.now + 2)])
 
     def keys(self, ends=KEYS):
-        too_long = ["c" * 480 + "\0", "\xff" * 481]
+        too_long = ["c" * 480 + "\0", "\xff" * 481, "c" * 4097]
         return {"key": b64(self.choice(KEYS + too_long)), "range_end": b64(self.choice([""] * 5 + ends + too_long))}
 
     def range(self):

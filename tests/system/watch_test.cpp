@@ -138,7 +138,7 @@ TEST(Watch, bad_input_is_refused) {
     EXPECT_EQ(cluster.loyal({"watch", ""}).exit, 2);
     EXPECT_EQ(cluster.loyal({"watch", "k", "--rev", "0"}).exit, 2);
     EXPECT_EQ(cluster.loyal({"watch", "k", "--prefix", "p"}).exit, 2);
-    EXPECT_EQ(cluster.loyal({"watch", std::string(481, 'k')}).exit, 2);
+    EXPECT_EQ(cluster.loyal({"watch", std::string(4097, 'k')}).exit, 2);
     EXPECT_EQ(cluster.loyal({"watch", "k"}).exit, 3);  // no replica runs
 }
 

@@ -263,9 +263,9 @@ TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent
     const Ran value = loyal({"--cluster", path, "put", "k", "@" + big.string()});
     EXPECT_EQ(value.exit, 2);
     EXPECT_THAT(value.error, HasSubstr("1.5 MiB"));
-    const Ran key = loyal({"--cluster", path, "get", std::string(481, 'k')});
+    const Ran key = loyal({"--cluster", path, "get", std::string(4097, 'k')});
     EXPECT_EQ(key.exit, 2);
-    EXPECT_THAT(key.error, HasSubstr("480"));
+    EXPECT_THAT(key.error, HasSubstr("4096"));
     EXPECT_EQ(loyal({"--cluster", path, "get", ""}).exit, 2);
 }
 

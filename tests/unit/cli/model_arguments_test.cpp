@@ -80,7 +80,7 @@ TEST(Fences, are_a_name_and_a_token) {
     expect_bad_input(fence_argument("=5"), "NAME=TOKEN", "no name");
     expect_bad_input(fence_argument("lock=0"), "positive integer", "0");
     expect_bad_input(fence_argument("lock=abc"), "positive integer", "a word");
-    expect_bad_input(fence_argument(std::string(481, 'n') + "=1"), "480", "a long name");
+    expect_bad_input(fence_argument(std::string(4097, 'n') + "=1"), "4096", "a long name");
 }
 
 }  // namespace

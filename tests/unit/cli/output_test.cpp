@@ -60,7 +60,7 @@ TEST_F(OutputTest, malformed_arguments_are_named) {
     EXPECT_THAT(decode_text("0g", TextForm::hex, "key").error().message, HasSubstr("character 2"));
     EXPECT_FALSE(decode_text("***", TextForm::base64, "key").has_value());
     EXPECT_THAT(key_argument("", TextForm::plain).error().message, HasSubstr("empty"));
-    EXPECT_THAT(key_argument(std::string(481, 'k'), TextForm::plain).error().message, HasSubstr("480"));
+    EXPECT_THAT(key_argument(std::string(4097, 'k'), TextForm::plain).error().message, HasSubstr("4096"));
     EXPECT_THAT(value_argument(std::string((3U << 19U) + 1, 'v'), TextForm::plain).error().message,
                 HasSubstr("1.5 MiB"));
     EXPECT_THAT(value_argument("@/does/not/exist", TextForm::plain).error().message, HasSubstr("/does/not/exist"));

@@ -117,10 +117,10 @@ TEST_F(RecordFormatTest, bad_lines_are_named) {
 }
 
 TEST_F(RecordFormatTest, keys_and_values_at_their_limits_pass_and_beyond_them_do_not) {
-    const std::string key(limits::key_bytes_max, 'k');
+    const std::string key(limits::tree_key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_EQ(why_not(key + "\t" + value, RecordFormat::tsv), "");
-    EXPECT_THAT(why_not(key + "k\tv", RecordFormat::tsv), ::testing::HasSubstr("481 bytes"));
+    EXPECT_THAT(why_not(key + "k\tv", RecordFormat::tsv), ::testing::HasSubstr("4097 bytes"));
     EXPECT_THAT(why_not("k\t" + value + "v", RecordFormat::tsv),
                 ::testing::HasSubstr(std::to_string(limits::value_bytes_max + 1) + " bytes"));
     // The longest line a record within the limits can have still fits a line.

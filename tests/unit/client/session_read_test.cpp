@@ -386,7 +386,7 @@ TEST_F(SessionRead, stale_is_one_replicas_word_as_it_is) {
 
 TEST_F(SessionRead, a_malformed_question_is_refused_here) {
     cluster.connect_all();
-    index = cluster.read(key_range(std::string(limits::key_bytes_max + 1, 'k')));
+    index = cluster.read(key_range(std::string(limits::tree_key_bytes_max + 1, 'k')));
     cluster.advance(10);
     ASSERT_TRUE(result());
     EXPECT_FALSE(result()->ok);

@@ -102,10 +102,10 @@ TEST(CodecClient, errors_name_the_key_and_its_limit) {
     EXPECT_EQ(why(), "STATE-PROOF-ASK: the key is empty");
     frame.mutable_state_proof_ask()->set_key(long_key);
     EXPECT_EQ(why(), "STATE-PROOF-ASK: the key size in bytes is 481, but the limit is 480");
-    frame.mutable_watch()->set_end(long_key);
-    EXPECT_EQ(why(), "WATCH: the size of the range end in bytes is 481, but the limit is 480");
-    frame.mutable_watch()->set_begin(long_key);
-    EXPECT_EQ(why(), "WATCH: the key size in bytes is 481, but the limit is 480");
+    frame.mutable_watch()->set_end(std::string(limits::tree_key_bytes_max + 1, 'k'));
+    EXPECT_EQ(why(), "WATCH: the size of the range end in bytes is 4097, but the limit is 4096");
+    frame.mutable_watch()->set_begin(std::string(limits::tree_key_bytes_max + 1, 'k'));
+    EXPECT_EQ(why(), "WATCH: the key size in bytes is 4097, but the limit is 4096");
 }
 
 }  // namespace

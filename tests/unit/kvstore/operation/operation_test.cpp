@@ -131,11 +131,11 @@ TEST(Operations, an_empty_key_is_refused) {
 }
 
 TEST(Operations, keys_and_values_have_their_limits) {
-    const std::string key(limits::key_bytes_max, 'k');
+    const std::string key(limits::tree_key_bytes_max, 'k');
     const std::string value(limits::value_bytes_max, 'v');
     EXPECT_TRUE(decode_operations(encode_operations({put(key, value)}), 1));
     const std::string half(limits::early_value_bytes_max, 'v');
-    EXPECT_TRUE(decode_operations(encode_operations({cas(key, half, half)}), 1));
+    EXPECT_TRUE(decode_operations(encode_operations({cas(key.substr(0, limits::key_bytes_max), half, half)}), 1));
     EXPECT_FALSE(decode_operations(encode_operations({put("k", value + "v")}), 1));
 
     Bytes long_key = encode_operations({put(key, "")});

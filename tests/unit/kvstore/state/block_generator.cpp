@@ -26,9 +26,32 @@ std::vector<TxnOperation> full_branch(const TxnOperation& step, std::uint64_t ba
     return branch;
 }
 
+// Pads every key of an operation to `size`, so that operations with the same size meet on the same keys.
+struct KeyPadding {
+    std::size_t size;
+
+    void pad(Bytes& key) const { key.resize(key.empty() ? 0 : size, 'p'); }
+    template <class Each>
+    void operator()(Each& each) const {
+        if constexpr (std::is_same_v<Each, Txn>) {
+            std::ranges::for_each(each.compares, *this);
+            for (auto* branch : {&each.then, &each.otherwise}) {
+                std::ranges::for_each(*branch, [this](TxnOperation& step) { std::visit(*this, step); });
+            }
+        } else if constexpr (requires { pad(each.key); }) {
+            pad(each.key);
+        } else if constexpr (requires { pad(each.begin); }) {
+            pad(each.begin);
+        } else if constexpr (requires { pad(each.name); }) {
+            pad(each.name);
+        }
+    }
+};
+
 }  // namespace
 
-BlockGenerator::BlockGenerator(std::uint64_t seed) : dice_(seed), options_(two_clients()) {
+BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys)
+    : dice_(seed), long_keys_(long_keys), options_(two_clients()) {
     auto founders = std::make_shared<consensus::Roster>();
     founders->previous = test_context().cluster_id;
     founders->window = 2;
@@ -156,6 +179,11 @@ Operation BlockGenerator::data_operation(const StateMachine& state) {
     Operation operation =
         dice_.one_in(10) ? to_operation(query(state))
                          : drawn_with(dice_, state, [](const OperationGenerator& from) { return from.operation(); });
+    if (long_keys_ && dice_.one_in(3)) {
+        const auto size = dice_.any_of<std::size_t>({limits::key_bytes_max + 1, limits::tree_key_bytes_max});
+        std::visit(KeyPadding{size}, operation);
+        return operation;
+    }
     return dice_.one_in(affords_heavy_operations() ? 12 : 60) ? at_limits(std::move(operation)) : operation;
 }
 

@@ -29,7 +29,8 @@ class Dice {
 
 class BlockGenerator {
  public:
-    explicit BlockGenerator(std::uint64_t seed);
+    // With `long_keys`, some keys and lock names are longer than state format 2 allows.
+    explicit BlockGenerator(std::uint64_t seed, bool long_keys = false);
 
     // The cluster that the chain belongs to. Its limits are often small, so that short chains reach them.
     [[nodiscard]] const StateMachineOptions& options() const { return options_; }
@@ -51,6 +52,7 @@ class BlockGenerator {
     [[nodiscard]] std::string client_name();
 
     Dice dice_;
+    bool long_keys_;
     PlainSignatures signatures_;
     StateMachineOptions options_;
     std::uint8_t rules_ = 0;
