@@ -264,7 +264,7 @@ void WatchTable::judge_endings(WatchId id, Watch& watch) {
     std::vector<Revision> oldest;
     for (Stream& stream : watch.streams) {
         if (stream.ended && stream.ended->reason == wire::WatchEndReason::compacted) {
-            if (stream.ended->oldest <= watch.at.revision) {
+            if (wire::end_of(stream.ended->oldest) <= watch.at) {
                 stream.ended.reset();
             } else {
                 oldest.push_back(stream.ended->oldest);

@@ -26,6 +26,14 @@ Item item_of(ByteView key, const KeyView& view, bool with_value) {
     return item;
 }
 
+// Returns true if `position` lies between the changes of a revision that compaction may have deleted. No change has
+// revision 0, or a revision that a restore skipped or assigned to its backup.
+bool is_inside_discarded(const StateMeta& meta, const ChangeId& position) {
+    const Revision revision = position.revision;
+    const bool had_changes = revision.value != 0 && revision != meta.restored.first && !meta.is_foreign(revision);
+    return position.part != last_part && had_changes && revision <= meta.discarded();
+}
+
 }  // namespace
 
 // An answer that is being filled.
@@ -331,6 +339,13 @@ Result<ChangePage> KeyReader::changes(const ChangeQuery& query) {
     page.upto = query.after;
     if (!meta_.knows_after(query.after.revision)) {
         page.compacted = meta_.oldest_after(query.after.revision);
+        return page;
+    }
+    if (is_inside_discarded(meta_, query.after)) {
+        // Clients of releases 0.1.0 and 0.2.0 ignore a response that names the revision they are in, and ask again.
+        // The next revision ends their watch. It must exist, or a watch that starts after it would miss a change.
+        const Revision next = std::min(query.after.revision.next(), meta_.revision);
+        page.compacted = std::max(next, meta_.oldest_after(next));
         return page;
     }
     if (query.after.revision >= meta_.revision && query.after.part == last_part) {

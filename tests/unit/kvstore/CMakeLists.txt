@@ -43,6 +43,6 @@ loyal_test(differential_test
 # Tests of state format 3.
 loyal_test(tree_test
     SOURCES tree/tree_test.cpp tree/tree_state_test.cpp state/block_generator.cpp state/operation_generator.cpp
-        state/long_keys_test.cpp
+        state/compacted_changes_test.cpp state/long_keys_test.cpp
     LINK loyal_kvstore rapidcheck
     LABELS unit memory)

@@ -68,7 +68,7 @@ std::vector<Change> matching(const std::vector<Change>& changes, const wire::Wat
 kvstore::ChangePage Committed::page(std::size_t count, const kvstore::ChangeQuery& query, Revision compacted) const {
     kvstore::ChangePage page;
     page.upto = query.after;
-    if (query.after.revision < compacted) {
+    if (compacted.value != 0 && query.after < wire::end_of(compacted)) {
         page.compacted = compacted;
         return page;
     }
