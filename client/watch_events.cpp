@@ -20,6 +20,32 @@ ChangeId before(const ChangeId& id) {
     return id.part > 0 ? ChangeId{id.revision, id.part - 1} : wire::end_of(id.revision.minus(1));
 }
 
+// Counts the other streams of a watch whose buffer begins with the same changes as that of one stream.
+class Confirmations {
+ public:
+    using Buffer = std::deque<Change>;
+
+    Confirmations(const auto& streams, const Buffer& own) : own_(own) {
+        for (const auto& other : streams) {
+            if (&other.ahead != &own && other.ahead.size() > own.size() &&
+                std::equal(own.begin(), own.end(), other.ahead.begin())) {
+                others_.push_back(&other.ahead);
+            }
+        }
+    }
+    // Returns how many of those streams continue with `change`. Call it for every change before it is buffered.
+    std::size_t count(const Change& change) {
+        std::erase_if(others_, [&](const Buffer* other) {
+            return other->size() <= own_.size() || !((*other)[own_.size()] == change);
+        });
+        return others_.size();
+    }
+
+ private:
+    const Buffer& own_;
+    std::vector<const Buffer*> others_;
+};
+
 }  // namespace
 
 // ---- Messages from replicas
@@ -87,16 +113,24 @@ void WatchTable::receive(ReplicaId from, const wire::WatchEvents& events, std::u
     ask_due(replica);
 }
 
+// A change that k other replicas have reported may fill k+1 times the replica's buffer, and always fits if it completes
+// w reports, because advance() then delivers it. With one fixed limit, each replica could fill its buffer with another
+// watch, and no change would ever get w reports.
 void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const wire::WatchEvents& events) {
     Link& link = links_[replica];
-    stream.tries = 0;
+    const Watch& watch = watches_.at(id);
+    std::optional<Confirmations> confirmations;  // Counted only once the buffer is full.
     stream.upto = reach(stream, replica);
     for (const Change& change : events.changes) {
-        if (change.now.id <= stream.upto) {
+        if (change.now.id <= std::max(stream.upto, watch.at)) {
             continue;
         }
         const std::size_t bytes = bytes_of_change(change);
-        if (link.ahead_bytes + bytes > bounds_.ahead_bytes) {
+        if (!confirmations && link.ahead_bytes + bytes > bounds_.ahead_bytes) {
+            confirmations.emplace(watch.streams, stream.ahead);
+        }
+        const std::size_t reports = 1 + (confirmations ? confirmations->count(change) : 0);
+        if (reports < quorum_.w && link.ahead_bytes + bytes > reports * bounds_.ahead_bytes) {
             give_up(id, stream, replica);
             stream.full = true;
             return;
@@ -104,7 +138,9 @@ void WatchTable::append(WatchId id, Stream& stream, std::size_t replica, const w
         link.ahead_bytes += bytes;
         stream.ahead.push_back(change);
         stream.upto = change.now.id;
+        stream.tries = 0;
     }
+    stream.tries = 0;
     stream.upto = std::max(stream.upto, events.upto);
     if (events.number > stream.number) {
         stream.number = events.number;

@@ -232,6 +232,23 @@ TEST_F(WatchTableTest, compaction_is_believed_of_w_and_names_where_to_go_on) {
     EXPECT_EQ(book->size(), 0U);
 }
 
+TEST_F(WatchTableTest, ends_if_the_revision_that_it_is_in_was_compacted) {
+    begin(Revision(1));
+    for (std::uint16_t replica = 0; replica < 3; ++replica) {
+        wire::WatchEvents part = events(replica, 0, 1);
+        part.upto = {Revision(1), 0};
+        part.live = false;
+        say(replica, part);
+    }
+    for (std::uint16_t replica = 0; replica < 3; ++replica) {
+        say(replica, wire::WatchEnd{the_watch, asking[replica].nonce, ++numbers[replica],
+                                    wire::WatchEndReason::compacted, Revision(1)});
+    }
+    ASSERT_EQ(all_news.back().kind, WatchNews::Kind::ended);
+    EXPECT_EQ(all_news.back().ending, WatchNews::Ending::compacted);
+    EXPECT_EQ(all_news.back().revision, Revision(2));
+}
+
 TEST_F(WatchTableTest, a_replica_that_was_compacted_does_not_end_a_watch_that_others_feed) {
     begin(Revision(1));
     say(0, wire::WatchEnd{the_watch, asking[0].nonce, ++numbers[0], wire::WatchEndReason::compacted, Revision(3)});
@@ -316,6 +333,62 @@ TEST_F(WatchTableTest, an_honest_one_that_was_too_far_ahead_is_asked_again_when_
     say(0, from_there);
     say(1, events(1, 4, 5));
     EXPECT_EQ(revisions(), list({1, 2, 4, 5}));
+}
+
+// f replicas are silent, and each of the others starts with another watch, whose changes fill its buffer.
+TEST_F(WatchTableTest, full_buffers_do_not_block_each_other) {
+    for (const std::size_t n : {4U, 7U, 10U}) {
+        const auto quorum = consensus::Quorum::of(consensus::FaultModel::byzantine, n);
+        const std::size_t count = n - quorum.f;
+        WatchBounds bounds;
+        bounds.ahead_bytes = 500;  // two changes
+        WatchTable table(quorum, bounds);
+        std::size_t delivered = 0;
+        for (std::uint16_t i = 0; i < count; ++i) {
+            table.connected(ReplicaId(i), now);
+        }
+        for (std::uint64_t id = 0; id < count; ++id) {
+            WatchOptions options;
+            options.begin = bytes_of("key");
+            options.from = Revision(1);
+            table.add(
+                WatchId(id), options, [&](const WatchNews& news) { delivered += news.changes.size(); }, now);
+        }
+        numbers.clear();
+        for (int round = 0; round < 1'000; ++round) {
+            std::vector<Outgoing> requests = table.take_outgoing();
+            std::erase_if(requests,
+                          [](const Outgoing& out) { return !std::holds_alternative<wire::Watch>(out.message); });
+            std::ranges::stable_sort(requests, {}, [&](const Outgoing& out) {
+                return (std::get<wire::Watch>(out.message).id.value + count - out.to.value) % count;
+            });
+            for (const Outgoing& out : requests) {
+                asking[out.to.value] = std::get<wire::Watch>(out.message);
+                wire::WatchEvents message = events(out.to.value, 0, 12);
+                message.id = asking[out.to.value].id;
+                table.receive(out.to, message, now);
+                EXPECT_LE(table.ahead_bytes(out.to), quorum.f * bounds.ahead_bytes);
+            }
+            table.tick(now += 500);
+            table.tell_news();
+        }
+        EXPECT_EQ(delivered, 8 * count) << n << " replicas";
+    }
+}
+
+TEST_F(WatchTableTest, a_replica_whose_changes_never_fit_is_asked_less_and_less_often) {
+    WatchBounds bounds;
+    bounds.ahead_bytes = 1;
+    begin(Revision(1), bounds);
+    std::size_t answers = 0;
+    for (std::uint64_t nonce = 0; now < 20'000; pass(10)) {
+        if (std::exchange(nonce, asking[0].nonce) != asking[0].nonce) {
+            say(0, events(0, 0, 12));
+            ++answers;
+        }
+    }
+    EXPECT_GE(answers, 3U);
+    EXPECT_LE(answers, 10U);
 }
 
 TEST_F(WatchTableTest, a_mute_replica_is_asked_less_and_less_often) {
