@@ -318,12 +318,22 @@ void WatchHub::feed() {
     begin_reads();
 }
 
+// Returns true if the replica has returned to a state older than a progress report that it sent on the connection. No
+// watch becomes live meanwhile, because clients of releases 0.1.0 and 0.2.0 would apply that report to it and skip the
+// changes in between.
+bool WatchHub::is_behind_progress(std::uint64_t link) const {
+    return *newest_ < links_.at(link).progress;
+}
+
 // Returns false if the watch must stay in the queue.
 bool WatchHub::feed_one(Handle handle, Watch& watch, Budget& budget) {
     if (congested(watch.link) || now_ms_ < watch.retry_at) {
         return false;
     }
     if (watch.allowed && newest_ && watch.told >= recent_after_) {
+        if (watch.told >= *newest_ && is_behind_progress(watch.link)) {
+            return false;
+        }
         feed_recent(watch, budget);
         return watch.live;
     }
@@ -369,7 +379,7 @@ void WatchHub::feed_recent(Watch& watch, Budget& budget) {
     }
     --budget.runs;
     budget.bytes -= std::min(budget.bytes, run.bytes);
-    tell(watch, std::move(run.changes), upto, !cut);
+    tell(watch, std::move(run.changes), upto, !cut && !is_behind_progress(watch.link));
 }
 
 void WatchHub::begin_read(Handle handle, Watch& watch) {
@@ -421,8 +431,8 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
             newest_ = recent_after_ = wire::end_of(revision);
         }
         // Executions and reads are answered in one order: the state that was read is the newest one here.
-        tell(watch, std::move(run.changes), whole ? *newest_ : upto, whole);
-        if (!whole) {
+        tell(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
+        if (!watch.live) {
             queue(handle, watch);
         }
     }
@@ -445,6 +455,9 @@ void WatchHub::recheck(const std::function<bool(std::uint64_t link, const kvstor
 }
 
 void WatchHub::restart() {
+    for (auto& [handle, watch] : watches_) {
+        watch.allowed = false;  // A block that the new state skipped may have revoked the permission.
+    }
     for (const auto& [ticket, handle] : std::exchange(reads_, {})) {
         Watch& watch = watches_.at(handle);
         watch.ticket = 0;
@@ -485,7 +498,7 @@ void WatchHub::tell_progress(std::uint64_t link, LinkState& state) {
         return;
     }
     state.told_since = false;
-    state.progress = *newest_;
+    state.progress = std::max(state.progress, *newest_);
     state.progress_at = now_ms_;
     port_.tell(link, wire::WatchProgress{*newest_, state.sent});
 }

@@ -206,6 +206,65 @@ TEST(WatchHub, after_a_new_state_nothing_is_claimed_from_the_old_one) {
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
+TEST(WatchHub, checks_every_permission_again_after_a_new_state) {
+    const Committed log = some_writes(10);
+    HubWorld world(log);
+    world.execute();
+    world.hub.ask(link, watch_of(1, "a", {}, 1));
+    world.answer_reads();
+    world.hub.restart();
+    world.denied.insert(link);  // In a block that the state transfer skipped.
+    world.execute_all();
+    world.answer_reads();
+    EXPECT_TRUE(world.changes_told(link, WatchId(1)).empty());
+    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::denied);
+}
+
+// Clients of releases 0.1.0 and 0.2.0 apply the highest progress report of a connection to every live watch.
+TEST(WatchHub, no_watch_is_live_behind_an_earlier_progress_report) {
+    const Committed log = some_writes(10);
+    HubWorld world(log);
+    world.execute_all();
+    world.hub.ask(link, watch_of(1, "b", {}, 10));
+    world.answer_reads();
+    world.tick(200);
+    ASSERT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(10)));
+    world.hub.restart();
+    world.executed = 3;
+    world.told.clear();
+    world.hub.ask(link, watch_of(2, "a", {}, 0));
+    do {
+        world.answer_reads();
+        world.tick(200);
+    } while (world.execute());
+    std::set<WatchId> live;
+    for (const WatchEvents& events : world.told_of<WatchEvents>(link)) {
+        if (events.live) {
+            EXPECT_GE(events.upto, wire::end_of(Revision(10)));
+            live.insert(events.id);
+        }
+    }
+    EXPECT_EQ(live.size(), 2U);
+    EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
+}
+
+TEST(WatchHub, long_keys_take_bounded_memory) {
+    const Committed log = some_writes(1);
+    WatchBounds bounds;
+    bounds.long_key_bytes = 8'000;
+    HubWorld world(log, bounds);
+    const std::string key(limits::tree_key_bytes_max, 'k');
+    world.hub.ask(link, watch_of(1, key, std::string(key.size(), 'l')));
+    world.hub.ask(link, watch_of(2, key));
+    world.hub.ask(link, watch_of(3, key.substr(0, limits::key_bytes_max)));
+    world.hub.unwatch(link, {WatchId(1), 1});
+    world.hub.ask(link, watch_of(4, key));
+    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
+    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
+}
+
 TEST(WatchHub, a_watch_from_a_revision_to_come_is_told_nothing_earlier) {
     Committed log = some_writes(3);
     HubWorld world(log);
