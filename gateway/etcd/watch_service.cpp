@@ -38,6 +38,12 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
     return small;
 }
 
+// Returns what a waiting request counts toward all_requests_max. Only one with long keys counts more than 1.
+std::size_t weight_of(const etcd::WatchRequest& request) {
+    const etcd::WatchCreateRequest& create = request.create_request();
+    return 1 + (create.key().size() + create.range_end().size()) / 2048;
+}
+
 struct EtcdWatch {
     etcd::WatchCreateRequest request;
     kvstore::Range keys;
@@ -66,18 +72,20 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
  public:
     WatchStream(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
     ~WatchStream() override {
-        backend_.watch_requests -= requests_.size();
+        for (const etcd::WatchRequest& request : requests_) {
+            backend_.watch_requests -= weight_of(request);
+        }
         while (!watches_.empty()) {
             remove(watches_.begin()->first);
         }
     }
 
     void take(const Message& message) override {
-        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests == all_requests_max) {
+        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests >= all_requests_max) {
             return backend_.fail(*call_, errors::too_many_requests.value());
         }
         requests_.push_back(essentials_of(static_cast<const etcd::WatchRequest&>(message)));
-        ++backend_.watch_requests;
+        backend_.watch_requests += weight_of(requests_.back());
         serve_requests();
     }
     void drained() override {
@@ -120,7 +128,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         while (!reads_ && !requests_.empty() && !is_clogged() && !call_->gone.stop_requested()) {
             const etcd::WatchRequest request = std::move(requests_.front());
             requests_.pop_front();
-            --backend_.watch_requests;
+            backend_.watch_requests -= weight_of(request);
             if (request.has_create_request()) {
                 create(request.create_request());
             } else if (request.has_cancel_request()) {
