@@ -23,8 +23,8 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
     trimmed.DiscardUnknownFields();
     if (trimmed.has_create_request()) {
         etcd::WatchCreateRequest& create = *trimmed.mutable_create_request();
-        create.set_key(create.key().substr(0, 2 * limits::key_bytes_max));
-        create.set_range_end(create.range_end().substr(0, 2 * limits::key_bytes_max));
+        create.set_key(create.key().substr(0, 2 * limits::tree_key_bytes_max));
+        create.set_range_end(create.range_end().substr(0, 2 * limits::tree_key_bytes_max));
         create.clear_filters();
         const auto& filters = request.create_request().filters();
         for (const auto filter : {etcd::WatchCreateRequest::NOPUT, etcd::WatchCreateRequest::NODELETE}) {
@@ -36,6 +36,12 @@ etcd::WatchRequest essentials_of(const etcd::WatchRequest& request) {
     etcd::WatchRequest small;  // Shortened fields keep their memory, and a copy does not.
     small.CopyFrom(trimmed);
     return small;
+}
+
+// Returns what a waiting request counts toward all_requests_max. Only one with long keys counts more than 1.
+std::size_t weight_of(const etcd::WatchRequest& request) {
+    const etcd::WatchCreateRequest& create = request.create_request();
+    return 1 + (create.key().size() + create.range_end().size()) / 2048;
 }
 
 struct EtcdWatch {
@@ -66,18 +72,20 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
  public:
     WatchStream(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
     ~WatchStream() override {
-        backend_.watch_requests -= requests_.size();
+        for (const etcd::WatchRequest& request : requests_) {
+            backend_.watch_requests -= weight_of(request);
+        }
         while (!watches_.empty()) {
             remove(watches_.begin()->first);
         }
     }
 
     void take(const Message& message) override {
-        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests == all_requests_max) {
+        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests >= all_requests_max) {
             return backend_.fail(*call_, errors::too_many_requests.value());
         }
         requests_.push_back(essentials_of(static_cast<const etcd::WatchRequest&>(message)));
-        ++backend_.watch_requests;
+        backend_.watch_requests += weight_of(requests_.back());
         serve_requests();
     }
     void drained() override {
@@ -120,7 +128,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         while (!reads_ && !requests_.empty() && !is_clogged() && !call_->gone.stop_requested()) {
             const etcd::WatchRequest request = std::move(requests_.front());
             requests_.pop_front();
-            --backend_.watch_requests;
+            backend_.watch_requests -= weight_of(request);
             if (request.has_create_request()) {
                 create(request.create_request());
             } else if (request.has_cancel_request()) {
