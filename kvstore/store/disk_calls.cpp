@@ -6,7 +6,11 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <cstring>
+
+#include "kvstore/store/lmdb_format.h"
 
 namespace {
 
@@ -16,6 +20,7 @@ thread_local bool paced = false;
 thread_local std::size_t unsent_bytes = 0;
 thread_local std::uint64_t failures = 0;
 thread_local bool cut_short = false;
+thread_local std::size_t cleaned_page_bytes = 0;  // Nonzero while a CleanPageWrites exists.
 
 template <class Function>
 Function next_of(const char* name) {
@@ -35,6 +40,30 @@ bool send_piece(int file) {
     ++failures;
     errno = EIO;  // Must not look like a full disk, which the caller would retry.
     return false;
+}
+
+// LMDB passes each page, or run of overflow pages, as a buffer of its own. It recycles only those of single pages.
+std::uint8_t* recycled_page(const void* bytes, std::size_t size) {
+    return size != 0 && size == cleaned_page_bytes ? static_cast<std::uint8_t*>(const_cast<void*>(bytes)) : nullptr;
+}
+
+void clean_before_write(const void* bytes, std::size_t size) {
+    using namespace loyal::kvstore::lmdb_format;
+    if (std::uint8_t* page = recycled_page(bytes, size)) {
+        const auto header = load<PageHeader>({page, size}, 0);
+        if ((header.flags & (branch_page | leaf_page)) != 0 && header.lower >= page_header_bytes &&
+            header.lower < header.upper && header.upper <= size) {
+            std::fill(page + header.lower, page + header.upper, std::uint8_t{0});
+        }
+    }
+}
+
+// After a complete write, LMDB 0.9 reads only the header of the buffer (mdb_page_flush).
+void clean_after_write(const void* bytes, std::size_t size) {
+    using loyal::kvstore::lmdb_format::page_header_bytes;
+    if (std::uint8_t* page = recycled_page(bytes, size)) {
+        std::memset(page + page_header_bytes, 0, size - page_header_bytes);
+    }
 }
 
 ssize_t watched(int file, ssize_t written, std::size_t wanted) {
@@ -64,7 +93,12 @@ extern "C" __attribute__((visibility("default"))) ssize_t pwrite(int file, const
     using loyal::kvstore::Write;
     static const auto next = next_of<Write>("pwrite");
     const Write instead = loyal::kvstore::write_instead;
-    return watched(file, (instead != nullptr ? instead : next)(file, bytes, size, at), size);
+    clean_before_write(bytes, size);
+    const ssize_t written = watched(file, (instead != nullptr ? instead : next)(file, bytes, size, at), size);
+    if (written == static_cast<ssize_t>(size)) {
+        clean_after_write(bytes, size);
+    }
+    return written;
 }
 
 extern "C" __attribute__((visibility("default"))) ssize_t writev(int file, const struct iovec* parts, int count) {
@@ -72,8 +106,13 @@ extern "C" __attribute__((visibility("default"))) ssize_t writev(int file, const
     std::size_t size = 0;
     for (int i = 0; i < count; ++i) {
         size += parts[i].iov_len;
+        clean_before_write(parts[i].iov_base, parts[i].iov_len);
     }
-    return watched(file, next(file, parts, count), size);
+    const ssize_t written = watched(file, next(file, parts, count), size);
+    for (int i = 0; i < count && written == static_cast<ssize_t>(size); ++i) {
+        clean_after_write(parts[i].iov_base, parts[i].iov_len);
+    }
+    return written;
 }
 
 namespace loyal::kvstore {
@@ -83,6 +122,34 @@ std::atomic<Write> write_instead{nullptr};
 
 std::uint64_t failed_syncs() noexcept {
     return failures;
+}
+
+CleanPageWrites::CleanPageWrites(std::size_t page_bytes) noexcept {
+    cleaned_page_bytes = page_bytes;
+}
+
+CleanPageWrites::~CleanPageWrites() {
+    cleaned_page_bytes = 0;
+}
+
+int clear_file_range(int file, std::uint64_t from, std::uint64_t bytes) {
+    constexpr int punch_hole = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    if (::fallocate(file, punch_hole, static_cast<off_t>(from), static_cast<off_t>(bytes)) == 0) {
+        return 0;
+    }
+    if (errno != EOPNOTSUPP && errno != ENOSYS && errno != EINTR) {
+        return errno;
+    }
+    static const Bytes zeros(64U << 10U);
+    for (std::uint64_t done = 0; done < bytes;) {
+        const ssize_t written = ::pwrite(file, zeros.data(), std::min<std::uint64_t>(zeros.size(), bytes - done),
+                                         static_cast<off_t>(from + done));
+        if (written == 0 || (written < 0 && errno != EINTR)) {
+            return written < 0 ? errno : ENOSPC;
+        }
+        done += static_cast<std::uint64_t>(std::max<ssize_t>(written, 0));
+    }
+    return 0;
 }
 
 void pace_writes() noexcept {

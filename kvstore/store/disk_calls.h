@@ -1,7 +1,7 @@
 // Intercepts this process's calls to fdatasync(2), pwrite(2) and writev(2) to find out why an LMDB commit failed, which
 // LMDB does not report. The distinction matters: a write that ran out of disk space may be retried, whereas after a
 // failed sync the contents of the disk are unknown (store.h). LMDB also returns the same error code for a short write
-// on a full disk as for an I/O error.
+// on a full disk as for an I/O error. The same hooks keep stale bytes out of LMDB's pages.
 #pragma once
 
 #include <sys/types.h>
@@ -20,6 +20,20 @@ namespace loyal::kvstore {
 // Makes the calling thread flush its later writes to disk in small pieces instead of all at its next sync, so that
 // other threads' syncs wait for at most one piece. An error while flushing a piece counts as a failed sync.
 void pace_writes() noexcept;
+
+// LMDB recycles the buffers of its dirty pages without clearing them, so the unused parts of a new page would carry the
+// contents of deleted records back to the disk. While this object exists, the calling thread must write nothing but
+// LMDB's pages. The unused middle of each is zeroed before it is written, and its buffer afterwards.
+class CleanPageWrites {
+ public:
+    explicit CleanPageWrites(std::size_t page_bytes) noexcept;
+    CleanPageWrites(const CleanPageWrites&) = delete;
+    CleanPageWrites& operator=(const CleanPageWrites&) = delete;
+    ~CleanPageWrites();
+};
+
+// Makes a range of a file read as zeros, by punching a hole or else by writing zeros. Returns 0 or an errno value.
+[[nodiscard]] int clear_file_range(int file, std::uint64_t from, std::uint64_t bytes);
 
 // Hooks that replace the real sync and write system calls, for tests that simulate a failing disk. Null means no hook.
 using Sync = int (*)(int file);

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "kvstore/store/disk_calls.h"
 
 namespace loyal::kvstore {
 
@@ -20,6 +21,7 @@ namespace {
 constexpr MDB_dbi free_table = 0;
 constexpr std::size_t meta_pages = 2;  // the first ones, never free
 constexpr std::chrono::milliseconds step_time{30};
+constexpr std::size_t hole_pages_max = 8192;  // Bounds the time of one system call.
 constexpr std::chrono::seconds anew_every{10};
 // Less than this in a file is not worth a look: metadata of the file system, pages on their way.
 constexpr std::uint64_t worthwhile_bytes = 2U << 20U;
@@ -97,6 +99,7 @@ int note_reader(const char* line, void* oldest) {
 struct FreePages::Step {
     int file = -1;
     std::uint64_t page_bytes = 0;
+    bool must_clear = false;  // If true, zeros are written where the file system cannot punch holes.
     std::chrono::steady_clock::time_point end = std::chrono::steady_clock::now() + step_time;
 
     [[nodiscard]] std::uint64_t allocated() const {
@@ -109,6 +112,9 @@ struct FreePages::Step {
         return ::fstat(file, &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
     }
     [[nodiscard]] int make_hole(std::uint64_t from, std::uint64_t bytes) const {
+        if (must_clear) {
+            return clear_file_range(file, from, bytes);
+        }
         const int result = ::fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
                                        static_cast<off_t>(bytes));
         return result == 0 ? 0 : errno;
@@ -126,7 +132,9 @@ struct FreePages::Step {
                 return EAGAIN;
             }
             std::size_t lowest = highest;
-            for (; at <= count && list.number(at) + 1 == lowest && !holes[lowest - 1]; ++at) {
+            for (; at <= count && highest - lowest < hole_pages_max && list.number(at) + 1 == lowest &&
+                   !holes[lowest - 1];
+                 ++at) {
                 --lowest;
             }
             if (const int error = make_hole(lowest * page_bytes, (highest - lowest + 1) * page_bytes); error != 0) {
@@ -182,6 +190,66 @@ void FreePages::punch(const Step& step, MDB_txn* reading, std::uint64_t oldest, 
         }
     }
     given.more_with_next_commit = held > worthwhile_bytes;
+}
+
+// LMDB moves pages between its lists, so the progress is kept by page. A page that has left the lists was overwritten,
+// even if a newer transaction has freed it again.
+Clearing FreePages::clear_listed(const Step& step, MDB_txn* reading, std::uint64_t oldest, bool is_first) {
+    Clearing done;
+    Cursor cursor(reading, free_table);
+    MDB_val key{}, value{};
+    while (cursor.move(key, value, MDB_NEXT)) {
+        const PageList list = list_in(value);
+        std::uint64_t freed_by = 0;
+        std::memcpy(&freed_by, key.mv_data, sizeof freed_by);
+        if (!is_first && freed_by < oldest) {
+            if (const int error = step.punch(list, cleared_); error != 0) {
+                return {error == EAGAIN ? 0 : error, true};
+            }
+            continue;
+        }
+        for (std::size_t at = 1; at <= list.size() && freed_by <= cleared_up_to_; ++at) {
+            if (const std::size_t page = list.number(at); page >= meta_pages && page < cleared_.size()) {
+                cleared_[page] = cleared_[page] && !is_first;
+                done.has_more = done.has_more || !cleared_[page];
+            }
+        }
+    }
+    done.error = cursor.met_the_end() ? 0 : MDB_CORRUPTED;
+    done.needs_commit = done.has_more && !is_first;
+    return done;
+}
+
+Clearing FreePages::clear(MDB_env* env, bool is_first) {
+    Step step{.must_clear = true};
+    MDB_stat stat{};
+    mdb_env_stat(env, &stat);
+    step.page_bytes = stat.ms_psize;
+    mdb_env_get_fd(env, &step.file);
+    MDB_txn *writing = nullptr, *reading = nullptr;  // As in give_back().
+    Clearing done{mdb_txn_begin(env, nullptr, 0, &writing)};
+    if (done.error != MDB_SUCCESS) {
+        return done;
+    }
+    step.end = std::chrono::steady_clock::now() + step_time;  // The wait for another writer does not count.
+    MDB_envinfo info{};
+    mdb_env_info(env, &info);
+    if (is_first) {
+        cleared_up_to_ = info.me_last_txnid;
+        cleared_.assign(info.me_last_pgno + 1, true);
+        // A transaction that failed or was lost in a crash leaves its pages after the last one.
+        const std::uint64_t all = (info.me_last_pgno + 1) * step.page_bytes, size = step.size();
+        done.error = size > all ? step.make_hole(all, size - all) : 0;
+    }
+    done.error = done.error != 0 ? done.error : mdb_txn_begin(env, nullptr, MDB_RDONLY, &reading);
+    if (done.error == MDB_SUCCESS) {
+        std::uint64_t oldest = mdb_txn_id(writing) - 1;
+        mdb_reader_list(env, note_reader, &oldest);
+        done = clear_listed(step, reading, oldest, is_first);
+        mdb_txn_abort(reading);
+    }
+    mdb_txn_abort(writing);
+    return done;
 }
 
 GivenBack FreePages::give_back(MDB_env* env, bool behind_last) {

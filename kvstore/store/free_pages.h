@@ -1,7 +1,7 @@
 // FreePages inspects LMDB's free list (its table 0), which holds the pages that are waiting to be reused. When the disk
-// is nearly full, it returns those pages to the file system by punching holes, so that other files can use the space.
-// This is safe because LMDB writes a reused page before reading it, at which point the file system allocates a new
-// block.
+// is nearly full, and for a defragmentation or an erasure, it returns those pages to the file system by punching holes,
+// so that other files can use the space. This is safe because LMDB writes a reused page before reading it, at which
+// point the file system allocates a new block.
 #pragma once
 
 #include <chrono>
@@ -20,6 +20,12 @@ struct GivenBack {
     bool more_with_next_commit = false;
 };
 
+struct Clearing {
+    int error = 0;  // An errno value or one of LMDB's codes.
+    bool has_more = false;
+    bool needs_commit = false;  // True if some of the pages can be cleared only after another commit.
+};
+
 class FreePages {
  public:
     // Returns the number of pages on the free list. `reading` must be a read transaction.
@@ -33,16 +39,22 @@ class FreePages {
     // from one thread at a time and outside any write transaction. If `behind_last` is true, it also releases the space
     // after the database's last page, which a transaction leaves allocated when it fails on a full disk.
     [[nodiscard]] GivenBack give_back(MDB_env* env, bool behind_last);
+    // Does one step of Store::clear_unused_space(), except for the final sync. Call it like give_back().
+    [[nodiscard]] Clearing clear(MDB_env* env, bool is_first);
 
  private:
     struct Step;
+    [[nodiscard]] Clearing clear_listed(const Step& step, MDB_txn* reading, std::uint64_t oldest, bool is_first);
     void punch(const Step& step, MDB_txn* reading, std::uint64_t oldest, GivenBack& given);
 
     // For each page number, whether the page's disk space has already been released. Reset periodically, because LMDB
     // reuses pages.
     std::vector<bool> holes_;
     std::chrono::steady_clock::time_point anew_at_;
-    bool refused_ = false;  // True if the file system does not support punching holes.
+    // For each page number, false if the page was free when the current pass of clear() began and is not cleared yet.
+    std::vector<bool> cleared_;
+    std::uint64_t cleared_up_to_ = 0;  // The last transaction before that pass.
+    bool refused_ = false;             // True if the file system does not support punching holes.
 };
 
 }  // namespace loyal::kvstore

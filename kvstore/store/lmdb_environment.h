@@ -22,6 +22,7 @@ struct LmdbStore::Environment {
     MDB_env* env = nullptr;
     std::vector<MDB_dbi> tables;
     bool lazy = false;
+    std::size_t page_bytes = 0;
     std::mutex mutex;
     std::vector<MDB_txn*> idle_readers;  // reset, to be renewed: a fifth of the price of a new one
     std::uint64_t zeroed_end = 0;        // the data file is written up to here; of the writing thread

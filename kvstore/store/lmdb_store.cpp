@@ -150,6 +150,9 @@ Result<void> open_environment(Environment& environment, const LmdbOptions& optio
     if (opened != MDB_SUCCESS) {
         return environment.error(opened, "open the LMDB environment");
     }
+    MDB_stat stat{};
+    mdb_env_stat(environment.env, &stat);
+    environment.page_bytes = stat.ms_psize;
     int dead_readers = 0;
     if (const int rc = mdb_reader_check(environment.env, &dead_readers); rc != MDB_SUCCESS) {
         return environment.error(rc, "check for dead readers");
@@ -231,6 +234,17 @@ Result<std::uint64_t> LmdbStore::give_back_room() {
         TRY(commit_something());
     }
     return given.bytes;
+}
+
+Result<bool> LmdbStore::clear_unused_space(bool is_first) {
+    const Clearing done = environment_->free_pages.clear(environment_->env, is_first);
+    if (done.error != 0) {
+        return environment_->error(done.error, "clear the free pages");
+    }
+    if (done.needs_commit) {
+        TRY(commit_something());
+    }
+    return done.has_more ? Result<bool>(true) : sync().map([] { return false; });
 }
 
 // Forces a commit by rewriting one small record unchanged.

@@ -57,6 +57,7 @@ class LmdbStore final : public Store {
     // Returns the size of the data file up to its last page, including free pages.
     [[nodiscard]] std::uint64_t written_bytes() const override;
     [[nodiscard]] Result<std::uint64_t> give_back_room() override;
+    [[nodiscard]] Result<bool> clear_unused_space(bool is_first) override;
 
     struct Environment;  // Holds LMDB's handles, so that this header does not need to include lmdb.h.
 

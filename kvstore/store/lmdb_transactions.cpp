@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "kvstore/store/disk_calls.h"
+#include "kvstore/store/lmdb_format.h"
 
 namespace loyal::kvstore {
 
@@ -212,6 +213,7 @@ class LmdbWriteTxn final : public WriteTxn {
         lookup_.drop_cursors();
         TRY(environment_.check_free_pages());  // which the transaction may have been the first to read
         const std::uint64_t syncs_failed = failed_syncs();
+        const CleanPageWrites cleaning(environment_.page_bytes);
         if (const int rc = mdb_txn_commit(std::exchange(txn_, nullptr)); rc != MDB_SUCCESS) {
             return environment_.commit_error(rc, syncs_failed, "commit");
         }
@@ -241,7 +243,22 @@ class LmdbWriteTxn final : public WriteTxn {
         if (rc != MDB_SUCCESS) {
             return environment_.error(rc, "write a record");
         }
+        clear_overflow_tail(cursor);
         return {};
+    }
+    // A large record that was just written lies in a buffer of whole pages. The rest of that buffer can still hold
+    // another record, or a longer version of this one.
+    void clear_overflow_tail(MDB_cursor* cursor) const {
+        using lmdb_format::page_header_bytes;
+        MDB_val key{}, value{};
+        if (mdb_cursor_get(cursor, &key, &value, MDB_GET_CURRENT) != MDB_SUCCESS ||
+            value.mv_data == static_cast<std::uint8_t*>(key.mv_data) + key.mv_size) {
+            return;  // The record is inside its leaf page.
+        }
+        std::uint8_t* first = static_cast<std::uint8_t*>(value.mv_data) - page_header_bytes;
+        const auto header = lmdb_format::load<lmdb_format::PageHeader>({first, page_header_bytes}, 0);
+        std::fill(first + page_header_bytes + value.mv_size, first + header.run() * environment_.page_bytes,
+                  std::uint8_t{0});
     }
 
     Environment& environment_;

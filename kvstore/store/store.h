@@ -87,6 +87,10 @@ class Store {
     // Returns some unused disk space to the file system, doing a bounded amount of work per call. The result is the
     // number of bytes released.
     [[nodiscard]] virtual Result<std::uint64_t> give_back_room() { return 0; }
+    // Does one bounded step of a pass that removes the old contents of all unused space from the store's files, and
+    // returns that space to the file system. A pass covers what was unused at its first step, for which `is_first` must
+    // be set. Returns false once the pass is complete and durable. Call it from the thread that calls give_back_room().
+    [[nodiscard]] virtual Result<bool> clear_unused_space(bool /*is_first*/) { return false; }
 };
 
 }  // namespace loyal::kvstore
