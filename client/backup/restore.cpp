@@ -126,6 +126,7 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
     meta.restored.tokens += skipped;
     meta.leases_granted += skipped;
     meta.snapshot = {};
+    meta.erasure = {};  // Its height belongs to the old chain.
     return kvstore::StateRecord{record.table, record.key, kvstore::encode_meta(meta)};
 }
 

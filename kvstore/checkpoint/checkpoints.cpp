@@ -76,6 +76,10 @@ class ConvertingCheckpoints final : public Checkpoints {
         return linked_ ? linked_->give_back_room().map([&](std::uint64_t more) { return bytes + more; }) : bytes;
     }
 
+    Result<bool> evict_below(Height height, bool is_overdue) override {
+        return next_erased_ < tree_tables.front().index ? Result<bool>(false) : tree_->evict_below(height, is_overdue);
+    }
+
     Result<ScrubStep> scrub(std::size_t records_max) override {
         ScrubStep step = TRY((linked_ && scrubs_linked_ ? linked_ : tree_)->scrub(records_max));
         if (step.wrapped && linked_) {

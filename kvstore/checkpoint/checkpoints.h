@@ -88,6 +88,10 @@ class Checkpoints {
     // Returns unused disk space to the file system (Store::give_back_room), and lets an idle snapshot be discarded.
     [[nodiscard]] virtual Result<std::uint64_t> give_back_room() { return 0; }
 
+    // Stops keeping the state below `height` for peers that are fetching it. A snapshot stays while it is being read,
+    // unless `is_overdue` is set. Returns true once no such state is kept. Only format 3 supports this.
+    [[nodiscard]] virtual Result<bool> evict_below(consensus::Height /*height*/, bool /*is_overdue*/) { return false; }
+
     // ---- Scrubbing
     // The result of one call to scrub(), which verifies up to `records_max` records, continuing where the previous call
     // stopped and starting over at the end. It checks each record's checksum, that no record is missing, and

@@ -104,22 +104,24 @@ class TreeCheckpoints final : public Checkpoints {
     // that deleting and compacting frees space. Only a snapshot that a backup is reading stays.
     Result<std::uint64_t> give_back_room() override {
         is_sparing_ = true;
-        if (snapshot_ && Clock::now() - snapshot_read_ >= options_.snapshot_rest) {
+        if (is_snapshot_idle()) {
             snapshot_.reset();
         }
         const TreeRoots stored = TRY(read_roots());
-        const auto is_evictable = [&](const TreeRoot& root) {
-            return !root.is_evicted && root.height < stored.current.height && root.height <= adopted_ &&
-                   !(snapshot_ && snapshot_->height == root.height);
-        };
-        if (std::any_of(stored.kept.begin(), stored.kept.end(), is_evictable)) {
-            TRY(update_tree_roots(store_, [&](TreeRoots& roots) {
-                for (TreeRoot& root : roots.kept) {
-                    root.is_evicted = root.is_evicted || is_evictable(root);
-                }
-            }));
-        }
+        TRY(evict(stored, stored.current.height));
         return store_.give_back_room();
+    }
+
+    Result<bool> evict_below(Height height, bool is_overdue) override {
+        if (!checkpoints_.empty() && checkpoints_.front().height < height) {
+            return false;
+        }
+        if (snapshot_ && snapshot_->height < height && (is_overdue || is_snapshot_idle())) {
+            snapshot_.reset();
+        }
+        const TreeRoots stored = TRY(read_roots());
+        TRY(evict(stored, height));
+        return stored.oldest_readable() >= height;
     }
 
     Result<ScrubStep> scrub(std::size_t records_max) override {
@@ -145,6 +147,24 @@ class TreeCheckpoints final : public Checkpoints {
     [[nodiscard]] Result<TreeRoots> read_roots() const {
         const auto txn = TRY(store_.begin_read());
         return read_complete_tree_roots(*txn);
+    }
+
+    [[nodiscard]] bool is_snapshot_idle() const { return Clock::now() - snapshot_read_ >= options_.snapshot_rest; }
+
+    // Makes the roots below `height` unreadable, except for the snapshot, so that their garbage can be freed.
+    [[nodiscard]] Result<void> evict(const TreeRoots& stored, Height height) {
+        const auto is_evictable = [&](const TreeRoot& root) {
+            return !root.is_evicted && root.height < height && root.height <= adopted_ &&
+                   !(snapshot_ && snapshot_->height == root.height);
+        };
+        if (std::none_of(stored.kept.begin(), stored.kept.end(), is_evictable)) {
+            return {};
+        }
+        return update_tree_roots(store_, [&](TreeRoots& roots) {
+            for (TreeRoot& root : roots.kept) {
+                root.is_evicted = root.is_evicted || is_evictable(root);
+            }
+        });
     }
 
     // The block that makes a checkpoint stable is the next checkpoint, so only the newest two can still be needed.

@@ -192,8 +192,19 @@ class ConsensusLog {
     // Returns true if truncation or repair work is pending. Only append() does that work, so a caller that has nothing
     // to write should call append() with an empty list.
     [[nodiscard]] bool wants_append() const {
-        return truncating_.load(std::memory_order_acquire) || mending_.load(std::memory_order_acquire);
+        return truncating_.load(std::memory_order_acquire) || mending_.load(std::memory_order_acquire) ||
+               erasable_.load() > erased_.load();
     }
+
+    // ---- Methods that erase truncated blocks from the disk, defined in log_erasure.cpp
+    // Requests that no byte of the blocks up to `height` stays in the log's files. It does nothing until they have been
+    // truncated, so repeat the call, from one thread, until erased() has reached `height`.
+    void erase_up_to(consensus::Height height);
+    // Does one bounded step of that work, if there is any. The appending thread calls it after append(). Fails with
+    // Errc::io; on a full disk, a later call tries again.
+    [[nodiscard]] Result<void> erase_step();
+    // Returns the highest height for which erase_up_to() has been completed since the log was opened.
+    [[nodiscard]] consensus::Height erased() const { return consensus::Height(erased_.load()); }
 
     // ---- Methods for finding and reporting corruption in the log
     // Returns one line for each corruption found since the log was opened. The list is bounded; its last line counts
@@ -335,6 +346,9 @@ class ConsensusLog {
     std::atomic<std::uint8_t> rules_{options_.rules};
     std::atomic<std::uint64_t> released_{0};
     std::atomic<bool> truncating_{false};
+    std::atomic<std::uint64_t> erasable_{0}, erased_{0};
+    // The height that the running pass of LogRecords::clear_deleted() covers. Owned by the appending thread.
+    std::optional<consensus::Height> erase_pass_;
     mutable std::atomic<bool> mending_{false};
 
     // The appending thread holds this mutex from the start of a disk write until it has updated the index to match.

@@ -49,7 +49,7 @@ class FileLogRecords::Moment final : public View {
         if (!found || found->first != number) {
             return std::optional<ByteView>();
         }
-        return std::optional<ByteView>(read_.emplace_back(content_of(found->second, bytes_max)));
+        return std::optional<ByteView>(read_.emplace_back(read_record_at(found->second, bytes_max)));
     }
 
     Result<std::optional<Record>> next(LogSequence number, std::size_t bytes_max) const override {
@@ -57,7 +57,7 @@ class FileLogRecords::Moment final : public View {
         if (!found) {
             return std::optional<Record>();
         }
-        next_ = content_of(found->second, bytes_max);
+        next_ = read_record_at(found->second, bytes_max);
         return std::optional<Record>(Record{found->first, next_});
     }
 
@@ -79,14 +79,6 @@ class FileLogRecords::Moment final : public View {
     [[nodiscard]] RecordPlaces::Found find(LogSequence number) const {
         const std::lock_guard guard(log_.mutex_);
         return log_.places_.next(number, newest_->group);
-    }
-    static Bytes content_of(const RecordPlace& place, std::size_t bytes_max) {
-        const std::size_t size = std::min<std::size_t>(place.bytes, bytes_max);
-        const std::uint64_t first = place.at / sector_payload_bytes;
-        const std::uint64_t behind = (place.at + size + sector_payload_bytes - 1) / sector_payload_bytes;
-        Bytes sectors((behind - first) * sector_bytes);
-        (void)place.file->read(first, sectors);
-        return payload_of(sectors, place.at % sector_payload_bytes, size);
     }
 
     const FileLogRecords& log_;
@@ -145,7 +137,7 @@ Result<void> FileLogRecords::write(const Compose& compose) {
     last.sectors += writer_.mark().count;
     used_bytes_.fetch_add(writer_.mark().count * sector_bytes, std::memory_order_relaxed);
     const std::lock_guard guard(mutex_);
-    load_frame(last.file, {at, writer_.mark()}, head);
+    load_frame(last, {at, writer_.mark()}, head);
     newest_ = std::make_shared<const Newest>(Newest{group_, group.state, {}, last.file, {at, writer_.mark()}});
     return {};
 }
@@ -188,7 +180,7 @@ Result<void> FileLogRecords::prepare_file() {
     while (files_.size() > 1 && files_.front().file.use_count() == 1) {
         std::shared_ptr<LogFile> free = std::move(files_.front().file);
         files_.pop_front();
-        if (free->bytes() <= 2 * file_bytes()) {
+        if (free->bytes() <= 2 * file_bytes() && !clearing_) {  // It could carry old contents past a running pass.
             TRY(free->use_again_as(number));
             next_ = std::move(free);
             return {};

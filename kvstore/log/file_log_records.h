@@ -1,7 +1,7 @@
 // FileLogRecords implements the consensus log's storage interface (LogRecords) with append-only segment files
 // (log_file.h). Each write appends one frame (a run of checksummed sectors, see frame_format.h) and does one sync. The
 // location of every record is kept in memory and rebuilt at startup. Deleted and replaced records stay on disk until
-// their file holds no live record; the file is then recycled.
+// their file holds no live record; the file is then recycled. clear_deleted() removes them sooner.
 //
 // At startup, the log's metadata (LogState, which includes the voting state) is read from the last frame, which holds
 // two copies of it. The newest metadata may have been lost if both copies are corrupt, or if there are signs that a
@@ -11,7 +11,7 @@
 // Records are returned as they are on disk, with unreadable sectors as zeros. The caller detects corruption from each
 // record's checksum.
 //
-// Only the writing thread may call write() and prepare().
+// Only the writing thread may call write(), prepare() and clear_deleted().
 #pragma once
 
 #include <atomic>
@@ -54,6 +54,7 @@ class FileLogRecords final : public LogRecords {
     [[nodiscard]] Result<std::unique_ptr<const View>> look() const override;
     [[nodiscard]] Result<void> write(const Compose& compose) override;
     [[nodiscard]] Result<void> prepare() override;
+    [[nodiscard]] Result<bool> clear_deleted(bool is_first) override;
     [[nodiscard]] std::uint64_t used_bytes() const override { return used_bytes_.load(std::memory_order_relaxed); }
 
     // The file and offset at which one byte of a record is stored, for tests and fault injection that corrupt it
@@ -77,10 +78,21 @@ class FileLogRecords final : public LogRecords {
         Frame frame;
     };
     struct Load;
+    // The sectors of a frame, and the range of its record numbers.
+    struct FrameSpan {
+        std::uint64_t first = 0, count = 0;
+        LogSequence lowest = 0, highest = 0;
+    };
     // A segment file and the number of its sectors that are in use.
     struct Used {
         std::shared_ptr<LogFile> file;
         std::uint64_t sectors = 0;
+        std::vector<FrameSpan> frames = {};
+    };
+    // The progress of clear_deleted().
+    struct Clearing {
+        LogSequence below = 0;                       // Records with a lower number are deleted.
+        std::uint32_t next_file = 0, last_file = 0;  // The numbers of the files that are left.
     };
 
     FileLogRecords(std::filesystem::path folder, const Options& options)
@@ -88,7 +100,7 @@ class FileLogRecords final : public LogRecords {
 
     [[nodiscard]] Result<void> load();
     void load_file(const std::shared_ptr<LogFile>& file, Load& load);
-    void load_frame(const std::shared_ptr<LogFile>& file, const Frame& frame, const FrameHead& head);
+    void load_frame(Used& used, const Frame& frame, const FrameHead& head);
     [[nodiscard]] std::string doubt_about(const Load& load) const;
     [[nodiscard]] Result<void> note_doubt(const std::string& doubt);
     void forget_doubt();
@@ -98,6 +110,8 @@ class FileLogRecords final : public LogRecords {
     [[nodiscard]] Result<void> prepare_file();
     [[nodiscard]] Result<void> write_receipt();
     void count_used();
+    [[nodiscard]] Group live_records_among_deleted(const Used& used) const;
+    [[nodiscard]] Result<void> clear_file(Used& used);
 
     std::filesystem::path folder_;
     Options options_;
@@ -108,6 +122,7 @@ class FileLogRecords final : public LogRecords {
     GroupNumber group_ = 0;
     FrameWriter writer_;
     bool doubt_noted_ = false;
+    std::optional<Clearing> clearing_;  // Set during a pass.
 
     std::atomic<std::uint64_t> used_bytes_{0};
     mutable std::mutex mutex_;  // Guards the fields below, which reading threads share with the writing thread.

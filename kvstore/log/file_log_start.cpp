@@ -103,6 +103,7 @@ Result<void> FileLogRecords::load() {
 }
 
 void FileLogRecords::load_file(const std::shared_ptr<LogFile>& file, Load& load) {
+    Used used{file};
     FrameScan scan(*file, load.newest.group);
     while (const auto frame = scan.next()) {
         load.newest = {frame->mark.group, std::move(load.newest.state), "", file, *frame};
@@ -115,7 +116,7 @@ void FileLogRecords::load_file(const std::shared_ptr<LogFile>& file, Load& load)
             load.newest.doubt = "both copies of the latest voting state are corrupt";
             continue;
         }
-        load_frame(file, *frame, *head);
+        load_frame(used, *frame, *head);
         scan.expect_bytes(head->file_bytes);
         load.first = std::max(load.first, head->state.first);
         load.newest_file = head->newest_file;
@@ -124,15 +125,20 @@ void FileLogRecords::load_file(const std::shared_ptr<LogFile>& file, Load& load)
     load.newest_file = std::max(load.newest_file, scan.newest_file());
     load.damaged_end = load.damaged_end || scan.may_hide_one();
     load.highest_group = std::max(load.highest_group, scan.highest_group());
-    files_.push_back({file, scan.end()});
+    used.sectors = scan.end();
+    files_.push_back(std::move(used));
 }
 
-void FileLogRecords::load_frame(const std::shared_ptr<LogFile>& file, const Frame& frame, const FrameHead& head) {
+void FileLogRecords::load_frame(Used& used, const Frame& frame, const FrameHead& head) {
     std::uint64_t at = (frame.first + frame.mark.head) * sector_payload_bytes;
+    FrameSpan span{frame.first, frame.mark.count, UINT64_MAX, 0};
     for (const auto& [number, bytes] : head.records) {
-        places_.put(number, {file, at, bytes}, frame.mark.group);
+        places_.put(number, {used.file, at, bytes}, frame.mark.group);
         at += bytes;
+        span.lowest = std::min(span.lowest, number);
+        span.highest = std::max(span.highest, number);
     }
+    used.frames.push_back(span);
     places_.erase_below(head.state.first, frame.mark.group);
 }
 

@@ -10,6 +10,8 @@
 #include <optional>
 #include <system_error>
 
+#include "kvstore/store/disk_calls.h"
+
 namespace loyal::kvstore {
 
 namespace {
@@ -141,6 +143,11 @@ Result<void> LogFile::set_aside(std::uint64_t more) {
     TRY(sync());
     bytes_.store(bytes() + more, std::memory_order_relaxed);
     return {};
+}
+
+Result<void> LogFile::clear(std::uint64_t sector, std::uint64_t count) {
+    const int error = count == 0 ? 0 : clear_file_range(file_.get(), sector * sector_bytes, count * sector_bytes);
+    return error == 0 ? Result<void>() : fail_errno("cannot erase old records in", path(), error);
 }
 
 Result<void> LogFile::sync() const {

@@ -47,6 +47,9 @@ class LogFile {
     // Extends the file with fallocate instead of writing zeros. This is faster than grow(), but later writes to the new
     // space are slower.
     [[nodiscard]] Result<void> set_aside(std::uint64_t more);
+    // Makes `count` sectors read as zeros, without a sync, and frees their disk space if the file system can.
+    [[nodiscard]] Result<void> clear(std::uint64_t sector, std::uint64_t count);
+    [[nodiscard]] Result<void> sync() const;
     // Fills `out`, which must be a whole number of sectors. Unreadable sectors and anything beyond the end of the file
     // read as zeros. Returns false if a sector was unreadable.
     [[nodiscard]] bool read(std::uint64_t sector, std::span<std::uint8_t> out) const;
@@ -59,7 +62,6 @@ class LogFile {
  private:
     LogFile(std::filesystem::path folder, std::uint32_t number, FileHandle file, std::uint64_t bytes)
         : folder_(std::move(folder)), number_(number), file_(std::move(file)), bytes_(bytes) {}
-    [[nodiscard]] Result<void> sync() const;
 
     std::filesystem::path folder_;
     std::uint32_t number_;

@@ -172,6 +172,11 @@ void LogIndex::forget_below(const consensus::VotingState& voting) {
     view_changes_.erase(view_changes_.begin(), view_changes_.lower_bound(voting.promised));
 }
 
+bool LogIndex::has_block_up_to(Height height) const {
+    return std::any_of(blocks_.begin(), blocks_.end(),
+                       [height](const auto& one) { return one.second.height <= height; });
+}
+
 void LogIndex::forget_record(LogSequence sequence, const crypto::Digest& block) {
     const auto found = blocks_.find(block);
     if (found != blocks_.end() && found->second.sequence == sequence) {

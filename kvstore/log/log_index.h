@@ -86,6 +86,7 @@ class LogIndex {
     [[nodiscard]] const BlockEntry* block(const crypto::Digest& id) const;
     // Returns all indexed blocks above `height`, from any view.
     [[nodiscard]] std::vector<consensus::BlockRef> blocks_above(consensus::Height height) const;
+    [[nodiscard]] bool has_block_up_to(consensus::Height height) const;
     // Returns the block stored in the given record, if any. This is a linear search over all blocks.
     [[nodiscard]] std::optional<consensus::BlockRef> block_in(LogSequence sequence) const;
     [[nodiscard]] std::optional<LogSequence> lock(const consensus::Lock& lock) const;

@@ -84,6 +84,10 @@ class LogRecords {
     // reporting the previous write as complete. The call is optional, because write() does that work itself if
     // necessary. Returns the same errors as write(), except that a full disk is not an error.
     [[nodiscard]] virtual Result<void> prepare() { return {}; }
+    // Does one bounded step of a pass that removes the bytes of deleted records from the disk. A pass covers the
+    // records that were deleted before its first step, for which `is_first` must be set. Returns false once the pass is
+    // complete and durable. It runs on the thread that calls write(), and returns the same errors.
+    [[nodiscard]] virtual Result<bool> clear_deleted(bool /*is_first*/) { return false; }
     [[nodiscard]] virtual std::uint64_t used_bytes() const = 0;
 };
 

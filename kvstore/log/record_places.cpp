@@ -4,6 +4,15 @@
 
 namespace loyal::kvstore {
 
+Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max) {
+    const std::size_t size = std::min<std::size_t>(place.bytes, bytes_max);
+    const std::uint64_t first = place.at / sector_payload_bytes;
+    const std::uint64_t behind = (place.at + size + sector_payload_bytes - 1) / sector_payload_bytes;
+    Bytes sectors((behind - first) * sector_bytes);
+    (void)place.file->read(first, sectors);
+    return payload_of(sectors, place.at % sector_payload_bytes, size);
+}
+
 void RecordPlaces::keep_for_looks(LogSequence number, Entry&& entry, GroupNumber until) {
     if (!looks_.empty() && *looks_.rbegin() >= entry.since) {
         entry.until = until;

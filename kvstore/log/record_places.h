@@ -22,6 +22,9 @@ struct RecordPlace {
     std::uint32_t bytes = 0;
 };
 
+// Returns at most `bytes_max` bytes of the record, with unreadable sectors as zeros.
+[[nodiscard]] Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max);
+
 class RecordPlaces {
  public:
     using Found = std::optional<std::pair<LogSequence, RecordPlace>>;
@@ -33,6 +36,8 @@ class RecordPlaces {
 
     void begin_look(GroupNumber moment) { looks_.insert(moment); }
     void end_look(GroupNumber moment);
+    // Returns true if a reader's snapshot can still see a record that has been replaced or deleted since.
+    [[nodiscard]] bool has_earlier() const { return !earlier_.empty(); }
     // Returns the number and file location of the first record numbered `number` or higher. The lookup sees the log as
     // it was right after the write numbered `moment`.
     [[nodiscard]] Found next(LogSequence number, GroupNumber moment) const;

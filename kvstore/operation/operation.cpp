@@ -157,7 +157,8 @@ struct Encoder {
         out.number(release.lease.value);
     }
     void operator()(const Compact& compact) const {
-        write_head(out, Kind::compact, flags_of({{compact.keep_changes, compact_keeps_changes}}));
+        write_head(out, Kind::compact,
+                   flags_of({{compact.keep_changes, compact_keeps_changes}, {compact.erase, compact_erases}}));
         out.number(compact.revision.value);
     }
     void operator()(const LeaseQuery& query) const {

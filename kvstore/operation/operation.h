@@ -20,7 +20,7 @@
 //    8 keep alive  lease u64
 //    9 acquire     name (as a key) | lease u64 | value u32+bytes
 //   10 release     name | lease u64
-//   11 compact     flags 1: keep changes | revision u64
+//   11 compact     flags 1: keep changes, 2: erase | revision u64
 //   12 lease query flags 1: after a key | lease u64 | after u64 | limit u32 | [key]
 //   13 lock query  name
 //   14 add client     client name u8+bytes | key 32
@@ -184,6 +184,10 @@ struct Compact {
     // If true, the changes made at `revision` itself stay in the history, so that a watch can still start there, as in
     // etcd. They include the values that they replaced, and any later compaction deletes them.
     bool keep_changes = false;
+    // If true, the replicas also start to erase all compacted values from their files (kvstore/state/erasure.h), and
+    // the operation succeeds even if `revision` is already compacted. Only an operator may do this. Fails with
+    // Status::invalid on state format 2.
+    bool erase = false;
 };
 
 struct LeaseQuery {

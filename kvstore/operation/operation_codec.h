@@ -52,7 +52,7 @@ inline constexpr std::uint8_t txn_wants_path = 1;
 inline constexpr std::uint8_t compare_has_end = 128;
 inline constexpr std::uint8_t lease_query_after_key = 1;
 inline constexpr std::uint8_t grant_has_id = 1;
-inline constexpr std::uint8_t compact_keeps_changes = 1;
+inline constexpr std::uint8_t compact_keeps_changes = 1, compact_erases = 2;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::key_bytes_max, "a key must be validated before it is encoded");

@@ -323,8 +323,9 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::txn: return read_outermost_txn(in, flags);
         case Kind::lease_grant: allow(in, flags, grant_has_id); return read_grant(in, flags);
         case Kind::compact:
-            allow(in, flags, compact_keeps_changes);
-            return Compact{Revision(read_positive(in)), (flags & compact_keeps_changes) != 0};
+            allow(in, flags, compact_keeps_changes | compact_erases);
+            return Compact{Revision(read_positive(in)), (flags & compact_keeps_changes) != 0,
+                           (flags & compact_erases) != 0};
         case Kind::members_step: return read_members_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         default: allow(in, flags, 0); break;

@@ -47,7 +47,9 @@ struct Needs {
     bool operator()(const LeaseKeepAlive&) const { return may_anything(client, right_write); }
     bool operator()(const LockAcquire& acquire) const { return may(client, {acquire.name, {}}, right_write); }
     bool operator()(const LockRelease& release) const { return may(client, {release.name, {}}, right_write); }
-    bool operator()(const Compact&) const { return may(client, all_keys, right_write); }
+    bool operator()(const Compact& compact) const {
+        return may(client, all_keys, right_write) && (!compact.erase || is_operator(client));
+    }
     bool operator()(const LeaseQuery&) const { return may_anything(client, right_read); }
     bool operator()(const LockQuery& query) const { return may(client, {query.name, {}}, right_read); }
     bool operator()(const ClientAdd&) const { return is_operator(client); }

@@ -26,7 +26,8 @@ struct TakesNoRoom {
     bool operator()(const LeaseKeepAlive&) const { return true; }
     bool operator()(const LockAcquire&) const { return false; }
     bool operator()(const LockRelease&) const { return true; }
-    bool operator()(const Compact&) const { return true; }
+    // An erasure fills the log with empty blocks before it frees anything.
+    bool operator()(const Compact& compact) const { return !compact.erase; }
     bool operator()(const LeaseQuery&) const { return true; }
     bool operator()(const LockQuery&) const { return true; }
     bool operator()(const ClientAdd&) const { return false; }

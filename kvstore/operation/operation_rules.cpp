@@ -46,7 +46,9 @@ struct LowestVersion {
         return version;
     }
     std::uint8_t operator()(const LeaseGrant& grant) const { return limits_version_if(grant.id.value != 0); }
-    std::uint8_t operator()(const Compact& compact) const { return limits_version_if(compact.keep_changes); }
+    std::uint8_t operator()(const Compact& compact) const {
+        return limits_version_if(compact.keep_changes || compact.erase);
+    }
     std::uint8_t operator()(const LeaseQuery& query) const { return etcd_version_if(!query.after_key.empty()); }
     std::uint8_t operator()(const SnapshotTake&) const { return 1; }
     std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }

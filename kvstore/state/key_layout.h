@@ -63,6 +63,9 @@ class KeyLayout {
     [[nodiscard]] virtual Result<std::optional<std::uint64_t>> count(ByteView begin, ByteView end, Revision at,
                                                                      std::uint64_t changes_since) = 0;
 
+    // Returns true if the format supports the erasure of compacted values (erasure.h).
+    [[nodiscard]] virtual bool can_erase() const { return false; }
+
     // `overlay` and `meta` must outlive the recorder. `rules` is the block's cluster feature version.
     [[nodiscard]] virtual std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta,
                                                                    std::uint8_t rules) = 0;

@@ -368,8 +368,14 @@ Result<Applied> OperationApplier::compact(const Compact& compact) {
     if (compact.revision > meta.revision) {
         return refused(Status::future_revision);
     }
+    if (compact.erase) {
+        if (!writer_.view().layout().can_erase()) {
+            return refused(Status::invalid);
+        }
+        writer_.force_erasure();
+    }
     if (compact.revision <= (compact.keep_changes ? meta.compacted : meta.discarded())) {
-        return Applied{Status::compacted, encode_count(meta.compacted.value), false};
+        return compact.erase ? Applied{} : Applied{Status::compacted, encode_count(meta.compacted.value), false};
     }
     const Revision oldest = meta.knows(compact.revision) ? compact.revision : meta.oldest(compact.revision);
     // A restore skips revisions, and no change was made at those.

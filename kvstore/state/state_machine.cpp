@@ -7,6 +7,7 @@
 #include "kvstore/checkpoint/sorted_runs.h"
 #include "kvstore/state/block_executor.h"
 #include "kvstore/state/conversion.h"
+#include "kvstore/state/erasure.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/state_view.h"
@@ -275,13 +276,15 @@ std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_h
     if ((drops_history && rules >= consensus::execution_rules_lean_results) || approvers_wait(live_)) {
         return live_.meta.hlc;
     }
+    const auto erasure = erasure_needs_block(live_.meta, options_.checkpoints);
     const auto next = live_.leases.next();
     if (!next) {
-        return std::nullopt;
+        return erasure;
     }
     const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(rules);
     const std::uint64_t left = ends_ms > live_.meta.lease_clock_ms ? ends_ms - live_.meta.lease_clock_ms : 0;
-    return consensus::Hlc(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
+    const consensus::Hlc tick(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
+    return std::min(tick, erasure.value_or(tick));
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/messages.h"
+#include "kvstore/state/erasure.h"
 
 namespace loyal::kvstore {
 
@@ -225,6 +226,21 @@ Result<void> StateWriter::drop(const Dropped& dropped) {
 
 Result<void> StateWriter::trim_history(std::uint64_t revisions_max) {
     flush_history();
+    if (is_erasure_due(meta_)) {
+        const Revision compacted = meta_.discarded();
+        TRY(split_history_at_compaction(view_, overlay_, meta_));
+        TRY(drop_old_history(revisions_max));
+        TRY(begin_erasure(view_, meta_, compacted));
+    } else {
+        TRY(drop_old_history(revisions_max));
+    }
+    if (view_.layout().can_erase()) {
+        schedule_erasure(meta_);
+    }
+    return {};
+}
+
+Result<void> StateWriter::drop_old_history(std::uint64_t revisions_max) {
     // The policy moves the limit by whole records, so that it costs nothing to find the time that belongs to it.
     const Revision wanted = meta_.before(revisions_max);
     const bool nothing_is_old = meta_.history_first.revision > std::max(wanted, meta_.discarded());

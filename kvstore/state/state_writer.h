@@ -77,8 +77,13 @@ class StateWriter {
     void forget_before(Revision revision, consensus::Hlc at, bool keeps_changes = false);
     // Compacts the key history at the end of a block, so that it exceeds neither limits::history_bytes_max bytes nor
     // `revisions_max` revisions. Each call deletes only a bounded number of compacted records; later blocks delete the
-    // rest.
+    // rest. It also begins and schedules the rounds of erasure.
     [[nodiscard]] Result<void> trim_history(std::uint64_t revisions_max);
+    // Makes a round of erasure (erasure.h) due at the end of this block.
+    void force_erasure() {
+        meta_.erasure.next_at = meta_.hlc;
+        meta_.erasure.is_forced = true;
+    }
     // Marks the state after this block as a snapshot, which replicas keep readable for a backup.
     void mark_snapshot() { meta_.snapshot = meta_.hlc; }
     // Returns the key changes that the block made, for delivery to watches. Call it only once.
@@ -96,6 +101,7 @@ class StateWriter {
     // Reads the key's record into `change.previous`, and returns the record's content.
     [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);
     [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced);
+    [[nodiscard]] Result<void> drop_old_history(std::uint64_t revisions_max);
     struct Dropped;
     [[nodiscard]] Result<void> drop(const Dropped& dropped);
 

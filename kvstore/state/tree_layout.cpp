@@ -129,6 +129,8 @@ class TreeLayout final : public KeyLayout {
         return is_scan_cheaper ? std::optional<std::uint64_t>() : count_back(begin, end, at, keys);
     }
 
+    [[nodiscard]] bool can_erase() const override { return true; }
+
     std::unique_ptr<ChangeRecorder> recorder(Overlay& overlay, StateMeta& meta, std::uint8_t) override {
         return std::make_unique<TreeRecorder>(overlay, meta);
     }

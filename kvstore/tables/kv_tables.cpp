@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
-#include "kvstore/tables/trailing_flag.h"
 
 namespace loyal::kvstore {
 
@@ -11,6 +10,29 @@ namespace {
 
 // Heights whose digests the meta record keeps: more than a header may lag behind, twice over.
 constexpr std::size_t digests_max = 2 * limits::window_max + 2;
+// The flags near the end of the meta record. Their byte is omitted if none is set.
+constexpr unsigned meta_keeps_changes = 1, meta_has_erasure = 2, meta_forces_erasure = 4;
+
+unsigned meta_flags(const StateMeta& meta) {
+    return (meta.keeps_compacted_changes ? meta_keeps_changes : 0) |
+           (meta.erasure != ErasureSchedule() ? meta_has_erasure : 0) |
+           (meta.erasure.is_forced ? meta_forces_erasure : 0);
+}
+
+void read_meta_flags(crypto::CanonicalReader& in, StateMeta& meta) {
+    const unsigned flags = in.number<std::uint8_t>();
+    meta.keeps_compacted_changes = (flags & meta_keeps_changes) != 0;
+    if ((flags & meta_has_erasure) != 0) {
+        meta.erasure.height = consensus::Height(in.number<std::uint64_t>());
+        meta.erasure.revision = Revision(in.number<std::uint64_t>());
+        meta.erasure.fill_at = consensus::Hlc(in.number<std::uint64_t>());
+        meta.erasure.next_at = consensus::Hlc(in.number<std::uint64_t>());
+        meta.erasure.is_forced = (flags & meta_forces_erasure) != 0;
+    }
+    if (flags == 0 || flags != meta_flags(meta)) {
+        in.reject();
+    }
+}
 
 }  // namespace
 
@@ -70,14 +92,21 @@ Bytes encode_meta(const StateMeta& meta) {
     for (const auto& [height, digest] : meta.digests) {
         out.number(height.value).digest(digest);
     }
-    if (meta.restored != RestoredFrom{} || meta.snapshot != consensus::Hlc() || meta.keeps_compacted_changes) {
+    const ErasureSchedule& erasure = meta.erasure;
+    const unsigned flags = meta_flags(meta);
+    if (meta.restored != RestoredFrom{} || meta.snapshot != consensus::Hlc() || flags != 0) {
         out.number(meta.restored.last.value)
             .number(meta.restored.first.value)
             .number(meta.restored.at.packed)
             .number(meta.restored.tokens)
             .number(meta.snapshot.packed);
     }
-    write_trailing_flag(out, meta.keeps_compacted_changes);
+    if (flags != 0) {
+        out.number(static_cast<std::uint8_t>(flags));
+    }
+    if ((flags & meta_has_erasure) != 0) {
+        out.numbers(erasure.height.value, erasure.revision.value, erasure.fill_at.packed, erasure.next_at.packed);
+    }
     return out.take();
 }
 
@@ -114,7 +143,9 @@ Result<StateMeta> decode_meta(ByteView content) {
         meta.restored.tokens = in.number<std::uint64_t>();
         meta.snapshot = consensus::Hlc(in.number<std::uint64_t>());
     }
-    meta.keeps_compacted_changes = read_trailing_flag(in);
+    if (in.ok() && in.left() > 0) {
+        read_meta_flags(in, meta);
+    }
     if (!in.finish() || meta.digests.back().first != meta.height) {
         return fail(Errc::corrupted, "the state's meta record is malformed");
     }

@@ -78,6 +78,19 @@ struct RestoredFrom {
     friend bool operator==(const RestoredFrom&, const RestoredFrom&) = default;
 };
 
+// The rounds in which replicas erase compacted values from their files (kvstore/state/erasure.h). All zeros in
+// format 2.
+struct ErasureSchedule {
+    // The newest round began after the block at `height`. The state had then dropped all changes up to `revision`.
+    consensus::Height height;
+    Revision revision;
+    // From this time on, empty blocks are proposed until the checkpoints that complete that round are stable.
+    consensus::Hlc fill_at;
+    consensus::Hlc next_at;  // The time at which the next round is due, or zero if there is nothing more to erase.
+    bool is_forced = false;  // True if an operator has requested the next round.
+    friend bool operator==(const ErasureSchedule&, const ErasureSchedule&) = default;
+};
+
 // The state's metadata record, which records the block that the other tables reflect. It is written with every batch.
 struct StateMeta {
     consensus::Height height;
@@ -100,6 +113,7 @@ struct StateMeta {
     consensus::Hlc snapshot;  // Timestamp of the last block that requested a snapshot, or zero if none has.
     // True if the changes made at revision `compacted` are still in the history (Compact::keep_changes).
     bool keeps_compacted_changes = false;
+    ErasureSchedule erasure = {};
 
     // Returns the newest revision whose changes may have been deleted from the history.
     [[nodiscard]] Revision discarded() const { return compacted.minus(keeps_compacted_changes ? 1 : 0); }

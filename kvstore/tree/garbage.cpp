@@ -110,11 +110,27 @@ class GarbageCollector {
         for (bool more = true; more && !is_spent();) {
             more = TRY(collect_chunk(oldest));
         }
-        for (bool more = options_.is_thorough; more && !is_spent();) {
-            more = TRY(rewrite_marked_segment());
+        if (options_.is_thorough) {
+            TRY(rewrite_marked({}));
         }
-        return written_ > 0;
+        return has_written();
     }
+
+    // Returns the key of the first marked segment that is left, if any.
+    Result<std::optional<Bytes>> rewrite_marked(ByteView from) {
+        while (true) {
+            const auto marked = TRY(txn_.seek(tree_dead.index, from));
+            if (!marked || is_spent()) {
+                return marked ? std::optional(Bytes(marked->key.begin(), marked->key.end())) : std::nullopt;
+            }
+            const auto stored = TRY(txn_.get(tree_versions.index, marked->key));
+            const SegmentView segment = TRY(SegmentView::parse({marked->key, stored.value_or(ByteView())}));
+            const DeadMarks marks = TRY(DeadMarks::read(txn_, segment));
+            TRY(rewrite(segment, marks));
+        }
+    }
+
+    [[nodiscard]] bool has_written() const { return written_ > 0; }
 
  private:
     [[nodiscard]] bool is_spent() const { return written_ >= options_.step_bytes; }
@@ -159,18 +175,6 @@ class GarbageCollector {
         written_ += small_write_bytes;
         TRY(dead_bytes >= live_bytes ? rewrite(segment, marks) : marks.write(txn_, segment));
         return count;
-    }
-
-    Result<bool> rewrite_marked_segment() {
-        const auto marked = TRY(txn_.seek(tree_dead.index, {}));
-        if (!marked) {
-            return false;
-        }
-        const auto stored = TRY(txn_.get(tree_versions.index, marked->key));
-        const SegmentView segment = TRY(SegmentView::parse({marked->key, stored.value_or(ByteView())}));
-        const DeadMarks marks = TRY(DeadMarks::read(txn_, segment));
-        TRY(rewrite(segment, marks));
-        return true;
     }
 
     // Versions keep their checksums, so copying a corrupt one does not hide the corruption.
@@ -235,6 +239,17 @@ Result<bool> collect_garbage(Store& store, const CollectOptions& options) {
         TRY(txn->commit(Durability::lazy));
     }
     return worked;
+}
+
+Result<std::optional<Bytes>> rewrite_marked_segments(Store& store, ByteView from) {
+    const CollectOptions options;
+    const auto txn = TRY(store.begin_write());
+    GarbageCollector collector(*txn, options);
+    auto next = TRY(collector.rewrite_marked(from));
+    if (collector.has_written()) {
+        TRY(txn->commit(Durability::lazy));
+    }
+    return next;
 }
 
 }  // namespace loyal::kvstore

@@ -42,5 +42,8 @@ struct CollectOptions {
 // Does one transaction of the work, and returns false if there was nothing to do. It may run on another thread than
 // commit_tree() and the readers.
 [[nodiscard]] Result<bool> collect_garbage(Store& store, const CollectOptions& options = {});
+// Rewrites the segments that have a dead version, starting at the key `from`, in one transaction. Returns the key at
+// which to continue, or nullopt at the end. Unlike a thorough collection, such a pass ends even if versions keep dying.
+[[nodiscard]] Result<std::optional<Bytes>> rewrite_marked_segments(Store& store, ByteView from);
 
 }  // namespace loyal::kvstore

@@ -1,4 +1,4 @@
-// The only record of the table `tree_roots` names the current version of the state's tree, and the versions that are
+// The record "roots" of the table `tree_roots` names the current version of the state's tree, and the versions that are
 // kept readable for checkpoints and snapshots. A tree commit takes effect when it rewrites this record.
 //
 //   "roots"  ->  phase u8 | interval u64 | (height u64 | revision u64 | next node u64 | node u64 | digest 32 | keys u64

@@ -508,7 +508,7 @@ ReferenceModel::Answer ReferenceModel::apply_one(const Compact& compact) {
     }
     const Revision discarded = compact.revision.minus(compact.keep_changes ? 1 : 0);
     if (compact.revision <= compacted_ && discarded <= discarded_) {
-        return {Status::compacted, encode_count(compacted_.value)};
+        return compact.erase ? Answer{} : Answer{Status::compacted, encode_count(compacted_.value)};
     }
     compacted_ = compact.revision;
     discarded_ = discarded;

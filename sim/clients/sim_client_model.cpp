@@ -96,6 +96,13 @@ void SimClient::issue_any(Call call) {
     kvstore::Operation operation = administers         ? source.administration(context_.scenario.seed)
                                    : random_.one_in(3) ? kvstore::to_operation(source.query())
                                                        : source.write();
+    // The model does not know when a conversion takes effect. Each erasure takes two checkpoint intervals of blocks.
+    const Scenario& scenario = context_.scenario;
+    auto* compact = std::get_if<kvstore::Compact>(&operation);
+    if (compact != nullptr && scenario.state_format == consensus::StateFormat::tree &&
+        scenario.checkpoint_interval < limits::checkpoint_interval_default) {
+        compact->erase = random_.one_in(2);
+    }
     if (kvstore::is_query(operation)) {
         return ask(std::move(call), kvstore::to_query(operation));
     }

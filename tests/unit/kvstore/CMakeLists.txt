@@ -45,3 +45,9 @@ loyal_test(tree_test
     SOURCES tree/tree_test.cpp tree/tree_state_test.cpp state/block_generator.cpp state/operation_generator.cpp
     LINK loyal_kvstore rapidcheck
     LABELS unit memory)
+
+# Tests of defragmentation and erasure, which search real files.
+loyal_test(erasure_test
+    SOURCES state/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
+    LINK loyal_kvstore
+    LABELS unit memory)

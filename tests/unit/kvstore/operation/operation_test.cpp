@@ -70,7 +70,9 @@ Operation some_operation() {
         case 6: return LeaseKeepAlive{some_lease()};
         case 7: return LockAcquire{some_bytes(1, 40), some_lease(), some_bytes(0, 40)};
         case 8: return LockRelease{some_bytes(1, 40), some_lease()};
-        case 9: return Compact{Revision(*rc::gen::inRange<std::uint64_t>(1, 1'000))};
+        case 9:
+            return Compact{Revision(*rc::gen::inRange<std::uint64_t>(1, 1'000)), *rc::gen::arbitrary<bool>(),
+                           *rc::gen::arbitrary<bool>()};
         case 10: return LeaseQuery{some_lease(), {}, 7};
         case 11: return LockQuery{some_bytes(1, 40)};
         default: {

@@ -1,0 +1,194 @@
+// The rounds of erasure: when execution begins them and asks for blocks, and what the Reclaimer leaves in the file.
+#include "kvstore/state/erasure.h"
+
+#include <gtest/gtest.h>
+
+#include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/state/reclaimer.h"
+#include "kvstore/tree/tree_reader.h"
+#include "tests/unit/kvstore/file_search.h"
+#include "tests/unit/kvstore/tree/tree_support.h"
+
+namespace loyal::kvstore {
+namespace {
+
+using consensus::Height;
+using test::files_with;
+using test::filled_with;
+using test::must;
+
+constexpr std::uint64_t erasure_interval = 40;
+
+// One replica's state, whose checkpoints become stable as in a cluster.
+class Erasure : public testing::Test {
+ protected:
+    Erasure() { open(StateFormat::tree); }
+
+    void open(StateFormat format) {
+        StateMachineOptions options = test::two_clients();
+        options.checkpoints = erasure_interval;
+        options.formats = StateFormats::always(format);
+        machine_ = must(StateMachine::open(*store_, options));
+        checkpoints_ = must(Checkpoints::open(*store_, {{}, erasure_interval, std::chrono::hours(9), options.formats}));
+        reclaimer_ = Reclaimer(format == StateFormat::tree);
+    }
+    // Executes one block, and returns the status of its last operation.
+    Status execute(std::vector<Operation> operations, char client = 'o') {
+        std::vector<consensus::Envelope> envelopes;
+        if (!operations.empty()) {
+            envelopes.push_back(
+                test::envelope_of({test::key_of(client), now_ms_, 1, std::move(operations), {now_ms_ + 9, 0}}));
+        }
+        last_ = test::block_on(last_, envelopes, ++now_ms_);
+        const ExecutedBlock executed = must(machine_->execute(*last_));
+        due_ = executed.due;
+        if (machine_->freeze_due()) {
+            flush();
+        }
+        return executed.replies.empty() ? Status::ok : executed.replies.front().outcomes.back().status;
+    }
+    void flush() {
+        if (machine_->freeze()) {
+            must(machine_->write_frozen(Durability::lazy));
+            machine_->drop_frozen();
+        }
+        do {
+            while (must(checkpoints_->work(512))) {
+            }
+            checkpoints_->release_below(
+                consensus::CheckpointGrid(erasure_interval).up_to(machine_->executed()).minus(erasure_interval));
+        } while (must(reclaimer_.step(*store_, *checkpoints_, log_erased_, local_time_ += std::chrono::seconds(1))));
+    }
+    // Lets time pass without clients, with the blocks that the state asks for. Returns their number.
+    std::uint64_t idle(std::uint64_t ms) {
+        const std::uint64_t end_ms = now_ms_ + ms;
+        std::uint64_t blocks = 0;
+        for (; due_ && due_->wall_ms() <= end_ms && blocks < 1'000; ++blocks) {
+            now_ms_ = std::max(now_ms_, due_->wall_ms());
+            execute({});
+        }
+        now_ms_ = std::max(now_ms_, end_ms);
+        flush();
+        flush();
+        return blocks;
+    }
+    // The secret shares its segment with live values, and its deletion shares a history record with a newer change.
+    Revision write_and_delete_secret() {
+        execute({test::put("a", filled_with("kept", 9'000)), test::put("SECRET-key", "SECRET-value")});
+        while (machine_->executed().value % erasure_interval != 0) {
+            execute({});
+        }
+        execute({test::del("SECRET-key"), test::put("b", "newer")});
+        return machine_->revision().minus(1);
+    }
+    [[nodiscard]] bool holds_secret() const { return !files_with(folder_.path(), "SECRET").empty(); }
+
+    test::TemporaryFolder folder_;
+    std::unique_ptr<LmdbStore> store_ =
+        must(LmdbStore::open({folder_.path() / "kv", StateMachine::state_tables(StateFormat::tree), true}));
+    std::unique_ptr<StateMachine> machine_;
+    std::unique_ptr<Checkpoints> checkpoints_;
+    Reclaimer reclaimer_{true};
+    consensus::BlockPtr last_;
+    std::uint64_t now_ms_ = test::start_ms;
+    std::optional<consensus::Hlc> due_;
+    Height log_erased_{UINT64_MAX};
+    Reclaimer::Clock::time_point local_time_;
+};
+
+TEST_F(Erasure, an_idle_cluster_erases_once_and_then_rests) {
+    const Revision deleted = write_and_delete_secret();
+    EXPECT_FALSE(due_);
+    ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);
+    EXPECT_EQ(idle(2 * erasure_delay_ms - 10), 1U);
+    EXPECT_TRUE(holds_secret());
+    EXPECT_LE(idle(60'000), 2 * erasure_interval + 100);
+    EXPECT_FALSE(holds_secret());
+    EXPECT_EQ(reclaimer_.erased().revision, deleted);
+    EXPECT_FALSE(due_);
+
+    EXPECT_EQ(machine_->compacted(), deleted);
+    const ChangePage page = must(machine_->changes({{deleted, UINT32_MAX}, {}, Bytes()}));
+    ASSERT_EQ(page.changes.size(), 1U) << "the newer change in the same history record stays";
+    (void)test::TreeContents::needed_in(*store_);
+    execute({Compact{machine_->revision()}});
+    flush();
+    const auto txn = must(store_->begin_read());
+    InnerNodeCache cache;
+    const auto meta =
+        find_in_tree(*txn, test::roots_in(*store_).current.node, tree_key(StateTable::meta, view_of(meta_key)), cache);
+    EXPECT_EQ(must(decode_meta(must(meta).value())).history_bytes, 0U);
+}
+
+TEST_F(Erasure, repeated_compactions_neither_delay_a_round_nor_cause_more_blocks) {
+    const Revision deleted = write_and_delete_secret();
+    std::uint64_t blocks = 0;
+    for (int hour = 1; hour < 32; ++hour) {
+        execute({test::put("k", "v"), Compact{machine_->revision().next()}}, 'a');
+        blocks += idle(3'600'000);
+        EXPECT_EQ(reclaimer_.erased().revision >= deleted, hour >= 16) << hour;
+    }
+    EXPECT_LE(blocks, 2 * erasure_interval + 100);
+}
+
+TEST_F(Erasure, an_operator_forces_a_round_that_survives_a_restart_and_waits_for_the_log) {
+    const Compact erase{.revision = write_and_delete_secret(), .erase = true};
+    EXPECT_EQ(execute({erase}, 'a'), Status::denied);
+    EXPECT_EQ(execute({Compact{.revision = Revision(99), .erase = true}}), Status::future_revision);
+    EXPECT_FALSE(due_);
+    ASSERT_EQ(execute({Compact{erase.revision}}), Status::ok);
+    ASSERT_EQ(execute({erase}), Status::ok);
+    const Height round = machine_->executed();
+    flush();
+    open(StateFormat::tree);
+    EXPECT_EQ(machine_->due({}), due_);
+    log_erased_ = round.minus(1);
+    idle(1'000);
+    EXPECT_FALSE(holds_secret());
+    EXPECT_EQ(reclaimer_.erased().height, Height(0));
+    log_erased_ = round;
+    flush();
+    EXPECT_EQ(reclaimer_.erased().height, round);
+
+    open(StateFormat::tree);
+    flush();
+    EXPECT_EQ(reclaimer_.erased().height, round);
+    EXPECT_EQ(reclaimer_.passes(), 0U);
+}
+
+TEST_F(Erasure, a_snapshot_delays_it_by_an_hour_and_a_fetching_peer_not_at_all) {
+    const Revision deleted = write_and_delete_secret();
+    execute({SnapshotTake{}});
+    execute({Compact{.revision = deleted, .erase = true}});
+    while (due_) {
+        (void)checkpoints_->tree(Height(erasure_interval));
+        execute({});
+    }
+    flush();
+    EXPECT_FALSE(checkpoints_->tree(Height(erasure_interval)));
+    EXPECT_TRUE(checkpoints_->snapshot() && holds_secret());
+    local_time_ += Reclaimer::snapshot_patience;
+    flush();
+    flush();
+    EXPECT_FALSE(checkpoints_->snapshot() || holds_secret());
+}
+
+TEST_F(Erasure, a_defragmentation_keeps_the_checkpoints) {
+    execute({Compact{write_and_delete_secret().next()}});
+    const std::uint64_t pass = reclaimer_.defragment();
+    flush();
+    EXPECT_EQ(reclaimer_.passes(), pass);
+    EXPECT_TRUE(checkpoints_->tree(Height(erasure_interval)));
+    (void)test::TreeContents::needed_in(*store_);
+}
+
+TEST_F(Erasure, format_2_has_no_rounds) {
+    open(StateFormat::linked_tables);
+    execute({test::put("k", "v")});
+    EXPECT_EQ(execute({Compact{.revision = Revision(1), .erase = true}}), Status::invalid);
+    EXPECT_EQ(execute({Compact{Revision(1)}}), Status::ok);
+    EXPECT_FALSE(due_);
+}
+
+}  // namespace
+}  // namespace loyal::kvstore
