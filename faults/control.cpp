@@ -25,6 +25,16 @@ Result<ControlCommand> parse_trace(const Words& words) {
     return TraceSince{us};
 }
 
+Result<ControlCommand> parse_defragment(const Words& words) {
+    std::uint64_t id = 0;
+    const std::string_view text = words.size() == 1 ? words[0] : "";
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
+    if (error != std::errc() || end != text.data() + text.size()) {
+        return refuse_line("\"defragment\" takes one argument, a number that identifies the request");
+    }
+    return Defragment{id};
+}
+
 Result<ControlCommand> parse_evidence(const Words& words) {
     if (!words.empty()) {
         return refuse_line("\"evidence\" takes no arguments, but got " + quoted(words.front()));
@@ -51,19 +61,22 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     if (first == "evidence") {
         return parse_evidence(rest);
     }
+    if (first == "defragment") {
+        return parse_defragment(rest);
+    }
     if (first == "net" && rest == Words{"show"}) {
         return NetShow{};
     }
     constexpr std::array<std::string_view, 5> devices{"fault", "net", "clock", "pause", "disk"};
     if (std::find(devices.begin(), devices.end(), first) == devices.end()) {
         return refuse_line("unknown command " + quoted(first) +
-                           "; use one of: fault, net, clock, pause, disk, trace, evidence");
+                           "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment");
     }
     return parse_device_fault(first, rest, replicas);
 }
 
 bool is_experiment(const ControlCommand& command) {
-    return !std::holds_alternative<EvidenceList>(command);
+    return !std::holds_alternative<EvidenceList>(command) && !std::holds_alternative<Defragment>(command);
 }
 
 }  // namespace loyal::faults

@@ -4,9 +4,11 @@
 //     net show          the faults on the replica's connections, with message counters
 //     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (docs/experiments/faults.md)
 //     evidence          the evidence that the replica holds against other replicas
+//     defragment ID     starts the defragmentation with this number, or continues to wait for it
 //
-// All commands except `evidence` require a cluster created with --experiments. A command is validated completely before
-// any part of it takes effect. This code does no I/O and does not use Asio, because `loyal` and the lab also link it.
+// All commands except the last two require a cluster created with --experiments. A command is validated completely
+// before any part of it takes effect. This code does no I/O and does not use Asio, because `loyal` and the lab also
+// link it.
 #pragma once
 
 #include "faults/fault.h"
@@ -18,8 +20,11 @@ struct TraceSince {
     std::uint64_t us = 0;
 };
 struct EvidenceList {};
+struct Defragment {
+    std::uint64_t id = 0;
+};
 
-using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList>;
+using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment>;
 
 // Parses one admin command. Replica IDs in it must be less than `replicas`. On failure it returns
 // Errc::invalid_argument with a message that names the invalid word and the expected syntax.

@@ -20,7 +20,7 @@ loyal_library(loyal_replica
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
-        workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
+        workers/defragment_requests.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
         operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/local_setup.cpp
         operations/log.cpp operations/host_services.cpp check.cpp disk/folder_formats.cpp upgrade.cpp
     PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads

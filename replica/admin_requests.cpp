@@ -32,6 +32,13 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
     if (!command) {
         return refuse(link, request.nonce, wire::RefusalCode::invalid, command.error().message);
     }
+    if (const auto* defragment = std::get_if<faults::Defragment>(&*command)) {
+        if (!background_.submit_client(
+                {.link = link, .nonce = request.nonce, .request = {}, .defragment = defragment->id})) {
+            refuse(link, request.nonce, wire::RefusalCode::busy, background_busy_text);
+        }
+        return;
+    }
     if (faults::is_experiment(*command)) {
         if (experiments_ == nullptr) {
             return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
@@ -98,6 +105,12 @@ void AdminRequests::reply(AnswerClient answer) {
     } else if (auto* news = std::get_if<SnapshotNews>(&answer.answer)) {
         node_.client_snapshot(answer.link, {answer.nonce, std::nullopt, node_.executed_height(), std::move(news->proof),
                                             news->looked_at});
+    } else if (auto* text = std::get_if<Result<std::string>>(&answer.answer)) {
+        if (*text) {
+            sockets_.send(answer.link, wire::ControlReply{answer.nonce, std::move(**text)});
+        } else {
+            refuse(answer.link, answer.nonce, wire::RefusalCode::busy, text->error().message);
+        }
     }
 }
 

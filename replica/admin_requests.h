@@ -37,7 +37,7 @@ class AdminRequests {
     // Serves a request for backup data. It requires the admin permission, because the state holds every client's data.
     void backup(LinkId link, const consensus::ClientId& client, ServeClient task);
     void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
-    // Sends the client the response that the background thread prepared for backup() or prove().
+    // Sends the client the response that the background thread prepared for backup(), prove() or a defragmentation.
     void reply(AnswerClient answer);
 
  private:

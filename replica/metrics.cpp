@@ -409,6 +409,10 @@ void add_resources(Page& page, const Report& report) {
                report.overlay_bytes);
     page.gauge("loyal_log_bytes", "Size of the consensus log.", report.log_bytes);
     page.gauge("loyal_db_bytes", "Size of the state store.", report.db_bytes);
+    page.gauge("loyal_db_used_bytes", "Size of the state store without its free pages.", report.db_used_bytes);
+    page.gauge("loyal_erased_revision",
+               "Revision up to which compacted values have been erased from this replica's files.",
+               report.state.erased.revision.value);
     page.gauge("loyal_disk_free_bytes", "Free space on the data directory's file system.", report.disk_free_bytes);
     page.gauge("loyal_disk_held_bytes",
                "Disk space that this replica has preallocated so that it can still process deletes on a full disk.",

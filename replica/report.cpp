@@ -284,6 +284,10 @@ std::string status_json(const Report& report) {
     json["conviction_proofs"] = conviction_proofs_json(report);
     json["watches"] = report.watches;
     json["transfer"] = transfer_json(report);
+    json["db_used_bytes"] = report.db_used_bytes;
+    json["erasure"] = {{"revision", report.state.erased.revision.value},
+                       {"height", report.state.erased.height.value},
+                       {"in_progress", report.state.erasing.has_value()}};
     json["epoch"] = report.epoch;
     json["change"] = change_json(report);
     json["settings"] = {{"window", report.window},

@@ -88,7 +88,7 @@ struct Report {
     std::size_t watches = 0, watches_behind = 0;
     std::size_t waiting_sends = 0, waiting_reads = 0, overlay_bytes = 0;
     bool clients_paused = false, peers_paused = false;
-    std::uint64_t log_bytes = 0, db_bytes = 0, disk_free_bytes = 0, disk_held_bytes = 0;
+    std::uint64_t log_bytes = 0, db_bytes = 0, db_used_bytes = 0, disk_free_bytes = 0, disk_held_bytes = 0;
     std::uint64_t log_transactions = 0, log_persists = 0;
     const Durations* log_durations = nullptr;
     const Durations* execute_durations = nullptr;

@@ -109,8 +109,10 @@ void StorageManager::poll() {
 
 void StorageManager::release_log() {
     const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
-    const consensus::Height below =
-        log_release_.below(consensus::Height(workers_.executor->durable_height()), roomy, monotonic_us() / 1'000);
+    // A peer that keeps fetching an old checkpoint must not hold up an erasure.
+    const bool keeps_for_peers = roomy && !is_erasing_;
+    const consensus::Height below = log_release_.below(consensus::Height(workers_.executor->durable_height()),
+                                                       keeps_for_peers, monotonic_us() / 1'000);
     if (below > log_released_) {
         log_released_ = below;
         data_.log->release_below(below);
@@ -166,6 +168,11 @@ void StorageManager::disk_measured(const DiskUse& use) {
     measured_ = use;
     check_disk_space();
     check_log(use);
+    const auto round = workers_.background.state().erasing;
+    is_erasing_ = round.has_value();
+    if (round) {
+        data_.log->erase_up_to(round->height);
+    }
 }
 
 // A nearly full disk loses no data: the replica refuses new writes, raises an alarm, and resumes when there is space.
@@ -209,6 +216,7 @@ void StorageManager::check_log(const DiskUse& use) {
 void StorageManager::add_to(Report& report) const {
     report.log_bytes = disk_use_.log_bytes;
     report.db_bytes = disk_use_.kv_bytes;
+    report.db_used_bytes = disk_use_.kv_used_bytes;
     report.disk_free_bytes = disk_use_.free_bytes;
     report.disk_held_bytes = disk_use_.held_bytes;
     report.refuses_writes = disk_watch_.refuses_writes() || workers_.log_writer.waits_for_room();

@@ -84,6 +84,7 @@ class StorageManager {
     kvstore::ServeQueue serve_queue_;
     kvstore::LogRelease log_release_;
     consensus::Height log_released_;
+    bool is_erasing_ = false;       // True while a round of erasure is in progress.
     bool log_damage_told_ = false;  // True if the last call to Node::log_damaged() reported at least one corrupt block.
     kvstore::LogRepairs log_repairs_;
 

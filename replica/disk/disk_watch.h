@@ -38,6 +38,7 @@ struct DiskUse {
     // True if the executor can keep executing blocks in memory while a full disk prevents it from flushing the state.
     // This matters because one of those blocks may be a compaction that frees space.
     bool executes_on = false;
+    std::uint64_t kv_used_bytes = 0;  // The part of `kv_bytes` that a defragmentation would not return.
 };
 
 struct DiskLimits {

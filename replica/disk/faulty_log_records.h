@@ -22,6 +22,7 @@ class FaultyLogRecords final : public kvstore::LogRecords {
         return records_->write(compose);
     }
     [[nodiscard]] Result<void> prepare() override { return records_->prepare(); }
+    [[nodiscard]] Result<bool> clear_deleted(bool is_first) override { return records_->clear_deleted(is_first); }
     [[nodiscard]] std::uint64_t used_bytes() const override { return records_->used_bytes(); }
 
  private:

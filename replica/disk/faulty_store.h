@@ -76,6 +76,9 @@ class FaultyStore final : public kvstore::Store {
     [[nodiscard]] std::uint64_t used_bytes() const override { return store_->used_bytes(); }
     [[nodiscard]] std::uint64_t written_bytes() const override { return store_->written_bytes(); }
     [[nodiscard]] Result<std::uint64_t> give_back_room() override { return store_->give_back_room(); }
+    [[nodiscard]] Result<bool> clear_unused_space(bool is_first) override {
+        return store_->clear_unused_space(is_first);
+    }
 
  private:
     friend class FaultyWrite;

@@ -48,7 +48,8 @@ Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, 
       room_(room),
       reserve_(data_),
       clock_record_(data_),
-      keeper_(options, log, [&events](KeeperEvent event) { events.push(std::move(event)); }) {
+      keeper_(options, log, [&events](KeeperEvent event) { events.push(std::move(event)); }),
+      defragments_([&events](AnswerClient answer) { events.push(std::move(answer)); }) {
     for (std::size_t i = 0; i < consensus::places_max; ++i) {
         requests_[consensus::ReplicaId(static_cast<std::uint16_t>(i))] = 0;
     }
@@ -103,6 +104,10 @@ void Background::run() {
         if (std::chrono::steady_clock::now() >= next_look) {
             next_look = std::chrono::steady_clock::now() + look_at_disk();
         }
+        defragments_.reply(keeper_.reclaimer(), std::chrono::steady_clock::now(), [&] {
+            next_look = std::chrono::steady_clock::now() + look_at_disk();  // The status must show the new size too.
+            return disk_use().kv_bytes;
+        });
         next_room = look_for_room(next_room);
     }
 }
@@ -134,9 +139,16 @@ bool Background::submit_client(ServeClient task) {
     return true;
 }
 
+void Background::handle(KeepState& task) {
+    defragments_.forget_passes();
+    keeper_.keep(task.generation, std::move(task.store), std::move(task.checkpoints));
+}
+
 void Background::handle(const ServeClient& task) {
     --client_requests_;
-    if (task.key) {
+    if (task.defragment) {
+        defragments_.add({task.link, task.nonce, *task.defragment, std::chrono::steady_clock::now()});
+    } else if (task.key) {
         keeper_.prove(task.link, task.nonce, *task.key);
     } else if (task.snapshot != consensus::Height(0)) {
         keeper_.tell_snapshot(task.link, task.nonce, task.snapshot);
@@ -191,6 +203,7 @@ DiskUse Background::disk_use() const {
             use.kv_largest_bytes = std::max(use.kv_largest_bytes, generation_bytes);
         }
     }
+    use.kv_used_bytes = std::min(use.kv_bytes, keeper_.used_bytes().value_or(use.kv_bytes));
     return use;
 }
 

@@ -4,6 +4,7 @@
 // - It takes checkpoints and runs state transfers, through StateKeeper.
 // - It scrubs the log, which means rereading it to detect corruption.
 // - It measures disk usage once per second, or more often when the disk could fill up soon.
+// - It defragments the state and erases compacted values, through StateKeeper's Reclaimer.
 // - When the disk is nearly full, it returns the state file's free pages to the file system, and frees preallocated
 //   space for threads whose writes are blocked.
 #pragma once
@@ -19,6 +20,7 @@
 #include "replica/disk/disk_reserve.h"
 #include "replica/disk/disk_watch.h"
 #include "replica/workers/clock_record.h"
+#include "replica/workers/defragment_requests.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/inbox.h"
 #include "replica/workers/scrub_pace.h"
@@ -58,6 +60,8 @@ struct ServeClient {
     // If not 0, the client wants the snapshot that it requested for a backup, not one of the periodic checkpoints. The
     // value is the lowest block height at which that snapshot may have been taken.
     consensus::Height snapshot = {};
+    // If set, the client wants a defragmentation instead, which it identifies by this number.
+    std::optional<std::uint64_t> defragment = std::nullopt;
 };
 struct TakeChunk {
     consensus::ReplicaId from;
@@ -97,7 +101,7 @@ class Background {
  private:
     void run();
     void serve_blocks();
-    void handle(KeepState& task) { keeper_.keep(task.generation, std::move(task.store), std::move(task.checkpoints)); }
+    void handle(KeepState& task);
     void handle(const LoseState& task) { keeper_.lost(task.kind); }
     void handle(const ReleaseBelow& task) { keeper_.stable(task.height); }
     void handle(const consensus::FetchState& target) { keeper_.fetch(target); }
@@ -121,6 +125,7 @@ class Background {
     DiskReserve reserve_;
     ClockRecordFile clock_record_;
     StateKeeper keeper_;
+    DefragmentRequests defragments_;
     WorkQueue<BackgroundTask> queue_;
     WorkQueue<consensus::ServeCommitted> block_requests_;
     std::atomic<std::size_t> chunk_bytes_{0};  // Total size of the state transfer chunks in the queue.

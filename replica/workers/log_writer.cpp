@@ -55,7 +55,8 @@ void LogWriter::run() {
                 durable_.push(group.back().id);
             }
         }
-        if (const Result<void> prepared = log_.prepare(); !prepared) {
+        const Result<void> prepared = log_.erase_step().and_then([this] { return log_.prepare(); });
+        if (!prepared) {
             fail_for_good(prepared.error());
         }
         const std::lock_guard lock(mutex_);

@@ -16,6 +16,8 @@ using std::chrono::milliseconds;
 // Bounds of one step.
 constexpr std::size_t records_per_step = 512;
 constexpr milliseconds transfer_step{20};
+// The pause after a step of a defragmentation or an erasure, in which the executor can write to the store.
+constexpr milliseconds reclaim_pause{30};
 // Maximum time between two steps.
 constexpr milliseconds wake_every{100};
 
@@ -48,10 +50,18 @@ void StateKeeper::keep(std::uint64_t generation, std::shared_ptr<kvstore::Store>
         const auto roots = checkpoints->roots();  // the core got these when it began
         told_ = roots.empty() ? consensus::Height(0) : roots.back().height;
     }
+    store_ = store;
+    reclaimer_ = kvstore::Reclaimer(options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree);
     recovery_.adopt(generation, std::move(store), std::move(checkpoints));
     note_progress();
     const std::lock_guard lock(mutex_);
     status_.checkpoint = told_;
+    status_.erased = {};
+    status_.erasing.reset();
+}
+
+std::optional<std::uint64_t> StateKeeper::used_bytes() const {
+    return recovery_.maintained() != nullptr ? std::optional(store_.lock()->used_bytes()) : std::nullopt;
 }
 
 void StateKeeper::lost(consensus::StateLoss kind) {
@@ -252,12 +262,8 @@ StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now
     }
     const auto worked = checkpoints->work(records_per_step);
     if (!worked) {
-        if (worked.error().code == Errc::corrupted) {
-            damaged(worked.error().message);
-        } else if (worked.error().code == Errc::io) {
-            fatal(fatal_code_of(worked.error().code), "cannot write the state store: " + worked.error().message);
-        }
-        return now + wake_every;  // a full disk is waited for
+        step_failed(worked.error());
+        return now + wake_every;
     }
     for (const kvstore::StateRoot& root : checkpoints->roots()) {
         if (root.height > told_) {
@@ -273,7 +279,35 @@ StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now
         return now;
     }
     scrub_pace_.look(&Clock::now, [this] { return scrub(); });
-    return now + wake_every;
+    if (now >= next_reclaim_ && !damage_told_) {
+        next_reclaim_ = reclaim(now);
+    }
+    return std::clamp(next_reclaim_, now + milliseconds(1), now + wake_every);
+}
+
+// Returns the time of the next step.
+StateKeeper::Clock::time_point StateKeeper::reclaim(Clock::time_point now) {
+    const auto round = reclaimer_.erasing();
+    const auto worked = reclaimer_.step(*store_.lock(), *recovery_.maintained(), log_.erased(), now);
+    if (!worked) {
+        step_failed(worked.error());
+    }
+    if (round && !reclaimer_.erasing()) {
+        spdlog::info("event=erased revision={} height={}", round->revision.value, round->height.value);
+    }
+    const std::lock_guard lock(mutex_);
+    status_.erased = reclaimer_.erased();
+    status_.erasing = reclaimer_.erasing();
+    return Clock::now() + (worked.value_or(false) ? reclaim_pause : wake_every);
+}
+
+// On a full disk, the step is tried again later.
+void StateKeeper::step_failed(const Error& error) {
+    if (error.code == Errc::corrupted) {
+        damaged(error.message);
+    } else if (error.code == Errc::io) {
+        fatal(fatal_code_of(error.code), "cannot write the state store: " + error.message);
+    }
 }
 
 ScrubPace::Step StateKeeper::scrub() {

@@ -25,6 +25,7 @@
 #include "kvstore/checkpoint/snapshot_proof.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "kvstore/log/consensus_log.h"
+#include "kvstore/state/reclaimer.h"
 #include "replica/disk/state_folder.h"
 #include "replica/node/state_recovery.h"
 #include "replica/workers/scrub_pace.h"
@@ -55,12 +56,13 @@ struct SnapshotNews {
 // - a part of a checkpoint;
 // - the certificate of the newest local checkpoint, or nullopt if there is none;
 // - a proof of a key's value;
-// - the progress of a snapshot.
+// - the progress of a snapshot;
+// - the reply to an admin command.
 struct AnswerClient {
     std::uint64_t link = 0;
     std::uint64_t nonce = 0;
     std::variant<consensus::StateChunk, std::optional<consensus::CheckpointProof>, Result<kvstore::StateProof>,
-                 SnapshotNews>
+                 SnapshotNews, Result<std::string>>
         answer;
 };
 using KeeperEvent = std::variant<CheckpointTaken, StateDamaged, AskPeer, AnswerPeer, AnswerClient, StateRebuilt>;
@@ -73,6 +75,8 @@ struct KeeperStatus : TransferStatus {
     std::uint64_t damaged = 0;  // Number of times that the state was found corrupt.
     std::uint64_t parts_served = 0;
     consensus::Height checkpoint;  // Height of the newest checkpoint whose root hash has been computed.
+    kvstore::ErasureRound erased;  // The last round of erasure that this replica has completed.
+    std::optional<kvstore::ErasureRound> erasing;
 };
 
 struct KeeperOptions {
@@ -119,6 +123,12 @@ class StateKeeper final : private RecoveryListener {
     void chunk_arriving(consensus::ReplicaId from);
     // Returns some of the state file's free pages to the file system. Returns false if no space was released.
     [[nodiscard]] bool give_back_room();
+    // Returns the object that defragments and erases the active state, or null while there is no usable state.
+    [[nodiscard]] kvstore::Reclaimer* reclaimer() {
+        return recovery_.maintained() != nullptr && !damage_told_ ? &reclaimer_ : nullptr;
+    }
+    // Returns the part of the state's file that holds records, or nullopt while there is no usable state.
+    [[nodiscard]] std::optional<std::uint64_t> used_bytes() const;
     // Does one step of checkpointing, scrubbing or state transfer. Returns the latest time at which to call it again.
     [[nodiscard]] Clock::time_point step();
 
@@ -142,6 +152,8 @@ class StateKeeper final : private RecoveryListener {
     [[nodiscard]] Result<kvstore::StateProof> proof_of(ByteView key);
     [[nodiscard]] Clock::time_point recover(Clock::time_point now);
     [[nodiscard]] Clock::time_point take_and_scrub(Clock::time_point now);
+    [[nodiscard]] Clock::time_point reclaim(Clock::time_point now);
+    void step_failed(const Error& error);
     [[nodiscard]] ScrubPace::Step scrub();
     void damaged(const std::string& why);
     void note_progress();
@@ -152,6 +164,9 @@ class StateKeeper final : private RecoveryListener {
 
     StateFolder folder_;
     StateRecovery recovery_;
+    std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
+    kvstore::Reclaimer reclaimer_{false};
+    Clock::time_point next_reclaim_;
     bool damage_told_ = false;
     consensus::Height told_;  // Height of the highest checkpoint that has been reported to the event loop.
     ScrubPace scrub_pace_;
