@@ -181,7 +181,7 @@ bool StateFetch::open_buckets() {
 void StateFetch::open(Bucket bucket) {
     const Digest& wanted = tree_.digest_of(bucket);
     if (builder_.done(bucket) == wanted) {
-        done(bucket);
+        mark_done(bucket);
         return;
     }
     if (wanted == Digest{}) {
@@ -189,7 +189,7 @@ void StateFetch::open(Bucket bucket) {
             failed_ = std::move(put.error());
             return;
         }
-        done(bucket);
+        mark_done(bucket);
         return;
     }
     auto kept = builder_.leaves(bucket);
@@ -258,10 +258,10 @@ void StateFetch::complete_if_whole(Bucket bucket) {
     }
     gathered_bytes_ -= found->second.bytes;
     gathering_.erase(found);
-    done(bucket);
+    mark_done(bucket);
 }
 
-void StateFetch::done(Bucket bucket) {
+void StateFetch::mark_done(Bucket bucket) {
     bucket_states_[bucket] = BucketState::done;
     ++buckets_done_;
 }

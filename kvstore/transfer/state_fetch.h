@@ -119,7 +119,7 @@ class StateFetch final : public StateFetcher {
     void begin_gathering(Bucket bucket, std::vector<Leaf> leaves, const std::vector<Leaf>& kept);
     void add(Gathering& into, StateRecord record);
     void complete_if_whole(Bucket bucket);
-    void done(Bucket bucket);
+    void mark_done(Bucket bucket);
 
     // ---- Functions that send requests to peers and handle their timeouts, defined in fetch_requests.cpp
     [[nodiscard]] bool ask_next();
