@@ -125,6 +125,17 @@ std::string size_cell(const Json& bytes) {
     return kib < 1'024 ? fmt::format("{:.0f} KiB", kib) : fmt::format("{:.1f} MiB", kib / 1'024);
 }
 
+// Returns a line about the state's size in use, if a defragmentation would at least halve the size on disk.
+std::string free_space_line(const std::string& name, const Json& row) {
+    constexpr double worthwhile_bytes = 16U << 20U;
+    const auto size = number_in(row, "db_bytes"), used = number_in(row, "db_used_bytes");
+    if (!size || !used || *size - *used < std::max(*used, worthwhile_bytes)) {
+        return "";
+    }
+    return name + "the state uses " + size_cell(*used) + " of its " + size_cell(*size) +
+           "; `loyal defragment` returns the rest to the file system\n";
+}
+
 // Omits the "byzantine " prefix to save space; the behavior names already imply it.
 std::string fault_cell(const std::string& fault) {
     constexpr std::string_view kind = "byzantine ";
@@ -243,7 +254,7 @@ std::string status_table(const Json& document) {
             below += name;
             below.append("fault ").append(fault).append("\n");
         }
-        below += transfer_line(name, row);
+        below += transfer_line(name, row) + free_space_line(name, row);
         const std::size_t alarms = row["alarms"].size();
         std::size_t shown = 0;
         for (const Json& alarm : row["alarms"]) {

@@ -1,4 +1,4 @@
-// `loyal history` lists the versions of a key, and `loyal compact` discards the versions before a revision.
+// `loyal history` lists the versions of a key.
 #include <memory>
 
 #include <fmt/format.h>
@@ -107,21 +107,6 @@ Answer<Exit> history(const Globals& globals, const HistoryOptions& options) {
     return Exit::done;
 }
 
-Answer<Exit> compact(const Globals& globals, const std::string& text) {
-    const std::uint64_t revision = TRY(number_argument(text, "a revision"));
-    Connection connection = TRY(connect(globals, {.shared = true}));
-    const client::WriteResult result = connection.client->write_sync(kvstore::Compact{kvstore::Revision(revision)});
-    TRY(judge(result));
-    if (globals.format == OutputFormat::json) {
-        Json document = write_json(result);
-        document["compacted"] = revision;
-        print_json(document);
-    } else {
-        print(fmt::format("compacted revision {}\n", revision));
-    }
-    return Exit::done;
-}
-
 }  // namespace
 
 void add_history_commands(CLI::App& app, CommandContext& context) {
@@ -136,15 +121,6 @@ void add_history_commands(CLI::App& app, CommandContext& context) {
     command->add_flag("--authors", options->authors, "Show the client that signed each change, as the first column");
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return history(context.globals, *options); });
-
-    auto revision = std::make_shared<std::string>();
-    CLI::App* compact_command =
-        add_command(app, "compact", "Discard the key history before a revision; reads at earlier revisions then fail",
-                    "loyal compact 1000");
-    compact_command->add_option("revision", *revision, "Oldest revision that remains readable")
-        ->required()
-        ->type_name("REV");
-    when_chosen(compact_command, context, [&context, revision] { return compact(context.globals, *revision); });
 }
 
 }  // namespace loyal::cli

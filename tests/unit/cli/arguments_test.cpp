@@ -77,6 +77,7 @@ TEST_F(ArgumentsTest, every_command_has_help_with_an_example) {
                               "cas",
                               "history",
                               "compact",
+                              "defragment",
                               "txn",
                               "lease",
                               "lease grant",

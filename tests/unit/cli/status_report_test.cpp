@@ -167,6 +167,12 @@ TEST(StatusReport, the_table_shows_the_clock_against_the_majoritys) {
     EXPECT_THAT(row_with(R"("clock":{"offset_ms":"x","uncertainty_ms":[],"verdict":{}})"), HasSubstr(" - "));
 }
 
+TEST(StatusReport, a_state_that_is_mostly_free_space_gets_a_line) {
+    EXPECT_THAT(row_with(R"("db_used_bytes":2097152)"),
+                HasSubstr("\nreplica 0: the state uses 2.0 MiB of its 117.7 MiB"));
+    EXPECT_EQ(row_with(R"("db_used_bytes":100000000)").find("defragment"), std::string::npos);
+}
+
 TEST(StatusReport, the_table_shows_whom_a_replica_suspects_most) {
     EXPECT_THAT(row_with(R"("suspicion":{"0":0.04,"1":12.61,"3":0.2})"), HasSubstr(" 1:13 3:0.2 0:0.0 "));
     EXPECT_THAT(row_with(R"("suspicion":{"0":0,"1":1,"2":2,"3":3,"4":4})"), HasSubstr(" 4:4.0 3:3.0 2:2.0 … "));
