@@ -105,8 +105,8 @@ class Backend {
     std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
     std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
     std::uint64_t progress_ms = 0;        // Interval between progress notifications for watches that request them.
-    // The last database size that the replicas reported. It is never 0, because etcdctl divides by it.
-    std::int64_t db_bytes = 4096;
+    // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
+    std::int64_t db_bytes = 4096, db_used_bytes = 4096;
 
  private:
     void fill_header(etcd::ResponseHeader& header, kvstore::Revision revision);

@@ -4,6 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
+#include "consensus/quorum.h"
+#include "crypto/random.h"
 #include "gateway/etcd/services.h"
 
 namespace loyal::gateway {
@@ -13,17 +15,65 @@ namespace {
 constexpr std::uint64_t status_timeout_ms = 500;
 
 // Returns the median of the sizes that replicas report. A Byzantine minority cannot push it outside the honest range.
-std::int64_t median_db_bytes(const std::vector<client::ReplicaStatus>& replicas) {
+// Replicas of releases up to 0.2.0 report only `db_bytes`.
+std::int64_t median_size(const std::vector<client::ReplicaStatus>& replicas, const char* field) {
     std::vector<std::int64_t> sizes;
     for (const client::ReplicaStatus& replica : replicas) {
         const auto said = nlohmann::json::parse(bounded_json(replica.json), nullptr, false);
-        if (const auto size = said.find("db_bytes"); size != said.end() && size->is_number_integer()) {
+        const auto size = said.find(said.contains(field) ? field : "db_bytes");
+        if (size != said.end() && size->is_number_integer()) {
             sizes.push_back(size->get<std::int64_t>());
         }
     }
     std::sort(sizes.begin(), sizes.end());
     return sizes.empty() ? 0 : sizes[sizes.size() / 2];
 }
+
+// Asks all replicas to defragment, and completes the call once a quorum has finished, so that a faulty replica cannot
+// hold it up. The others finish on their own.
+class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
+ public:
+    Defragmentation(Backend& backend, CallPtr call, consensus::Quorum quorum)
+        : backend_(backend), call_(std::move(call)), quorum_(quorum) {}
+
+    void ask(consensus::ReplicaId replica) {
+        auto done = [self = shared_from_this(), replica](const Result<std::string>& reply) {
+            self->take(replica, reply);
+        };
+        backend_.client().control(replica, command_, backend_.back<Result<std::string>>(std::move(done)));
+    }
+
+ private:
+    void take(consensus::ReplicaId replica, const Result<std::string>& reply) {
+        if (finished_ >= quorum_.q || has_failed() || call_->gone.stop_requested()) {
+            return;
+        }
+        if (!reply) {
+            ++failed_;
+            denied_ += reply.error().code == Errc::permission ? 1U : 0U;
+            if (has_failed()) {
+                backend_.fail(*call_, denied_ >= quorum_.w
+                                          ? errors::denied.value()
+                                          : Ending{Code::unavailable, "too few replicas can defragment their state: " +
+                                                                          reply.error().message});
+            }
+            return;
+        }
+        const auto said = nlohmann::json::parse(bounded_json(*reply), nullptr, false);
+        if (!said.contains("done") || said["done"] != true) {
+            ask(replica);
+        } else if (++finished_ == quorum_.q) {
+            backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest()));
+        }
+    }
+    [[nodiscard]] bool has_failed() const { return failed_ > quorum_.n - quorum_.q; }
+
+    Backend& backend_;
+    CallPtr call_;
+    consensus::Quorum quorum_;
+    std::string command_ = "defragment " + std::to_string(crypto::random_u64());
+    std::size_t finished_ = 0, failed_ = 0, denied_ = 0;
+};
 
 }  // namespace
 
@@ -41,14 +91,15 @@ Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::Emp
 Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
     using Replicas = std::vector<client::ReplicaStatus>;
     auto done = [&backend, call](const Replicas& replicas) {
-        if (const std::int64_t bytes = median_db_bytes(replicas); bytes > 0) {
+        if (const std::int64_t bytes = median_size(replicas, "db_bytes"); bytes > 0) {
             backend.db_bytes = bytes;
+            backend.db_used_bytes = std::clamp<std::int64_t>(median_size(replicas, "db_used_bytes"), 1, bytes);
         }
         backend.check_quorum([&backend, call](const auto& read) {
             auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
             response.set_version(backend.etcd_version);
             response.set_dbsize(backend.db_bytes);
-            response.set_dbsizeinuse(backend.db_bytes);
+            response.set_dbsizeinuse(backend.db_used_bytes);
             response.set_raftterm(only_term);
             response.set_raftindex(backend.newest().next().value);
             response.set_raftappliedindex(response.raftindex());
@@ -100,9 +151,13 @@ Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::Alarm
     return {};
 }
 
-// Does nothing: replicas reuse free pages, and return them to the file system when disk space is low.
 Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
-    backend.finish(*call, backend.response_at<etcd::HeaderResponse>(backend.newest()));
+    const config::Cluster cluster = backend.client().cluster();
+    const auto defragmentation = std::make_shared<Defragmentation>(
+        backend, call, consensus::Quorum::of(cluster.fault_model, cluster.replicas.size()));
+    for (const config::ReplicaEntry& replica : cluster.replicas) {
+        defragmentation->ask(consensus::ReplicaId(replica.id));
+    }
     return {};
 }
 

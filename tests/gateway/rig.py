@@ -94,10 +94,11 @@ class Endpoint:
 
 
 class Cluster:
-    def __init__(self, folder, at_end):
+    def __init__(self, folder, at_end, options: str = ""):
         self.folder, self.at_end = folder / "cluster", at_end
         self.kills = 0
-        self.loyal("cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write")
+        self.loyal("cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write "
+                   + options)
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 
