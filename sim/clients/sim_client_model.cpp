@@ -98,10 +98,10 @@ void SimClient::issue_any(Call call) {
                                                        : source.write();
     // The model does not know when a conversion takes effect. Each erasure takes two checkpoint intervals of blocks.
     const Scenario& scenario = context_.scenario;
-    auto* compact = std::get_if<kvstore::Compact>(&operation);
-    if (compact != nullptr && scenario.state_format == consensus::StateFormat::tree &&
-        scenario.checkpoint_interval < limits::checkpoint_interval_default) {
-        compact->erase = random_.one_in(2);
+    const bool can_erase = scenario.state_format == consensus::StateFormat::tree &&
+                           scenario.checkpoint_interval < limits::checkpoint_interval_default;
+    if (can_erase && administers && random_.one_in(6)) {
+        operation = kvstore::Compact{kvstore::Revision(1 + random_.below(present.revision.value + 1)), false, true};
     }
     if (kvstore::is_query(operation)) {
         return ask(std::move(call), kvstore::to_query(operation));
