@@ -39,7 +39,7 @@ class AdminRequests {
     // If `reads_tree` is false, a request for a state of format 3 is refused with the advice to upgrade the client.
     void backup(LinkId link, const consensus::ClientId& client, ServeClient task, bool reads_tree);
     void prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask);
-    // Sends the client the response that the background thread prepared for backup() or prove().
+    // Sends the client the response that the background thread prepared for backup(), prove() or a defragmentation.
     void reply(AnswerClient answer);
 
  private:

@@ -47,3 +47,9 @@ loyal_test(tree_test
             state/compacted_changes_test.cpp state/long_keys_test.cpp
     LINK loyal_state_transfer rapidcheck
     LABELS unit memory)
+
+# Tests of defragmentation and erasure, which search real files.
+loyal_test(erasure_test
+    SOURCES state/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
+    LINK loyal_kvstore
+    LABELS unit memory)
