@@ -120,6 +120,8 @@ class Replica final : private NodePort {
     // ---- Methods of the NodePort interface, through which the node sends messages and uses the disk
     // (replica_outputs.cpp)
     void send(consensus::ReplicaId to, const OutgoingFrame& frame) override;
+    std::size_t proposal_backlog(consensus::ReplicaId to) override;
+    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override;
     void to_client(LinkId link, const wire::ReplicaMessage& message) override;
     void persist(consensus::Persist persist) override;
     void execute(consensus::BlockPtr block) override;

@@ -34,6 +34,15 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
     transport_.send(to, frame);
 }
 
+std::size_t Replica::proposal_backlog(consensus::ReplicaId to) {
+    const Link* link = peers_.link_of(to);
+    return link == nullptr ? 0 : link->outbound_proposal_bytes();
+}
+
+void Replica::limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) {
+    peers_.limit_proposals(to, bytes);
+}
+
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
     transport_.send(link, message);
 }

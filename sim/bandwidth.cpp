@@ -1,6 +1,7 @@
 #include "sim/bandwidth.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace loyal::sim {
 namespace {
@@ -8,6 +9,7 @@ namespace {
 constexpr std::uint64_t unlimited_bytes_per_s = std::uint64_t{1} << 40U;
 // The payload of an IP packet, and the bytes that IP, TCP and the connection's framing add to it.
 constexpr std::size_t packet_payload_bytes = 1'448, packet_header_bytes = 72;
+constexpr auto proposal_class = static_cast<std::size_t>(SendClass::proposal);
 // While all three classes have data, proposals get three fifths of the fragments.
 constexpr std::array class_rotation{SendClass::proposal, SendClass::relay, SendClass::proposal, SendClass::bulk,
                                     SendClass::proposal};
@@ -21,13 +23,35 @@ std::uint64_t or_unlimited(std::uint64_t bytes_per_s) {
 void Bandwidth::send(const Ends& ends, const Route& route, SendClass kind, std::size_t bytes, SharedBytes frame,
                      OnFragment on_fragment) {
     Connection& connection = connections_[ends];
-    const bool was_idle = connection.queued_bytes == 0;
+    if (connection.queued_bytes == 0) {
+        connection.route = route;
+    }
     const std::size_t size = std::max<std::size_t>(bytes, 1);
     connection.queues.at(static_cast<std::size_t>(kind)).push_back({size, std::move(frame), std::move(on_fragment)});
     connection.queued_bytes += size;
-    if (was_idle) {
+    resume(connection);
+}
+
+void Bandwidth::limit_proposals(const Ends& ends, std::optional<std::size_t> bytes) {
+    if (const auto found = connections_.find(ends); found != connections_.end()) {
+        found->second.proposal_limit = bytes;
+        resume(found->second);
+    }
+}
+
+bool Bandwidth::Connection::is_ready(std::size_t send_class) const {
+    return !queues.at(send_class).empty() && (send_class != proposal_class || proposal_limit != 0U);
+}
+
+bool Bandwidth::Connection::has_ready() const {
+    return std::ranges::any_of(std::views::iota(std::size_t{0}, queues.size()),
+                               [this](std::size_t send_class) { return is_ready(send_class); });
+}
+
+void Bandwidth::resume(Connection& connection) {
+    if (!connection.is_busy && connection.has_ready()) {
         advance();
-        connection.route = route;
+        connection.is_busy = true;
         begin_fragment(connection);
         busy_.push_back(&connection);
         plan();
@@ -55,6 +79,8 @@ void Bandwidth::discard(const Ends& ends) {
         std::erase(busy_, &connections_.at(ends));
         connections_.erase(ends);
         plan();
+    } else {
+        limit_proposals(ends, std::nullopt);
     }
 }
 
@@ -63,9 +89,19 @@ std::size_t Bandwidth::queued_bytes(const Ends& ends) const {
     return found == connections_.end() ? 0 : found->second.queued_bytes;
 }
 
+std::size_t Bandwidth::proposal_bytes(const Ends& ends) const {
+    std::size_t bytes = 0;
+    if (const auto found = connections_.find(ends); found != connections_.end()) {
+        for (const Queued& message : found->second.queues.at(proposal_class)) {
+            bytes += message.bytes_left;
+        }
+    }
+    return bytes;
+}
+
 void Bandwidth::begin_fragment(Connection& connection) {
     connection.kind = static_cast<std::size_t>(SendClass::control);
-    while (connection.queues.at(connection.kind).empty()) {
+    while (!connection.is_ready(connection.kind)) {
         connection.kind = static_cast<std::size_t>(class_rotation.at(connection.turn++ % class_rotation.size()));
     }
     connection.bytes = std::min(connection.queues.at(connection.kind).front().bytes_left, fragment_bytes);
@@ -79,6 +115,9 @@ void Bandwidth::end_fragment(Connection& connection) {
     Queued& message = queue.front();
     message.bytes_left -= connection.bytes;
     connection.queued_bytes -= connection.bytes;
+    if (connection.kind == proposal_class && connection.proposal_limit) {
+        *connection.proposal_limit -= std::min(*connection.proposal_limit, connection.bytes);
+    }
     message.on_fragment(connection.bytes, message.bytes_left == 0);
     if (message.bytes_left == 0) {
         queue.pop_front();
@@ -154,12 +193,13 @@ void Bandwidth::wake() {
     for (Connection* connection : busy_) {
         if (connection->microbytes_left == 0) {
             end_fragment(*connection);
-            if (connection->queued_bytes > 0) {
+            connection->is_busy = connection->has_ready();
+            if (connection->is_busy) {
                 begin_fragment(*connection);
             }
         }
     }
-    std::erase_if(busy_, [](const Connection* connection) { return connection->queued_bytes == 0; });
+    std::erase_if(busy_, [](const Connection* connection) { return !connection->is_busy; });
     plan();
 }
 

@@ -45,10 +45,13 @@ class Bandwidth {
     [[nodiscard]] bool holds(const Ends& ends, SendClass kind, const Bytes& frame) const;
     // Changes the limit of a connection for the messages that are queued on it.
     void set_limit(const Ends& ends, std::uint64_t bytes_per_s);
-    // Drops the messages that are queued on a connection.
+    // Lets only `bytes` more of proposals leave, rounded up to a fragment. Nullopt removes the limit.
+    void limit_proposals(const Ends& ends, std::optional<std::size_t> bytes);
+    // Drops the messages that are queued on a connection, and its limit on proposals.
     void discard(const Ends& ends);
     // Returns the number of bytes that the connection has not transmitted yet.
     [[nodiscard]] std::size_t queued_bytes(const Ends& ends) const;
+    [[nodiscard]] std::size_t proposal_bytes(const Ends& ends) const;
 
  private:
     struct Queued {
@@ -60,13 +63,19 @@ class Bandwidth {
         Route route;
         std::array<std::deque<Queued>, wire::send_classes> queues;  // Indexed by SendClass.
         std::size_t queued_bytes = 0;
+        std::optional<std::size_t> proposal_limit;  // The bytes of proposals that may still leave.
+        bool is_busy = false;
         std::size_t turn = 0;  // Position in the rotation of the classes other than `control`.
         // The class and the size of the fragment in transmission.
         std::size_t kind = 0, bytes = 0;
         std::uint64_t microbytes_left = 0;  // In millionths of a byte, which is a rate multiplied by microseconds.
         std::uint64_t bytes_per_s = 0;      // The connection's current share.
+
+        [[nodiscard]] bool is_ready(std::size_t send_class) const;
+        [[nodiscard]] bool has_ready() const;
     };
 
+    void resume(Connection& connection);
     static void begin_fragment(Connection& connection);
     static void end_fragment(Connection& connection);
     void advance();

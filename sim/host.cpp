@@ -187,6 +187,14 @@ void Host::peer_send(Index /*from*/, const std::vector<Index>& to, const replica
     world_.peer_send(*this, to, frame);
 }
 
+std::size_t Host::proposal_backlog(Index to) {
+    return world_.proposal_backlog(*this, to);
+}
+
+void Host::limit_proposals(Index to, std::optional<std::size_t> bytes) {
+    world_.limit_proposals(*this, to, bytes);
+}
+
 void Host::client_send(Index /*from*/, replica::LinkId link, const wire::ReplicaMessage& message) {
     world_.client_send(*this, link, message);
 }

@@ -76,6 +76,13 @@ class Network {
     [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to) const {
         return bandwidth_.queued_bytes({from, to});
     }
+    [[nodiscard]] std::size_t proposal_bytes(ProcessIndex from, ProcessIndex to) const {
+        return bandwidth_.proposal_bytes({from, to});
+    }
+    // Lets only `bytes` more of proposals leave on the link. Nullopt removes the limit.
+    void limit_proposals(ProcessIndex from, ProcessIndex to, std::optional<std::size_t> bytes) {
+        bandwidth_.limit_proposals({from, to}, bytes);
+    }
     [[nodiscard]] bool is_leaving(ProcessIndex from, ProcessIndex to, const Payload& payload) const {
         return payload.unique && bandwidth_.holds({from, to}, payload.kind, *payload.unique);
     }

@@ -32,9 +32,8 @@ namespace loyal::sim {
 
 // The interface through which a simulated replica reaches the network and the checkers. Its functions are called in the
 // middle of a replica's step, so they may schedule events but must not call back into the replica.
-class ReplicaWorld {
+class ReplicaWorld : public replica::ProposalQueues {
  public:
-    virtual ~ReplicaWorld() = default;
     virtual void peer_send(consensus::ReplicaId from, const std::vector<consensus::ReplicaId>& to,
                            const replica::OutgoingFrame& frame) = 0;
     virtual void client_send(consensus::ReplicaId from, replica::LinkId link, const wire::ReplicaMessage& message) = 0;
@@ -171,6 +170,10 @@ class SimReplica final : private replica::NodePort,
     // blocks.
     void send(consensus::ReplicaId to, const replica::OutgoingFrame& frame) override;
     void send_each(const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame) override;
+    std::size_t proposal_backlog(consensus::ReplicaId to) override { return context_.world.proposal_backlog(to); }
+    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
+        context_.world.limit_proposals(to, bytes);
+    }
     void to_client(replica::LinkId link, const wire::ReplicaMessage& message) override;
     void persist(consensus::Persist persist) override;
     void execute(consensus::BlockPtr block) override;

@@ -1,6 +1,7 @@
 // The part of World that carries messages between replicas, and between clients and replicas.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -70,6 +71,26 @@ void World::peer_send(Host& from, const std::vector<ReplicaId>& to, const replic
             if (receiver.key.public_key() == key && !(drops && drops(from, receiver, frame.message()))) {
                 send_frame(sent, receiver);
             }
+        }
+    }
+}
+
+std::size_t World::proposal_backlog(const Host& from, ReplicaId to) const {
+    const auto key = from.key_at(to);
+    std::size_t bytes = 0;
+    for (const Host& receiver : hosts_) {
+        if (receiver.key.public_key() == key) {
+            bytes = std::max(bytes, network_.proposal_bytes(from.address, receiver.address));
+        }
+    }
+    return bytes;
+}
+
+void World::limit_proposals(const Host& from, ReplicaId to, std::optional<std::size_t> bytes) {
+    const auto key = from.key_at(to);
+    for (const Host& receiver : hosts_) {
+        if (receiver.key.public_key() == key) {
+            network_.limit_proposals(from.address, receiver.address, bytes);
         }
     }
 }

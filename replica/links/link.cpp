@@ -213,6 +213,11 @@ void Link::send(SharedBytes frame) {
     }
 }
 
+void Link::limit_proposals(std::optional<std::size_t> bytes) {
+    awaits_flush_ = true;
+    queue_.limit_proposals(bytes);
+}
+
 void Link::drop_queued() {
     while (queue_.drop_oldest()) {
         ++stats_.frames_dropped;
@@ -220,7 +225,7 @@ void Link::drop_queued() {
 }
 
 bool Link::may_take_frame() const {
-    return up_ && (awaits_writable_ ? queue_.frames(wire::SendClass::control) > 0 : !queue_.empty());
+    return up_ && (awaits_writable_ ? queue_.frames(wire::SendClass::control) > 0 : queue_.has_ready());
 }
 
 std::size_t Link::flush_bytes_max() {
@@ -336,7 +341,7 @@ void Link::write_part(std::size_t written, std::size_t bytes) {
 
 // Continues with the queued frames, if there are any, once the kernel has sent most of what it holds.
 void Link::await_writable() {
-    if (closed_ || !up_ || queue_.empty() || std::exchange(awaits_writable_, true)) {
+    if (closed_ || !up_ || !queue_.has_ready() || std::exchange(awaits_writable_, true)) {
         return;
     }
     socket_.async_wait(Socket::wait_write, [self = shared_from_this()](const boost::system::error_code&) {

@@ -78,7 +78,9 @@ class Link : public std::enable_shared_from_this<Link> {
     void start();
     // Queues a frame for the next flush().
     void send(SharedBytes frame);
-    // Returns true if send() has been called since the last flush().
+    // Lets only `bytes` more of proposals leave, from the next flush() on. Nullopt removes the limit.
+    void limit_proposals(std::optional<std::size_t> bytes);
+    // Returns true if one of those two functions has been called since the last flush().
     [[nodiscard]] bool awaits_flush() const { return awaits_flush_; }
     void flush();
     // These two functions serve injected network faults. The first makes the connection send at most `bytes_per_s`,
@@ -103,6 +105,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }
     [[nodiscard]] std::size_t outbound_bulk_bytes() const { return queue_.bytes(wire::SendClass::bulk); }
     [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
+    [[nodiscard]] std::size_t outbound_proposal_bytes() const { return queue_.bytes(wire::SendClass::proposal); }
     // Returns the memory, in bytes, that this connection uses for frames that are unsent, partly received, or received
     // but not yet processed.
     [[nodiscard]] std::size_t held_bytes() const {

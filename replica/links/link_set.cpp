@@ -190,10 +190,14 @@ void LinkSet::send(Link* link, SharedBytes frame) {
         ++stats_.frames_dropped;
         return;
     }
-    if (!link->awaits_flush()) {
-        to_flush_.push_back(link->shared_from_this());
-    }
+    flush_later(*link);
     link->send(std::move(frame));
+}
+
+void LinkSet::flush_later(Link& link) {
+    if (!link.awaits_flush()) {
+        to_flush_.push_back(link.shared_from_this());
+    }
 }
 
 void LinkSet::flush() {

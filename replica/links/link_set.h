@@ -90,6 +90,8 @@ class LinkSet {
     std::uint64_t call(Link::Socket socket, const crypto::LinkPeer& callee);
     // Queues a frame in the connection's bounded send queue. The frame is dropped if `link` is null.
     void send(Link* link, SharedBytes frame);
+    // Includes the connection in the next flush(). Call it before giving the connection something to send.
+    void flush_later(Link& link);
     // Records that a message from the holder of key `who` failed to decode or verify. After three such messages, the
     // key is temporarily banned and its connection `link`, if not null, is closed.
     void strike(const crypto::PublicKey& who, Link* link, const std::string& why);

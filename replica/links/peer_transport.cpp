@@ -270,6 +270,13 @@ void PeerTransport::send(ReplicaId to, SharedBytes frame) {
     LinkSet::send(is_useless ? nullptr : link, std::move(frame));
 }
 
+void PeerTransport::limit_proposals(ReplicaId to, std::optional<std::size_t> bytes) {
+    if (Link* link = link_of(to)) {
+        flush_later(*link);
+        link->limit_proposals(bytes);
+    }
+}
+
 void PeerTransport::limit_rate(ReplicaId to, std::uint64_t bytes_per_s) {
     peers_.at(to.value).bytes_per_s = bytes_per_s;
     if (Link* link = link_of(to)) {

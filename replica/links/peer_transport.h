@@ -73,6 +73,8 @@ class PeerTransport final : public LinkSet {
     // Queues a frame for a peer. The frame may be dropped if the peer is not connected or the queue is full; the
     // protocol retransmits.
     void send(consensus::ReplicaId to, SharedBytes frame);
+    // Lets only `bytes` more of proposals leave on the current connection to the peer. Nullopt removes the limit.
+    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes);
     // Injects a network fault: limits the rate at which this and later connections send to the peer. 0 means no limit.
     void limit_rate(consensus::ReplicaId to, std::uint64_t bytes_per_s);
     // Records that a peer's message failed to decode or verify. After three such messages, the connection is closed and

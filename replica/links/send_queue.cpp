@@ -43,13 +43,23 @@ void SendQueue::push(SharedBytes frame, wire::PeerFrameKind kind) {
     lane.entries.push_back({std::move(frame), pushed_++, is_unique});
 }
 
+void SendQueue::limit_proposals(std::optional<std::size_t> bytes) {
+    Lane& lane = lanes_[static_cast<std::size_t>(wire::SendClass::proposal)];
+    lane.due = std::max(lane.due, virtual_time_);  // A held class does not save up its share either.
+    lane.limit = bytes;
+}
+
+bool SendQueue::has_ready() const {
+    return std::ranges::any_of(lanes_, &Lane::is_ready);
+}
+
 std::size_t SendQueue::next_lane() const {
     if (!lanes_[control_lane].entries.empty()) {
         return control_lane;
     }
     std::size_t next = control_lane;
     for (std::size_t i = control_lane + 1; i < lanes_.size(); ++i) {
-        if (!lanes_[i].entries.empty() && (next == control_lane || lanes_[i].due < lanes_[next].due)) {
+        if (lanes_[i].is_ready() && (next == control_lane || lanes_[i].due < lanes_[next].due)) {
             next = i;
         }
     }
@@ -57,7 +67,7 @@ std::size_t SendQueue::next_lane() const {
 }
 
 SendQueue::Piece SendQueue::pop(bool may_fragment) {
-    LOYAL_ASSERT(!empty(), "pop() requires a queued frame");
+    LOYAL_ASSERT(has_ready(), "pop() requires a frame that may be sent");
     const std::size_t index = next_lane();
     Lane& lane = lanes_[index];
     const SharedBytes& frame = lane.entries.front().frame;
@@ -72,6 +82,9 @@ SendQueue::Piece SendQueue::pop(bool may_fragment) {
     bytes_ -= piece.size;
     lane.bytes -= piece.size;
     lane.taken += piece.size;
+    if (lane.limit) {
+        *lane.limit -= std::min(*lane.limit, piece.size);
+    }
     if (piece.ends_frame()) {
         lane.taken = 0;
         remove(lane, 0);

@@ -2,6 +2,7 @@
 // - Control frames go first, so no frame overtakes a control frame that was queued before it.
 // - The other classes share the rest by bytes: three parts for proposals, and one each for relays and bulk data.
 // - Within a class, frames stay in order.
+// - Proposals can be held back, without delaying the other classes.
 //
 // The class does no I/O. Single-threaded.
 #pragma once
@@ -10,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <set>
 
 #include "base/bytes.h"
@@ -33,13 +35,17 @@ class SendQueue {
     // Queues a frame, which must not be empty. A RELAY, VIEW-CHANGE or NEW-VIEW is skipped if an equal frame is waiting
     // or partly sent. Passing the same object twice queues it twice, which is how an injected fault duplicates it.
     void push(SharedBytes frame, wire::PeerFrameKind kind);
-    // Removes and returns the next piece. The queue must not be empty. The queue keeps its reference to a frame until
+    // Removes and returns the next piece. has_ready() must be true. The queue keeps its reference to a frame until
     // the last piece is taken, which AnswersUnderWay relies on.
     [[nodiscard]] Piece pop(bool may_fragment);
     // Drops the oldest frame, but a control frame only if no other can be dropped. A partly sent frame is never
     // dropped, because the receiver expects its rest. Returns false if there is nothing to drop.
     bool drop_oldest();
+    // Lets only `bytes` more of proposals be taken, rounded up to a piece. Nullopt removes the limit.
+    void limit_proposals(std::optional<std::size_t> bytes);
 
+    // Returns true if a piece may be taken.
+    [[nodiscard]] bool has_ready() const;
     [[nodiscard]] bool empty() const { return bytes_ == 0; }
     [[nodiscard]] std::size_t bytes() const { return bytes_; }  // Returns the bytes that have not been taken yet.
     [[nodiscard]] std::size_t bytes(wire::SendClass send_class) const {
@@ -61,6 +67,9 @@ class SendQueue {
         std::size_t taken = 0;  // Number of bytes of the first frame that were already taken.
         // The virtual time at which the next piece is due (start-time fair queueing). The earliest lane goes next.
         std::uint64_t due = 0;
+        std::optional<std::size_t> limit;  // Number of bytes that may still be taken.
+
+        [[nodiscard]] bool is_ready() const { return !entries.empty() && limit != 0U; }
     };
     struct ByContent {
         bool operator()(const Bytes* a, const Bytes* b) const;

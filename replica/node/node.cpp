@@ -166,6 +166,7 @@ void Node::log_damaged(std::vector<consensus::BlockRef> blocks) {
 
 void Node::tick() {
     monotonic_ms_ += standing_.options.core.tick_ms;
+    peers_.quorum_first().tick(monotonic_ms_);
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();
@@ -196,6 +197,8 @@ void Node::peer_message(consensus::ReplicaId from, crypto::Verified<consensus::P
         }
         if (const auto* beat = std::get_if<consensus::Heartbeat>(&*message)) {
             reconfiguration_.heard(from, *beat);
+        } else if (const auto* vote = std::get_if<consensus::Vote>(&*message)) {
+            peers_.quorum_first().voted(from, vote->prep);
         }
     }
     if (on_clock_message(from, *message) || on_state_message(from, *message)) {
@@ -294,6 +297,7 @@ bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMess
     }
     if (const auto* answer = std::get_if<consensus::ClockAnswer>(&message)) {
         if (const auto elapsed_us = clocks_.answered(from, *answer, port_.wall_us())) {
+            peers_.quorum_first().round_trip(from, *elapsed_us);
             step(consensus::RoundTrip{from, *elapsed_us});
         }
         return true;
@@ -360,7 +364,7 @@ bool Node::is_at_rest() const {
     const consensus::CoreState now = core_->stance();
     return !fault_ && !standing_.calls_the_roll && core_->serving() && !now.in_view_change &&
            now.pending_envelopes == 0 && now.committed.height == now.executed && peers_.waiting() == 0 &&
-           clients_.waiting_reads() == 0;
+           !peers_.holds_proposals() && clients_.waiting_reads() == 0;
 }
 
 NodeCounters Node::counters() const {

@@ -11,6 +11,7 @@
 #include "consensus/input_effect.h"
 #include "kvstore/operation/history.h"
 #include "replica/node/outgoing_frame.h"
+#include "replica/node/quorum_first.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {
@@ -33,9 +34,8 @@ inline constexpr LinkId first_relay = LinkId{1} << 63U;
 // from a client. The core submits such a request to repeat the check for duplicates and expiry (consensus::Readmit).
 inline constexpr LinkId from_pool = first_relay - 1;
 
-class NodePort {
+class NodePort : public ProposalQueues {
  public:
-    virtual ~NodePort() = default;
     virtual void send(consensus::ReplicaId to, const OutgoingFrame& frame) = 0;
     virtual void send_each(const std::vector<consensus::ReplicaId>& to, const OutgoingFrame& frame) {
         for (const consensus::ReplicaId replica : to) {

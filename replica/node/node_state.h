@@ -22,6 +22,7 @@ struct NodeOptions {
     // - "D1" sends messages before their log records are durable.
     // - "N10-asked" accepts blocks that were not requested.
     // - "R2" serves reads without waiting until the state is recent enough.
+    // - "W2-quorum" sends a large proposal to all peers at the same rate.
     consensus::Options core;
     std::size_t pending_reads_max = 0;       // Maximum number of waiting reads; 0 selects limits::pending_reads_max.
     std::uint64_t read_wait_max_ms = 1'000;  // A read that has waited this long is refused as busy.

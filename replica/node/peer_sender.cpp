@@ -9,6 +9,20 @@ namespace loyal::replica {
 
 using consensus::ReplicaId;
 
+namespace {
+
+QuorumFirst::Options quorum_first_options(const NodeState& standing) {
+    const consensus::Options& timers = standing.options.core;
+    QuorumFirst::Options options{standing.self, standing.quorum.n, standing.quorum.q, timers.message_delay_ms};
+    if (standing.membership.fault_model != consensus::FaultModel::crash) {  // Crash mode has no planned rotation.
+        options.tenure_ms = timers.tenure_ms;
+        options.tenure_blocks = timers.tenure_blocks;
+    }
+    return options;
+}
+
+}  // namespace
+
 PeerSender::PeerSender(const NodeState& standing, const crypto::Signer& key, const consensus::Recovered& recovered,
                        const std::unique_ptr<faults::FaultModel>& fault, NodePort& port)
     : standing_(standing),
@@ -18,8 +32,10 @@ PeerSender::PeerSender(const NodeState& standing, const crypto::Signer& key, con
       guard_off_(standing.rule_off("guard")),
       gate_off_(standing.rule_off("D1")),
       asked_off_(standing.rule_off("N10-asked")),
+      quorum_first_off_(standing.rule_off("W2-quorum")),
       guard_(key, standing.membership.context, standing.quorum.n, standing.self, recovered),
-      questions_(consensus::places_max) {
+      questions_(consensus::places_max),
+      quorum_first_(quorum_first_options(standing), port) {
     for (std::size_t i = 0; i < standing.quorum.n; ++i) {
         if (const ReplicaId id(static_cast<std::uint16_t>(i)); id != standing.self) {
             others_.push_back(id);
@@ -70,9 +86,13 @@ void PeerSender::leave(consensus::Send send) {
         const OutgoingFrame frame(std::move(send.message));
         if (send.to) {
             port_.send(*send.to, frame);
-        } else {
-            port_.send_each(others_, frame);
+            return;
         }
+        if (const auto* proposal = std::get_if<consensus::Propose>(&frame.message()); proposal && !quorum_first_off_) {
+            const consensus::Block& block = *proposal->block;
+            quorum_first_.proposes(block.header.view, block.ref(), block.header.body_bytes);
+        }
+        port_.send_each(others_, frame);
         return;
     }
     const std::vector<ReplicaId> to = send.to ? std::vector{*send.to} : others_;

@@ -2,7 +2,7 @@
 // 1. It is checked for contradictions with this replica's earlier messages (signing_guard.h).
 // 2. It is held until the log record that it depends on is durable (send_gate.h).
 // 3. In an experiment, an injected Byzantine behavior may alter it.
-// 4. It is encoded and sent.
+// 4. It is encoded and sent. A large proposal goes to a quorum first (quorum_first.h).
 #pragma once
 
 #include <memory>
@@ -12,6 +12,7 @@
 #include "replica/node/node_port.h"
 #include "replica/node/node_state.h"
 #include "replica/node/open_questions.h"
+#include "replica/node/quorum_first.h"
 #include "replica/node/send_gate.h"
 #include "replica/node/signing_guard.h"
 
@@ -48,6 +49,8 @@ class PeerSender {
     [[nodiscard]] std::uint64_t signatures() const { return guard_.signatures(); }
     [[nodiscard]] std::uint64_t refusals() const { return guard_.refusals(); }
     [[nodiscard]] std::size_t waiting() const { return gate_.waiting(); }
+    [[nodiscard]] QuorumFirst& quorum_first() { return quorum_first_; }
+    [[nodiscard]] bool holds_proposals() const { return quorum_first_.is_holding(); }
 
  private:
     void leave(consensus::Send send);
@@ -60,9 +63,11 @@ class PeerSender {
     const bool guard_off_;
     const bool gate_off_;
     const bool asked_off_;
+    const bool quorum_first_off_;
     SigningGuard guard_;
     SendGate gate_;
     OpenQuestions questions_;
+    QuorumFirst quorum_first_;
 };
 
 }  // namespace loyal::replica

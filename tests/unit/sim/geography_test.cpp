@@ -71,6 +71,20 @@ TEST_F(GeographyNetworkTest, control_waits_for_one_fragment_and_bulk_gets_a_shar
     EXPECT_GT(arrival_ms_.at("second"), arrival_ms_.at("first"));
 }
 
+TEST_F(GeographyNetworkTest, a_held_proposal_frees_its_share_and_lets_other_classes_pass) {
+    send("held", 0, 1, {megabyte, SendClass::proposal});
+    send("free", 0, 2, {megabyte, SendClass::proposal});
+    network_.limit_proposals(0, 1, 0);
+    send("relay", 0, 1, {100});
+    run();
+    EXPECT_NEAR(arrival_ms_.at("free"), 50 + megabyte_ms + 17, 5);
+    EXPECT_TRUE(arrival_ms_.contains("relay"));
+    EXPECT_EQ(network_.proposal_bytes(0, 1), megabyte - Bandwidth::fragment_bytes);
+    network_.limit_proposals(0, 1, std::nullopt);
+    run();
+    EXPECT_TRUE(arrival_ms_.contains("held"));
+}
+
 TEST_F(GeographyNetworkTest, the_receiver_can_measure_the_rate_of_a_large_message) {
     std::size_t bytes = 0;
     TimeUs elapsed = 0;
@@ -216,6 +230,22 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
     run.rules_off = {"N10-transit"};  // Backup replicas fetch the block that is already arriving.
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
+}
+
+TEST_F(GeographyTest, serving_a_quorum_first_shortens_the_pause_and_sends_no_block_twice) {
+    for (const char* fault : {"", "silent"}) {
+        Reduction run = measurement("80ms", 6);
+        run.mix.mbit = 20;
+        run.mix.large_bytes = 1'000'000;
+        run.mix.load.fault = fault;
+        run.mix.load.faulty = 1;
+        const RunResult held = run_scenario(run.apply(1));
+        run.rules_off = {"W2-quorum"};
+        const RunResult equal = run_scenario(run.apply(1));
+        EXPECT_TRUE(held.passed) << held.failure;
+        EXPECT_LT(held.numbers.performance.gap_us + 200 * ms, equal.numbers.performance.gap_us) << fault;
+        EXPECT_LT(held.numbers.traffic.to_replicas, equal.numbers.traffic.to_replicas + 100'000) << fault;
+    }
 }
 
 TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_twice_pass) {

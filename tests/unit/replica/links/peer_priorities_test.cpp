@@ -54,6 +54,20 @@ TEST_F(PrioritiesTest, a_heartbeat_overtakes_a_proposal_that_the_kernel_cannot_s
     EXPECT_EQ(caller_->transport.stats().frames_out, 2U);
 }
 
+TEST_F(PrioritiesTest, a_held_proposal_lets_votes_pass_and_leaves_when_the_limit_is_removed) {
+    connect_pair();
+    caller_->transport.limit_proposals(ReplicaId(3), 2 * wire::fragment_bytes);
+    send(sample_frame(Tag::proposal, 100'000));
+    send(sample_frame(Tag::vote, 10));
+    EXPECT_FALSE(until([&] { return callee_->got.size() == 2; }, 100ms));
+    ASSERT_TRUE(until([&] { return !callee_->got.empty(); }));
+    EXPECT_EQ(caller_->transport.link_of(ReplicaId(3))->outbound_proposal_bytes(), 100'000 - 2 * wire::fragment_bytes);
+    caller_->transport.limit_proposals(ReplicaId(3), std::nullopt);
+    caller_->transport.flush();
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));
+    EXPECT_EQ(sizes(), (std::vector<std::size_t>{10, 100'000}));
+}
+
 TEST_F(PrioritiesTest, a_peer_without_the_offer_gets_no_fragments) {
     start();
     const auto older = call(2);

@@ -41,6 +41,21 @@ TEST(SendQueue, a_control_frame_waits_for_one_fragment_at_most) {
     EXPECT_EQ(queue.pop(true).offset, wire::fragment_bytes);
 }
 
+TEST(SendQueue, held_proposals_keep_their_order_and_do_not_delay_other_classes) {
+    SendQueue queue;
+    enqueue(queue, sample_frame(Tag::proposal, 20'000));
+    enqueue(queue, sample_frame(Tag::proposal, 100));
+    queue.limit_proposals(1);
+    EXPECT_EQ(queue.pop(true).size, wire::fragment_bytes);
+    EXPECT_FALSE(queue.has_ready());
+    enqueue(queue, sample_frame(Tag::blocks, 300));
+    EXPECT_EQ(queue.pop(true).size, 300U);
+    ASSERT_FALSE(queue.has_ready());
+    queue.limit_proposals(std::nullopt);
+    EXPECT_EQ(queue.pop(true).size, 20'000 - wire::fragment_bytes);
+    EXPECT_EQ(queue.pop(true).size, 100U);
+}
+
 TEST(SendQueue, an_older_release_gets_whole_frames_by_class) {
     SendQueue queue;
     enqueue(queue, sample_frame(Tag::blocks, 200'000));

@@ -1,0 +1,157 @@
+// How a primary divides its uplink among the copies of a large proposal (protocol rule W2).
+#include "replica/node/quorum_first.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+
+namespace loyal::replica {
+namespace {
+
+// Replica 0 is the primary of four. Its peers are 80 ms away, and vote in the order 3, 1, 2.
+class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
+ protected:
+    static constexpr std::size_t megabyte = 1'000'000;
+    static constexpr std::uint64_t tenure_ms = 60'000;
+    static constexpr std::uint16_t spare = 2;
+
+    QuorumFirstTest() {
+        measure(80'000);
+        propose(100);
+        vote({3, 1, 2});
+        backlog_ = {};
+    }
+    std::size_t proposal_backlog(consensus::ReplicaId to) override { return backlog_.at(to.value); }
+    void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
+        limits_.at(to.value) = bytes;
+    }
+
+    void measure(std::uint64_t round_trip_us) {
+        for (std::uint16_t peer = 1; peer < 4; ++peer) {
+            policy_.round_trip(consensus::ReplicaId(peer), round_trip_us);
+        }
+    }
+    void propose(std::size_t bytes) {
+        block_.height = block_.height.next();
+        policy_.proposes(view_, block_, bytes);
+        for (std::uint16_t peer = 1; peer < 4; ++peer) {
+            backlog_.at(peer) += bytes;
+        }
+    }
+    void vote(std::initializer_list<std::uint16_t> peers) {
+        for (const std::uint16_t peer : peers) {
+            policy_.voted(consensus::ReplicaId(peer), block_);
+        }
+    }
+    // Lets `ms` pass, and then gives the peers' backlogs these values.
+    void pass(std::uint64_t ms, std::size_t of_1, std::size_t of_2, std::size_t of_3) {
+        backlog_ = {0, of_1, of_2, of_3};
+        policy_.tick(now_ms_ += ms);
+    }
+    [[nodiscard]] bool is_limited() const {
+        return std::ranges::any_of(limits_, [](const auto& limit) { return limit.has_value(); });
+    }
+    // Returns true if a large proposal is held now, and lets it leave.
+    [[nodiscard]] bool holds(std::size_t bytes = megabyte) {
+        propose(bytes);
+        policy_.tick(now_ms_ += 10);
+        const bool was_limited = is_limited();
+        pass(10, 0, 0, 0);
+        return was_limited;
+    }
+
+    QuorumFirst policy_{{consensus::ReplicaId(0), 4, 3, 1'000, tenure_ms}, *this};
+    std::array<std::size_t, 4> backlog_{};
+    std::array<std::optional<std::size_t>, 4> limits_{};
+    consensus::View view_;
+    consensus::BlockRef block_;
+    std::uint64_t now_ms_ = 0;
+};
+
+TEST_F(QuorumFirstTest, the_last_voter_gets_a_quarter_until_one_copy_has_left) {
+    propose(megabyte);
+    pass(400, 700'000, 950'000, 600'000);
+    EXPECT_EQ(limits_, (decltype(limits_){std::nullopt, std::nullopt, 50'000, std::nullopt}));
+    propose(1'000);
+    pass(10, 701'000, 951'000, 601'000);
+    EXPECT_EQ(limits_[spare], 50'000U) << "a proposal behind the large one changes nothing";
+    pass(400, 900'000, 800'000, 1'000);
+    EXPECT_FALSE(is_limited());
+    EXPECT_FALSE(policy_.is_holding());
+}
+
+TEST_F(QuorumFirstTest, a_spare_peer_gets_the_lowest_supported_rate_and_is_released_when_it_is_ahead) {
+    propose(megabyte);
+    pass(120, megabyte, megabyte, megabyte);
+    EXPECT_EQ(limits_[spare], 20'000U);
+    pass(120, megabyte, megabyte - 40'000, megabyte);
+    EXPECT_FALSE(is_limited());
+}
+
+TEST_F(QuorumFirstTest, a_hold_is_bounded_and_does_not_begin_again_behind_a_backlog) {
+    propose(3 * megabyte);
+    pass(QuorumFirst::hold_ms_max - 10, 2 * megabyte, 3 * megabyte, 2 * megabyte);
+    EXPECT_TRUE(is_limited());
+    pass(10, 2 * megabyte, 3 * megabyte, 2 * megabyte);
+    EXPECT_FALSE(is_limited());
+    pass(1'000, 0, 100'000, 0);
+    EXPECT_FALSE(holds());
+    EXPECT_TRUE(holds());
+}
+
+TEST_F(QuorumFirstTest, a_lost_connection_in_the_quorum_ends_the_hold) {
+    propose(megabyte);
+    pass(10, megabyte, megabyte, megabyte);
+    EXPECT_TRUE(is_limited());
+    pass(10, 0, megabyte, megabyte);
+    EXPECT_FALSE(is_limited());
+}
+
+TEST_F(QuorumFirstTest, small_blocks_and_near_peers_are_not_held) {
+    EXPECT_FALSE(holds(QuorumFirst::large_bytes - 1));
+    EXPECT_TRUE(holds(QuorumFirst::large_bytes));
+    measure(3'000);
+    EXPECT_FALSE(holds());
+}
+
+TEST_F(QuorumFirstTest, a_peer_that_stops_voting_or_votes_for_other_blocks_becomes_spare) {
+    propose(100);
+    policy_.voted(consensus::ReplicaId(3), {block_.height.plus(5), block_.id});
+    vote({1, 2, 9});
+    propose(megabyte);
+    pass(10, megabyte, megabyte, megabyte);
+    EXPECT_TRUE(limits_[3]);
+    EXPECT_FALSE(limits_[1] || limits_[2]);
+}
+
+TEST_F(QuorumFirstTest, holds_pause_after_the_quorum_needed_the_spare_peer) {
+    EXPECT_TRUE(holds());
+    vote({3, 1, spare});
+    EXPECT_TRUE(holds());
+    vote({1, spare, 3});
+    EXPECT_FALSE(holds());
+    pass(QuorumFirst::pause_ms, 0, 0, 0);
+    EXPECT_TRUE(holds());
+}
+
+TEST_F(QuorumFirstTest, nothing_is_held_shortly_before_a_planned_rotation) {
+    pass(tenure_ms - 5'000, 0, 0, 0);
+    EXPECT_TRUE(holds());
+    pass(1'000, 0, 0, 0);
+    EXPECT_FALSE(holds());
+}
+
+TEST_F(QuorumFirstTest, a_new_view_ends_the_hold_and_needs_new_votes) {
+    propose(megabyte);
+    pass(10, megabyte, megabyte, megabyte);
+    EXPECT_TRUE(is_limited());
+    view_ = view_.plus(4);
+    backlog_ = {};
+    EXPECT_FALSE(holds());
+    vote({1, 2});
+    EXPECT_TRUE(holds());
+}
+
+}  // namespace
+}  // namespace loyal::replica
