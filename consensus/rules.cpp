@@ -6,7 +6,8 @@ namespace loyal::consensus {
 const std::vector<std::string>& rule_switches() {
     // clang-format off
     static const std::vector<std::string> names{
-        "8a", "8a-accept", "8c", "8c-own", "A1-echo", "A2", "A3-proof", "A4-rate", "A5-M2", "A6-repair", "B3", "C2",
+        "8a", "8a-accept", "8c", "8c-own", "A1-echo", "A2", "A3-proof", "A4-rate", "A5-M2", "A6-repair", "B3",
+        "B3-bytes", "C2",
         "C2-copy", "C2-readmit", "C2-room", "C4", "C6", "D1", "D3", "G12", "G2", "G5", "G5-wait", "G8-echo", "G8-end",
         "G8-folder", "H1-parent", "H2", "H2-announced", "H3", "H4-kept", "H4-merge", "H5-margin", "L1", "L2",
         "L2-transfer", "L3", "L4", "N10", "N10-arrives", "N10-asked", "N10-behind", "N10-gap",

@@ -210,7 +210,11 @@ void Core::Conductor::take_vote(MemberIndex from, const Vote& vote, bool proven)
         voter_.expose(from);  // The voter contradicted itself, but with an invalid signature, so there is no evidence.
     }
     voter_.take(from, vote, proven);
-    if (vote.view != voter_.entered() || !voter_.in_view() || setup_.crash_mode) {
+    if (vote.view != voter_.entered() || !voter_.in_view()) {
+        return;
+    }
+    proposals_.voted(from, vote.prep.height, instant());
+    if (setup_.crash_mode) {
         return;
     }
     catch_up_.heard(from, vote);

@@ -235,10 +235,13 @@ std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most,
     return ordered;
 }
 
-std::vector<Envelope> EnvelopePool::next_batch() const {
+// The backup replicas' timers assume that the blocks ahead of a relayed envelope are full (T2, T7), so `bytes_target`
+// never postpones one.
+std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
     std::vector<Envelope> batch;
     std::size_t bytes = 0;
     std::size_t operations = 0;
+    std::size_t kept = 0;
     for (const Entry* entry : in_turns(limits::block_envelopes_max, Order::by_arrival)) {
         const std::size_t size = 4 + entry->envelope.bytes.size();
         if (!batch.empty() && bytes + size > limits::body_bytes_target) {
@@ -247,10 +250,14 @@ std::vector<Envelope> EnvelopePool::next_batch() const {
         batch.push_back(entry->envelope);
         bytes += size;
         operations += entry->envelope.count;
+        if (kept == 0 || bytes <= bytes_target || entry->relayed) {
+            kept = batch.size();
+        }
         if (operations >= limits::block_ops_target || batch.size() == limits::block_envelopes_max) {
             break;
         }
     }
+    batch.erase(batch.begin() + static_cast<std::ptrdiff_t>(kept), batch.end());
     return batch;
 }
 

@@ -94,8 +94,8 @@ class EnvelopePool {
 
     // Returns the pending requests for the next block, up to the target block size. It takes them round-robin by
     // client. Within one client, requests that got priority by being forwarded come first, and then the others, oldest
-    // first.
-    [[nodiscard]] std::vector<Envelope> next_batch() const;
+    // first. A lower `bytes_target` shortens the batch, but keeps its first request and the forwarded ones.
+    [[nodiscard]] std::vector<Envelope> next_batch(std::size_t bytes_target = limits::body_bytes_target) const;
     [[nodiscard]] bool has_unproposed() const;
     // Returns true if the unproposed requests fill a block.
     [[nodiscard]] bool has_full_batch() const;

@@ -2,18 +2,22 @@
 //
 // On a LAN it never does: the CPU and the disk are the limit, and waiting makes batches larger. Between distant
 // replicas the round trip is the limit, so the primary spreads its window of blocks evenly over the time that one block
-// takes.
+// takes. It also limits their bytes if its uplink is congested (uplink_window.h).
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <utility>
 
 #include "base/limits.h"
 #include "consensus/core/distances.h"
 #include "consensus/core/envelope_pool.h"
 #include "consensus/core/suspicion.h"
+#include "consensus/core/uplink_window.h"
+#include "consensus/working_quorum.h"
 
 namespace loyal::consensus {
 
@@ -22,8 +26,34 @@ class Pipeline {
     Pipeline(const Setup& setup, const Distances& distances) : setup_(setup), distances_(distances) {}
 
     void proposed(const Header& header, Instant now) {
-        in_flight_.push_back({header.height, now, header.body_bytes});
         unsettled_bytes_ += header.body_bytes;
+        in_flight_.push_back({header.height, now, header.body_bytes, unsettled_bytes_, header.envelopes == 1});
+    }
+    // Records a peer's prepare vote for the blocks up to `height`. All copies of a block wait for the same uplink, so
+    // the shortest delay among a quorum's votes counts. One of them is correct, so Byzantine peers cannot raise it.
+    void voted(ReplicaId peer, Height height, Instant now) {
+        if (in_flight_.empty() || !limits_bytes()) {
+            return;
+        }
+        // A standing queue inflates even the shortest recent round trip, so this keeps the shortest of the view.
+        std::uint64_t& round_trip_ms = round_trips_ms_.try_emplace(peer, UINT64_MAX).first->second;
+        if (distances_.of(peer).has_round_trip()) {
+            round_trip_ms = std::min(round_trip_ms, distances_.of(peer).least_us() / 1'000);
+        }
+        const ReplicaBits bit = bit_of(peer.value);
+        for (Proposed& block : in_flight_) {
+            if (block.height > height || (block.voters & bit) != 0) {
+                continue;
+            }
+            const std::uint64_t latency_ms = setup_.elapsed_ms(block.at, now);
+            block.delay_ms = std::min(block.delay_ms, latency_ms - std::min(latency_ms, round_trip_ms));
+            block.voters |= bit;
+            if (static_cast<std::size_t>(std::popcount(block.voters)) + 1 == setup_.quorum.q) {
+                uplink_.prepared(
+                    {block.unsettled_bytes, block.bytes_ahead, latency_ms, std::min(block.delay_ms, latency_ms)},
+                    setup_.ms_of(now.tick));
+            }
+        }
     }
     // Records that a quorum has received the blocks up to `height`.
     void settled(Height height, std::uint64_t tick) {
@@ -42,11 +72,20 @@ class Pipeline {
     // Forgets the blocks of the previous view.
     void clear() {
         in_flight_.clear();
+        round_trips_ms_.clear();
+        uplink_ = {};
         unsettled_bytes_ = 0;
     }
 
     // Returns the size of the proposed blocks that a quorum has not prepared yet.
     [[nodiscard]] std::uint64_t unsettled_bytes() const { return unsettled_bytes_; }
+
+    // Returns the size up to which the next block may be filled. With a single block per window, the uplink would
+    // idle during the votes.
+    [[nodiscard]] std::uint64_t block_bytes_target() const {
+        const std::uint64_t window = limits_bytes() ? uplink_.bytes().value_or(UINT64_MAX) : UINT64_MAX;
+        return std::min<std::uint64_t>({free_bytes(), window / 2, limits::body_bytes_target});
+    }
 
     [[nodiscard]] bool may_run_ahead(const EnvelopePool& pool, Instant now) const {
         if (!distances_.is_wide_area() || in_flight_.empty() || !setup_.rules.has("B3")) {
@@ -55,7 +94,7 @@ class Pipeline {
         // More data than the network has recently delivered in two round trips would only wait in the send queues.
         const std::uint64_t two_trips = setup_.ticks_of(2 * distances_.quorum_ms());
         const std::uint64_t delivered = settled_bytes_.since(now.tick - std::min(now.tick, two_trips));
-        if (unsettled_bytes_ > limits::body_bytes_target + delivered) {
+        if (unsettled_bytes_ > limits::body_bytes_target + delivered || free_bytes() == 0) {
             return false;
         }
         // The core may not run again until its next tick, so it proposes up to half a tick early.
@@ -71,7 +110,25 @@ class Pipeline {
         Height height;
         Instant at;
         std::uint64_t unsettled_bytes = 0;
+        std::uint64_t bytes_ahead = 0;  // The size of all unsettled blocks right after this one was proposed.
+        bool is_indivisible = false;    // True if the block has a single envelope.
+        ReplicaBits voters = 0;
+        std::uint64_t delay_ms = UINT64_MAX;
     };
+    [[nodiscard]] bool limits_bytes() const { return distances_.is_wide_area() && setup_.rules.has("B3-bytes"); }
+    // Returns the unused part of the uplink window. One envelope occupies at most half of it, so that small requests
+    // can follow a large value without waiting for its votes.
+    [[nodiscard]] std::uint64_t free_bytes() const {
+        const auto window = uplink_.bytes();
+        if (!window || !limits_bytes()) {
+            return UINT64_MAX;
+        }
+        std::uint64_t free = *window;
+        for (const Proposed& block : in_flight_) {
+            free -= std::min({free, block.unsettled_bytes, *window / (block.is_indivisible ? 2 : 1)});
+        }
+        return free;
+    }
     void settle(Proposed& block, std::uint64_t tick) {
         settled_bytes_.add(tick, block.unsettled_bytes);
         unsettled_bytes_ -= std::exchange(block.unsettled_bytes, 0);
@@ -82,6 +139,8 @@ class Pipeline {
     std::deque<Proposed> in_flight_;  // This primary's blocks that it has not executed yet; at most one window.
     std::uint64_t unsettled_bytes_ = 0;
     LatelyAdded settled_bytes_;
+    UplinkWindow uplink_;
+    std::map<ReplicaId, std::uint64_t> round_trips_ms_;
     Samples cycles_ms_{16};  // Recent times from proposing a block to executing it.
 };
 

@@ -92,7 +92,8 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
     if (!place.executed_digest || !checkpoint || !hlc) {
         return nullptr;
     }
-    std::vector<Envelope> envelopes = place.decision ? std::vector<Envelope>() : pool_.next_batch();
+    std::vector<Envelope> envelopes =
+        place.decision ? std::vector<Envelope>() : pool_.next_batch(pipeline_.block_bytes_target());
     const auto body = std::make_shared<const Bytes>(make_body(envelopes));
     Header header;
     header.view = place.view;

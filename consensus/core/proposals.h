@@ -120,6 +120,7 @@ class Proposals {
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- Block and view events
+    void voted(ReplicaId peer, Height height, Instant now) { pipeline_.voted(peer, height, now); }
     void accepted(const Block& block);
     // Called when this replica has fallen behind and skips forward to the committed block `head`, which becomes its
     // last accepted block.

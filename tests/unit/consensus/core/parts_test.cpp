@@ -404,6 +404,19 @@ TEST(Pool, batches_are_filled_in_turns_of_the_clients) {
     EXPECT_EQ(batch[3].seq0, Seq(2)) << "each client's in their order";
 }
 
+TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_reaches_every_relayed_one) {
+    EnvelopePool pool;
+    for (std::uint8_t client = 1; client <= 4; ++client) {
+        pool.add(of_client(client, 1), 0, true);
+    }
+    EXPECT_EQ(pool.next_batch(0).size(), 1U);
+    EXPECT_EQ(pool.next_batch(2 * (4 + of_client(1, 1).bytes.size())).size(), 2U);
+    pool.add(of_client(3, 1), 0, true, member_at(2));
+    const std::vector<Envelope> batch = pool.next_batch(0);
+    EXPECT_EQ(batch.back().key.bytes[0], 3);
+    EXPECT_LE(batch.size(), 3U);
+}
+
 TEST(Pool, a_batch_is_within_one_body) {
     EnvelopePool pool;
     pool.add(envelope_of(1, 1, 2U << 20U), 0, true);  // larger than the target, alone

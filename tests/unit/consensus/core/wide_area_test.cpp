@@ -2,7 +2,11 @@
 // blocks that take long to arrive (H2).
 #include <gtest/gtest.h>
 
+#include <array>
+#include <map>
+
 #include "consensus/core/distances.h"
+#include "consensus/core/pipeline.h"
 #include "tests/unit/consensus/timed_cluster.h"
 
 namespace loyal::consensus::test::wide_area {
@@ -100,6 +104,94 @@ TEST(WideArea, the_primary_fills_its_window_only_if_the_network_is_the_limit) {
     EXPECT_EQ(most_in_flight(crash, 100, 100), Shape().window);
     EXPECT_LE(most_in_flight(shape_of({"B3"}, {}), 100, 100), 2U);
     EXPECT_LE(most_in_flight(Shape(), 20, 0), 2U) << "the replicas are near but busy";
+}
+
+// A primary with an endless supply of 64 kB envelopes. Its peers are 90 ms away, and a block leaves for all of them at
+// `bytes_per_ms`, behind the earlier ones.
+class PrimaryUplink : public ::testing::Test {
+ protected:
+    static constexpr std::uint64_t round_trip_ms = 90, envelope_bytes = 64'000;
+    struct Measured {
+        std::uint64_t bytes_per_ms = 0, longest_queue_ms = 0;
+    };
+
+    PrimaryUplink() {
+        for (ReplicaId peer(1); peer.value < 4; peer = peer.next()) {
+            distances.add_round_trip(peer, round_trip_ms * 1'000, 0);
+        }
+    }
+    void propose(std::uint64_t envelopes, std::uint64_t bytes) {
+        header.height = header.height.next();
+        header.envelopes = static_cast<std::uint32_t>(envelopes);
+        header.body_bytes = static_cast<std::uint32_t>(bytes);
+        pipeline.proposed(header, now());
+    }
+    [[nodiscard]] Instant now() const { return {now_ms / setup.options.tick_ms, now_ms}; }
+    // Runs for 15 s and measures the last 5. Peers 1 and 2 vote `extra_ms` later than the network requires.
+    Measured run(std::uint64_t bytes_per_ms, std::array<std::uint64_t, 2> extra_ms) {
+        Measured measured;
+        std::multimap<std::uint64_t, std::pair<ReplicaId, Height>> votes;
+        std::array<Height, 2> voted{header.height, header.height};
+        std::uint64_t free_at_ms = 0;
+        for (const std::uint64_t end_ms = now_ms + 15'000; now_ms < end_ms; ++now_ms) {
+            for (; !votes.empty() && votes.begin()->first <= now_ms; votes.erase(votes.begin())) {
+                const auto [peer, height] = votes.begin()->second;
+                pipeline.voted(peer, height, now());
+                voted.at(peer.value - 1) = height;
+            }
+            const Height prepared = std::min(voted[0], voted[1]);
+            pipeline.executed(prepared, now());
+            if (prepared < header.height &&
+                (header.height >= prepared.plus(setup.window) || !pipeline.may_run_ahead(pool, now()))) {
+                continue;
+            }
+            const std::uint64_t envelopes = std::max<std::uint64_t>(1, pipeline.block_bytes_target() / envelope_bytes);
+            propose(envelopes, envelopes * envelope_bytes);
+            free_at_ms = std::max(free_at_ms, now_ms) + header.body_bytes / bytes_per_ms;
+            for (std::uint16_t peer = 1; peer <= 2; ++peer) {
+                votes.insert({free_at_ms + round_trip_ms + extra_ms.at(peer - 1), {ReplicaId(peer), header.height}});
+            }
+            if (now_ms + 5'000 >= end_ms) {
+                measured.bytes_per_ms += header.body_bytes;
+                measured.longest_queue_ms = std::max(measured.longest_queue_ms, free_at_ms - now_ms);
+            }
+        }
+        measured.bytes_per_ms /= 5'000;
+        pipeline.executed(header.height, now());
+        return measured;
+    }
+
+    TestCluster keys{Shape()};
+    consensus::Setup setup{Options{}, *keys.verifier, *keys.signers[0]};
+    Distances distances{setup};
+    Pipeline pipeline{setup, distances};
+    EnvelopePool pool;
+    Header header;
+    std::uint64_t now_ms = 0;
+};
+
+TEST_F(PrimaryUplink, stays_busy_with_a_short_queue_and_follows_a_faster_line) {
+    const Measured slow = run(2'000, {0, 0});
+    EXPECT_GE(slow.bytes_per_ms, 1'900U);
+    EXPECT_LE(slow.longest_queue_ms, 200U);
+    EXPECT_GE(run(20'000, {0, 0}).bytes_per_ms, 18'000U);
+}
+
+TEST_F(PrimaryUplink, slow_disks_are_not_mistaken_for_a_queue) {
+    (void)run(2'000, {0, 0});
+    EXPECT_GE(run(2'000, {200, 200}).bytes_per_ms, 1'800U);
+}
+
+TEST_F(PrimaryUplink, a_peer_cannot_shrink_the_window_by_delaying_its_votes) {
+    (void)run(2'000, {0, 0});
+    EXPECT_GE(run(2'000, {0, 300}).bytes_per_ms, 1'800U);
+}
+
+TEST_F(PrimaryUplink, small_requests_can_follow_a_large_value) {
+    (void)run(2'000, {0, 0});
+    propose(1, 1'000'000);
+    EXPECT_TRUE(pipeline.may_run_ahead(pool, now()));
+    EXPECT_GT(pipeline.block_bytes_target(), 100'000U);
 }
 
 // The primary's large block takes 2 s to arrive, longer than a timestamp may be old. `change` may alter the heartbeat
