@@ -14,7 +14,7 @@ loyal_library(loyal_sim
             clients/sim_client_script.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp
             random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
-            disk/false_value.cpp disk/sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
+            sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
             world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp world_faults.cpp world_messages.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
     PRIVATE fmt::fmt)

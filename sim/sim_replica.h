@@ -23,9 +23,9 @@
 #include "replica/node/state_recovery.h"
 #include "sim/checkers/reference_model.h"
 #include "sim/clock.h"
-#include "sim/disk/sim_store.h"
 #include "sim/scenario.h"
 #include "sim/sim_signer.h"
+#include "sim/sim_store.h"
 #include "sim/trace.h"
 
 namespace loyal::sim {

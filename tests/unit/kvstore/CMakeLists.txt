@@ -50,6 +50,6 @@ loyal_test(tree_test
 
 # Tests of defragmentation and erasure, which search real files.
 loyal_test(erasure_test
-    SOURCES state/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
+    SOURCES tree/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)

@@ -8,7 +8,7 @@ loyal_test(node_test
     LINK loyal_node rapidcheck rapidcheck_gtest
     LABELS unit)
 loyal_test(state_recovery_test
-    SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/disk/sim_store.cpp
+    SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
     LINK loyal_node
     LABELS unit memory)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.

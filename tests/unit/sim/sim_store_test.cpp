@@ -1,4 +1,4 @@
-#include "sim/disk/sim_store.h"
+#include "sim/sim_store.h"
 
 #include <gtest/gtest.h>
 
