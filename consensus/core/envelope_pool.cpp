@@ -1,12 +1,14 @@
 #include "consensus/core/envelope_pool.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace loyal::consensus {
 namespace {
 
 constexpr std::size_t relays_at_once_max = 32;
+constexpr std::size_t small_envelopes_bytes_max = 8U << 10U;
 
 }  // namespace
 
@@ -236,28 +238,35 @@ std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most,
 }
 
 // The backup replicas' timers assume that the blocks ahead of a relayed envelope are full (T2, T7), so `bytes_target`
-// never postpones one.
+// does not apply while one waits. Otherwise small envelopes get a budget of their own, so that one client's backlog of
+// large ones does not delay them.
 std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
+    const std::vector<const Entry*> entries = in_turns(limits::block_envelopes_max, Order::by_arrival);
+    if (bytes_target < limits::body_bytes_target &&
+        std::ranges::any_of(entries, [](const Entry* each) { return each->relayed; })) {
+        bytes_target = limits::body_bytes_target;
+    }
     std::vector<Envelope> batch;
-    std::size_t bytes = 0;
-    std::size_t operations = 0;
-    std::size_t kept = 0;
-    for (const Entry* entry : in_turns(limits::block_envelopes_max, Order::by_arrival)) {
+    std::set<ClientId> postponed;
+    std::size_t bytes = 0, extra_bytes = 0, operations = 0;
+    for (const Entry* entry : entries) {
         const std::size_t size = 4 + entry->envelope.bytes.size();
         if (!batch.empty() && bytes + size > limits::body_bytes_target) {
             break;
         }
+        const std::size_t extra = batch.empty() || bytes + size <= bytes_target ? 0 : size;
+        if (extra_bytes + extra > small_envelopes_bytes_max || postponed.contains(entry->envelope.client)) {
+            postponed.insert(entry->envelope.client);
+            continue;
+        }
         batch.push_back(entry->envelope);
         bytes += size;
+        extra_bytes += extra;
         operations += entry->envelope.count;
-        if (kept == 0 || bytes <= bytes_target || entry->relayed) {
-            kept = batch.size();
-        }
         if (operations >= limits::block_ops_target || batch.size() == limits::block_envelopes_max) {
             break;
         }
     }
-    batch.erase(batch.begin() + static_cast<std::ptrdiff_t>(kept), batch.end());
     return batch;
 }
 

@@ -94,7 +94,8 @@ class EnvelopePool {
 
     // Returns the pending requests for the next block, up to the target block size. It takes them round-robin by
     // client. Within one client, requests that got priority by being forwarded come first, and then the others, oldest
-    // first. A lower `bytes_target` shortens the batch, but keeps its first request and the forwarded ones.
+    // first. A lower `bytes_target` shortens the batch unless a forwarded request waits. It keeps the first request,
+    // and a few small ones.
     [[nodiscard]] std::vector<Envelope> next_batch(std::size_t bytes_target = limits::body_bytes_target) const;
     [[nodiscard]] bool has_unproposed() const;
     // Returns true if the unproposed requests fill a block.

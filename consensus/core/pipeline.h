@@ -28,7 +28,13 @@ class Pipeline {
     void proposed(const Header& header, Instant now) {
         unsettled_bytes_ += header.body_bytes;
         in_flight_.push_back({header.height, now, header.body_bytes, unsettled_bytes_, header.envelopes == 1});
+        if (header.body_bytes >= UplinkWindow::bytes_min && distances_.is_wide_area()) {
+            sending_until_ = std::max(sending_until_,
+                                      now.tick + setup_.ticks_of(header.body_bytes / distances_.lowest_bytes_per_ms()));
+        }
     }
+    // Returns true if a large block may still be leaving for some peer, even though a quorum has prepared it (W2).
+    [[nodiscard]] bool may_be_sending(Instant now) const { return now.tick < sending_until_; }
     // Records a peer's prepare vote for the blocks up to `height`. All copies of a block wait for the same uplink, so
     // the shortest delay among a quorum's votes counts. One of them is correct, so Byzantine peers cannot raise it.
     void voted(ReplicaId peer, Height height, Instant now) {
@@ -46,12 +52,14 @@ class Pipeline {
                 continue;
             }
             const std::uint64_t latency_ms = setup_.elapsed_ms(block.at, now);
-            block.delay_ms = std::min(block.delay_ms, latency_ms - std::min(latency_ms, round_trip_ms));
+            const std::uint64_t delay_ms = latency_ms - std::min(latency_ms, round_trip_ms);
+            block.delay_ms = std::min(block.delay_ms, delay_ms);
+            block.longest_delay_ms = std::max(block.longest_delay_ms, delay_ms);
             block.voters |= bit;
             if (static_cast<std::size_t>(std::popcount(block.voters)) + 1 == setup_.quorum.q) {
-                uplink_.prepared(
-                    {block.unsettled_bytes, block.bytes_ahead, latency_ms, std::min(block.delay_ms, latency_ms)},
-                    setup_.ms_of(now.tick));
+                uplink_.prepared({block.unsettled_bytes, block.bytes_ahead, latency_ms,
+                                  std::min(block.delay_ms, latency_ms), block.longest_delay_ms},
+                                 setup_.ms_of(now.tick));
             }
         }
     }
@@ -84,7 +92,7 @@ class Pipeline {
     // idle during the votes.
     [[nodiscard]] std::uint64_t block_bytes_target() const {
         const std::uint64_t window = limits_bytes() ? uplink_.bytes().value_or(UINT64_MAX) : UINT64_MAX;
-        return std::min<std::uint64_t>({free_bytes(), window / 2, limits::body_bytes_target});
+        return std::min<std::uint64_t>({free_bytes(), window / (setup_.window > 1 ? 2 : 1), limits::body_bytes_target});
     }
 
     [[nodiscard]] bool may_run_ahead(const EnvelopePool& pool, Instant now) const {
@@ -113,7 +121,7 @@ class Pipeline {
         std::uint64_t bytes_ahead = 0;  // The size of all unsettled blocks right after this one was proposed.
         bool is_indivisible = false;    // True if the block has a single envelope.
         ReplicaBits voters = 0;
-        std::uint64_t delay_ms = UINT64_MAX;
+        std::uint64_t delay_ms = UINT64_MAX, longest_delay_ms = 0;
     };
     [[nodiscard]] bool limits_bytes() const { return distances_.is_wide_area() && setup_.rules.has("B3-bytes"); }
     // Returns the unused part of the uplink window. One envelope occupies at most half of it, so that small requests
@@ -139,6 +147,7 @@ class Pipeline {
     std::deque<Proposed> in_flight_;  // This primary's blocks that it has not executed yet; at most one window.
     std::uint64_t unsettled_bytes_ = 0;
     LatelyAdded settled_bytes_;
+    std::uint64_t sending_until_ = 0;  // A tick.
     UplinkWindow uplink_;
     std::map<ReplicaId, std::uint64_t> round_trips_ms_;
     Samples cycles_ms_{16};  // Recent times from proposing a block to executing it.

@@ -119,12 +119,14 @@ BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Insta
     BlockPtr block = own_block(setup_.context, header, signature, body, std::move(envelopes));
     last_proposed_ = block->ref();
     end_proposed_ = ends;
+    follows_large_block_ = pipeline_.may_be_sending(now);
     pipeline_.proposed(header, now);
     return block;
 }
 
 bool Proposals::needs_announcement() const {
-    return pipeline_.unsettled_bytes() >= distances_.lowest_bytes_per_ms() * setup_.options.message_delay_ms / 4;
+    return follows_large_block_ ||
+           pipeline_.unsettled_bytes() >= distances_.lowest_bytes_per_ms() * setup_.options.message_delay_ms / 4;
 }
 
 // ---- Proposals received from the primary (N3, H2)

@@ -158,6 +158,7 @@ class Proposals {
     BlockRef last_proposed_;
     PersistId leading_persist_;
     bool end_proposed_ = false;
+    bool follows_large_block_ = false;  // True if the newest proposal can wait behind a large one on some connection.
 };
 
 }  // namespace loyal::consensus

@@ -21,7 +21,9 @@ class UplinkWindow {
         std::uint64_t bytes = 0;
         std::uint64_t ahead = 0;       // The size of the unprepared blocks right after this block was proposed.
         std::uint64_t latency_ms = 0;  // The time until a quorum had voted for it.
-        std::uint64_t delay_ms = 0;    // At most the latency.
+        std::uint64_t delay_ms = 0;    // The shortest among a quorum's votes, and at most the latency.
+        // The longest among them. The delay without a queue is taken from it, so a Byzantine peer cannot lower that.
+        std::uint64_t longest_delay_ms = 0;
     };
 
     // Returns nullopt if there is no limit.
@@ -29,7 +31,7 @@ class UplinkWindow {
 
     void prepared(const Sample& block, std::uint64_t now_ms) {
         prepared_bytes_ += block.bytes;
-        idle_ms_ = std::min(idle_ms_, block.delay_ms);
+        idle_ms_ = std::min(idle_ms_, block.longest_delay_ms);
         smoothed_ms_ = (3 * smoothed_ms_ + block.delay_ms) / 4;
         if (now_ms >= shrunk_ms_ + lasts_ms) {
             bytes_.reset();

@@ -14,6 +14,7 @@ namespace {
 QuorumFirst::Options quorum_first_options(const NodeState& standing) {
     const consensus::Options& timers = standing.options.core;
     QuorumFirst::Options options{standing.self, standing.quorum.n, standing.quorum.q, timers.message_delay_ms};
+    options.window = standing.membership.window;
     if (standing.membership.fault_model != consensus::FaultModel::crash) {  // Crash mode has no planned rotation.
         options.tenure_ms = timers.tenure_ms;
         options.tenure_blocks = timers.tenure_blocks;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/limits.h"
 #include "wire/fragments.h"
 
 namespace loyal::replica {
@@ -71,9 +70,14 @@ void QuorumFirst::proposes(consensus::View view, const consensus::BlockRef& bloc
     if (proposed_.size() > limits::window_max) {
         proposed_.pop_front();
     }
+    proposed_ms_.push_back(now_ms_);
+    if (proposed_ms_.size() > 2 * options_.window) {
+        proposed_ms_.pop_front();
+    }
     if (hold_) {
         hold_->queued_bytes += bytes;
-    } else if (bytes >= large_bytes && now_ms_ >= paused_until_ms_ && !turn_may_end(bytes) && choose_spare_peers()) {
+    } else if (bytes >= large_bytes && now_ms_ >= paused_until_ms_ && !turn_may_end(bytes) &&
+               !would_fall_behind(bytes) && choose_spare_peers()) {
         hold_ = Hold{now_ms_, bytes, bytes};
         held_ = block.height;
     }
@@ -85,6 +89,13 @@ bool QuorumFirst::turn_may_end(std::size_t bytes) const {
     const std::uint64_t transfer_ms = bytes * peers_.size() / ConnectionEstimate::uplink_bytes_per_ms_min;
     return (options_.tenure_ms != 0 && now_ms_ + transfer_ms + hold_ms_max >= turn_began_ms_ + options_.tenure_ms) ||
            (options_.tenure_blocks != 0 && turn_blocks_ + limits::window_max >= options_.tenure_blocks);
+}
+
+// Returns true if, at the recent rate, a quorum would commit two windows of blocks while a spare peer completes its
+// copy. That peer would then discard the proposals, and fetch the blocks.
+bool QuorumFirst::would_fall_behind(std::size_t bytes) const {
+    return proposed_ms_.size() == 2 * options_.window &&
+           now_ms_ - proposed_ms_.front() < bytes / ConnectionEstimate::uplink_bytes_per_ms_min;
 }
 
 // The quorum consists of the peers that voted soonest, which accounts for distance, disks and failures alike. Returns

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/connection_estimate.h"
+#include "base/limits.h"
 #include "consensus/types.h"
 
 namespace loyal::replica {
@@ -39,6 +40,7 @@ class QuorumFirst {
         // The time within which a proposal must arrive (H2). A hold is no longer, because later proposals wait too.
         std::uint64_t message_delay_ms = hold_ms_max;
         std::uint64_t tenure_ms = 0, tenure_blocks = 0;  // The length of a primary's turn (L1); 0 means unlimited.
+        std::uint64_t window = limits::window_default;
     };
     // `queues` must outlive this object.
     QuorumFirst(const Options& options, ProposalQueues& queues);
@@ -67,6 +69,7 @@ class QuorumFirst {
     };
     [[nodiscard]] Peer* find(consensus::ReplicaId id);
     [[nodiscard]] bool turn_may_end(std::size_t bytes) const;
+    [[nodiscard]] bool would_fall_behind(std::size_t bytes) const;
     [[nodiscard]] bool choose_spare_peers();
     [[nodiscard]] std::size_t sent_bytes(const Peer& peer);
     void pace();
@@ -77,6 +80,7 @@ class QuorumFirst {
     std::vector<Peer> peers_;
     consensus::View view_;
     std::deque<consensus::BlockRef> proposed_;  // The latest proposals of `view_`.
+    std::deque<std::uint64_t> proposed_ms_;     // The times of the last 2 * window proposals.
     std::uint64_t turn_began_ms_ = 0, turn_blocks_ = 0;
     std::optional<Hold> hold_;
     std::optional<consensus::Height> held_;  // The block of the latest hold, until a spare peer has voted for it.

@@ -404,17 +404,20 @@ TEST(Pool, batches_are_filled_in_turns_of_the_clients) {
     EXPECT_EQ(batch[3].seq0, Seq(2)) << "each client's in their order";
 }
 
-TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_reaches_every_relayed_one) {
+TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_small_ones_unless_one_was_relayed) {
+    constexpr std::size_t large = 50'000;
     EnvelopePool pool;
     for (std::uint8_t client = 1; client <= 4; ++client) {
-        pool.add(of_client(client, 1), 0, true);
+        pool.add(of_client(client, 1, large), 0, true);
     }
     EXPECT_EQ(pool.next_batch(0).size(), 1U);
-    EXPECT_EQ(pool.next_batch(2 * (4 + of_client(1, 1).bytes.size())).size(), 2U);
-    pool.add(of_client(3, 1), 0, true, member_at(2));
-    const std::vector<Envelope> batch = pool.next_batch(0);
-    EXPECT_EQ(batch.back().key.bytes[0], 3);
-    EXPECT_LE(batch.size(), 3U);
+    EXPECT_EQ(pool.next_batch(2 * large + 1'000).size(), 2U);
+    pool.add(of_client(4, 2), 0, true);
+    pool.add(of_client(5, 1), 0, true);
+    ASSERT_EQ(pool.next_batch(0).size(), 2U);
+    EXPECT_EQ(pool.next_batch(0).back().key.bytes[0], 5) << "client 4's small envelope must follow its large one";
+    pool.add(of_client(3, 1, large), 0, true, member_at(2));
+    EXPECT_EQ(pool.next_batch(0).size(), 6U);
 }
 
 TEST(Pool, a_batch_is_within_one_body) {

@@ -142,6 +142,15 @@ TEST_F(QuorumFirstTest, nothing_is_held_shortly_before_a_planned_rotation) {
     EXPECT_FALSE(holds());
 }
 
+TEST_F(QuorumFirstTest, nothing_is_held_while_blocks_follow_each_other_quickly) {
+    for (std::uint64_t block = 0; block < 2 * limits::window_default; ++block) {
+        EXPECT_FALSE(holds(100));
+    }
+    EXPECT_FALSE(holds());
+    pass(1'000, 0, 0, 0);
+    EXPECT_TRUE(holds());
+}
+
 TEST_F(QuorumFirstTest, a_new_view_ends_the_hold_and_needs_new_votes) {
     propose(megabyte);
     pass(10, megabyte, megabyte, megabyte);
