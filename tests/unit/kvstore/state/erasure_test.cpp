@@ -160,7 +160,7 @@ TEST_F(Erasure, a_snapshot_delays_it_by_an_hour_and_a_fetching_peer_not_at_all) 
     const Revision deleted = write_and_delete_secret();
     execute({SnapshotTake{}});
     execute({Compact{.revision = deleted, .erase = true}});
-    while (due_) {
+    for (int blocks = 0; due_ && blocks < 1'000; ++blocks) {
         (void)checkpoints_->tree(Height(erasure_interval));
         execute({});
     }
