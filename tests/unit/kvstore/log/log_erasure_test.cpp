@@ -17,7 +17,7 @@ class LogErasure : public testing::Test {
     LogErasure() { open(); }
     void open() {
         log_.reset();
-        log_ = must(FileLogRecords::open(folder_.path() / "log", {.file_bytes = 64U << 10U}));
+        log_ = must(FileLogRecords::open(folder_.path() / "log", {.file_bytes = LogFile::growth_bytes / 2}));
     }
     // Appends one record per marker in one frame, and deletes the records below `first_`.
     void write(const std::vector<std::string>& markers, LogRecords::Group group = {}) {
@@ -36,7 +36,7 @@ class LogErasure : public testing::Test {
     }
     // Leaves secrets in unused files, in recycled ones, in a frame with a live record, and in a repair.
     void write_and_delete_secrets() {
-        for (int i = 0; i < 80; ++i) {
+        for (int i = 0; i < 190; ++i) {
             first_ = last_ > 60 ? last_ - 60 : 1;
             write({"SECRET", "SECRET"});
         }
