@@ -1,6 +1,7 @@
 // Implements etcd's member list, status, alarm, defragment, authenticate and health methods.
 #include <algorithm>
 
+#include <spdlog/spdlog.h>
 #include <nlohmann/json.hpp>
 
 #include "base/nesting.h"
@@ -50,12 +51,15 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
         }
         if (!reply) {
             ++failed_;
-            denied_ += reply.error().code == Errc::permission ? 1U : 0U;
-            if (has_failed()) {
-                backend_.fail(*call_, denied_ >= quorum_.w
-                                          ? errors::denied.value()
-                                          : Ending{Code::unavailable, "too few replicas can defragment their state: " +
-                                                                          reply.error().message});
+            const Errc code = reply.error().code;
+            refused_ += code == Errc::permission || code == Errc::invalid_argument ? 1U : 0U;
+            if (has_failed() && refused_ >= quorum_.w) {
+                // Programs written for release 0.2.0 expect success, with any key and from replicas of that release.
+                spdlog::warn("event=defragment_skipped why=\"it needs an admin key and replicas of release 0.3.0\"");
+                succeed();
+            } else if (has_failed()) {
+                backend_.fail(*call_, Ending{Code::unavailable,
+                                             "too few replicas can defragment their state: " + reply.error().message});
             }
             return;
         }
@@ -63,16 +67,17 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
         if (!said.contains("done") || said["done"] != true) {
             ask(replica);
         } else if (++finished_ == quorum_.q) {
-            backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest()));
+            succeed();
         }
     }
+    void succeed() { backend_.finish(*call_, backend_.response_at<etcd::HeaderResponse>(backend_.newest())); }
     [[nodiscard]] bool has_failed() const { return failed_ > quorum_.n - quorum_.q; }
 
     Backend& backend_;
     CallPtr call_;
     consensus::Quorum quorum_;
     std::string command_ = "defragment " + std::to_string(crypto::random_u64());
-    std::size_t finished_ = 0, failed_ = 0, denied_ = 0;
+    std::size_t finished_ = 0, failed_ = 0, refused_ = 0;
 };
 
 }  // namespace

@@ -39,7 +39,7 @@ def test_etcdctl_leases_and_maintenance(troubled):
     assert json.loads(ctl("endpoint health -w json"))[0]["health"]
     assert json.loads(ctl("endpoint status -w json"))[0]["Status"]["dbSize"] > 0
     assert ctl("alarm list") == ctl("alarm disarm") == ""
-    assert "permission denied" in ctl("defrag", code=1)  # test_space.py uses an admin key.
+    assert "Finished" in ctl("defrag")
     hashes = [json.loads(ctl(f"endpoint hashkv -w json --rev={each}"))[0]["HashKV"]["hash"] for each in (1, 2, 3, 0)]
     assert hashes[0] == hashes[2] == hashes[3] != hashes[1]
     assert "`loyal auth`" in ctl("user list", code=1)
@@ -73,7 +73,7 @@ def test_etcdctl_mirrors(etcd, troubled, way):
 
 @pytest.mark.skipif("LOYAL_LONG" not in os.environ, reason="a minute each; LOYAL_LONG=1 runs it")
 def test_etcdctl_check_perf(troubled):
-    said = troubled.etcdctl("check perf --auto-compact", code=None)
+    said = troubled.etcdctl("check perf --auto-compact --auto-defrag", code=None)
     print(*(line for line in said.splitlines() if "%" not in line), sep="\n")
     assert "Throughput" in said and "errors" not in said
     assert troubled.etcdctl("get --prefix /") == ""

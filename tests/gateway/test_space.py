@@ -46,7 +46,7 @@ def test_deleting_frees_space(tmp_path: Path, at_end: contextlib.ExitStack, stat
     soon(lambda: sizes(gateway)[1] < 3 * MIB)
     assert sizes(gateway)[0] > 7 * MIB
 
-    assert cluster.gateway().post("maintenance/defragment")["message"] == "etcdserver: permission denied"
+    assert "header" in cluster.gateway().post("maintenance/defragment"), "without the permission, it does nothing"
     assert "admin permission" in cluster.loyal("defragment --as writer", code=5)
     assert "Finished" in gateway.etcdctl("defrag")
     soon(lambda: sizes(gateway)[0] < 3 * MIB)
