@@ -45,9 +45,12 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
         clearing_.reset();
         return false;
     }
-    Group live = live_records_among_deleted(*used);
-    if (!live.records.empty()) {
-        return write([&](const View&) -> Result<Group> { return std::move(live); }).map([] { return true; });
+    std::optional<Group> live = live_records_among_deleted(*used);
+    if (!live) {
+        return true;  // The read error may be transient, and a copy made now would replace an intact record.
+    }
+    if (!live->records.empty()) {
+        return write([&](const View&) -> Result<Group> { return std::move(*live); }).map([] { return true; });
     }
     if (const std::lock_guard guard(mutex_); places_.has_earlier()) {
         return true;  // A reader may still need the old frames.
@@ -58,8 +61,10 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
 }
 
 // Returns a group that rewrites the live records of one frame, the first that holds both live and deleted ones.
-LogRecords::Group FileLogRecords::live_records_among_deleted(const Used& used) const {
+// Returns nullopt if one of them cannot be read.
+std::optional<LogRecords::Group> FileLogRecords::live_records_among_deleted(const Used& used) const {
     Group group{{}, newest_->state.value_or(LogState())};
+    bool has_failed = false;
     const std::lock_guard guard(mutex_);
     for (auto frame = used.frames.begin(); frame != used.frames.end() && group.records.empty(); ++frame) {
         if (frame->lowest >= clearing_->below) {
@@ -69,11 +74,11 @@ LogRecords::Group FileLogRecords::live_records_among_deleted(const Used& used) c
              found = places_.next(found->first + 1, newest_->group)) {
             const RecordPlace& place = found->second;
             if (place.file == used.file && place.at / sector_payload_bytes - frame->first < frame->count) {
-                group.records.emplace(found->first, read_record_at(place, place.bytes));
+                group.records.emplace(found->first, read_record_at(place, place.bytes, &has_failed));
             }
         }
     }
-    return group;
+    return has_failed ? std::nullopt : std::optional(std::move(group));
 }
 
 Result<void> FileLogRecords::clear_file(Used& used) {

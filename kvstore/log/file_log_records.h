@@ -110,7 +110,7 @@ class FileLogRecords final : public LogRecords {
     [[nodiscard]] Result<void> prepare_file();
     [[nodiscard]] Result<void> write_receipt();
     void count_used();
-    [[nodiscard]] Group live_records_among_deleted(const Used& used) const;
+    [[nodiscard]] std::optional<Group> live_records_among_deleted(const Used& used) const;
     [[nodiscard]] Result<void> clear_file(Used& used);
 
     std::filesystem::path folder_;

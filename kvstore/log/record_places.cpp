@@ -4,12 +4,14 @@
 
 namespace loyal::kvstore {
 
-Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max) {
+Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max, bool* has_failed) {
     const std::size_t size = std::min<std::size_t>(place.bytes, bytes_max);
     const std::uint64_t first = place.at / sector_payload_bytes;
     const std::uint64_t behind = (place.at + size + sector_payload_bytes - 1) / sector_payload_bytes;
     Bytes sectors((behind - first) * sector_bytes);
-    (void)place.file->read(first, sectors);
+    if (!place.file->read(first, sectors) && has_failed != nullptr) {
+        *has_failed = true;
+    }
     return payload_of(sectors, place.at % sector_payload_bytes, size);
 }
 

@@ -23,7 +23,8 @@ struct RecordPlace {
 };
 
 // Returns at most `bytes_max` bytes of the record, with unreadable sectors as zeros.
-[[nodiscard]] Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max);
+// If the file cannot be read and `has_failed` is not null, it is set to true.
+[[nodiscard]] Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max, bool* has_failed = nullptr);
 
 class RecordPlaces {
  public:
