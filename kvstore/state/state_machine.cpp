@@ -181,8 +181,14 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     const auto session = TRY(view.session({envelope.client, envelope.session}));
     AdmissionResult result = judge(envelope, session.get());
     const auto operations = decode_operations(envelope.operations, envelope.count);
-    const auto is_roomless = [this](const EncodedOperation& each) {
-        return takes_no_room(each.operation) && (options_.formats.tree_from || !has_long_key(each.operation));
+    // In format 2, a client shortens long bounds only after their rejection, which a full disk must not prevent.
+    const auto has_long_single_key = [](Operation operation) {
+        shorten_bounds(operation);
+        return has_long_key(operation);
+    };
+    const auto is_roomless = [&](const EncodedOperation& each) {
+        return takes_no_room(each.operation) &&
+               (options_.formats.tree_from || !has_long_key(each.operation) || !has_long_single_key(each.operation));
     };
     result.takes_no_room = operations && envelope.operations.size() <= limits::roomless_bytes_max &&
                            std::all_of(operations->begin(), operations->end(), is_roomless);
