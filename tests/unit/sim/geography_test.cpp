@@ -226,7 +226,7 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if
     EXPECT_TRUE(healthy.passed) << healthy.failure;
     EXPECT_GT(healthy.numbers.traffic.committed, 1'000'000U);
 
-    run.rules_off = {"W1"};
+    run.rules_off = {"W1", "W2-quorum"};  // Serving a quorum first would just beat the shorter timeout.
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("VIEW CHANGE: correct primary 0"));
     run.rules_off = {"N10-transit"};  // Backup replicas fetch the block that is already arriving.
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
