@@ -13,6 +13,7 @@
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/bytes_argument.h"
+#include "client/long_keys.h"
 #include "config/cluster.h"
 #include "crypto/identity.h"
 
@@ -171,6 +172,12 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
     const kvstore::RightGrant grant{options.client, prefix, rights};
     if (const Result<void> checked = rights == 0 ? Result<void>() : kvstore::check_operation(grant); !checked) {
         return refuse_input(checked.error().message);  // fail early, so the client is not added without its permissions
+    }
+    if (rights != 0 && prefix.size() > limits::key_bytes_max) {
+        TRY(known_clients(*connection.client));  // A request makes the client learn of a conversion of the state.
+        if (!client::takes_long_keys(connection.client->cluster().membership())) {
+            return refuse_input(kvstore::explain_long_key(prefix.size()));
+        }
     }
     client::WriteResult done = TRY(add_with(connection, options));
     if (rights != 0) {
