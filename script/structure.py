@@ -92,7 +92,8 @@ FORBIDDEN = (
     (r"consensus/", r"crypto/(?!(digest|signature|canonical|verified)\.h)"),
     (r"(crypto|kvstore)/", "|".join((NETWORK, PROTOBUF, ARGUMENTS))),
     # The storage code may use the block and message types, but not the protocol logic.
-    (r"kvstore/", r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance)\.h)"),
+    (r"kvstore/",
+     r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance)\.h)"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
     (r"(?!gateway/transport/|config/tls\.cpp|replica/links/http_server\.cpp|tests/)", r"openssl/|boost/asio/ssl"),

@@ -40,7 +40,8 @@ def test_format_2_names_its_limit_and_the_remedy(tmp_path: Path, at_end: context
     key = "k" * 481
     records = tmp_path / "records.tsv"
     records.write_text(f"{key}\tv\n")
-    for line in (f"put {key} v", f"get {key}", f"del {key}", f"watch {key}", f"lock {key} -- true", f"import {records}"):
+    for line in (f"put {key} v", f"get {key}", f"del {key}", f"watch {key}", f"lock {key} -- true",
+                 f"import {records}"):
         error = cluster.loyal(line, code=2)
         assert "at most 480" in error and REMEDY in error, line
     refusal = gateway.post("kv/put", key=b64(key))
