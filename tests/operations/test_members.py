@@ -338,7 +338,7 @@ def test_settings_change_only_as_they_are_typed(tmp_path, cluster):
     run(f"loyal members set history_revisions=5000 --key {cluster.folder}/keys/client-admin.key {WAIT}", cwd=tmp_path)
     assert cluster.json("members")["settings"] == before | {"history_revisions": 5000}
     assert cluster.json(f"members set window=16 checkpoint_interval=64 {WAIT}")["settings"] == {
-        "window": 16, "checkpoint_interval": 64, "history_revisions": 5000}
+        "window": 16, "checkpoint_interval": 64, "history_revisions": 5000, "state_format": before["state_format"]}
     cluster.loyal("put a 1")
     cluster.loyal("cluster down")
     cluster.loyal("members set window=8", 3)
