@@ -82,8 +82,12 @@ void World::propose(const consensus::Roster& roster) {
         encode_roster(roster),
         {},
         client_keys_.back().sign(consensus::approval_bytes(membership_.context.cluster_id, roster.id()))};
-    clients_.back()->submit(step, [this](const client::WriteResult& result) {
-        if (result.verdict() != client::Verdict::success) {
+    clients_.back()->submit(step, [this, roster](const client::WriteResult& result) {
+        // A client does not send writes while too many disks are full. If the change is never applied, the run fails
+        // because it is still pending at the end.
+        if (result.verdict() == client::Verdict::not_applied) {
+            scheduler_.after(100 * ms, [this, roster] { propose(roster); });
+        } else if (result.verdict() != client::Verdict::success) {
             violation(
                 fmt::format("a membership change was rejected: {} {}", to_string(result.outcome.status), result.why));
         }

@@ -581,6 +581,19 @@ TEST(Schedule19, writes_leases_and_watches_are_under_way_while_all_members_are_r
 
 // ---- By chance
 
+TEST(Operator, repeats_a_change_that_full_disks_prevented) {
+    Schedule run;
+    run[2].process.refuse_writes(true);
+    run[3].process.refuse_writes(true);
+    run.world.run_for(2 * second);
+    run.replace({});
+    run.world.run_for(500 * ms);
+    run[2].process.refuse_writes(false);
+    run[3].process.refuse_writes(false);
+    run.until_it_votes(0, 1);
+    EXPECT_EQ(run.outcome(), "");
+}
+
 SwarmReport changing_swarm(std::uint64_t first, std::uint64_t seeds, const std::vector<std::string>& rules_off = {}) {
     crypto::initialize();
     SwarmOptions options;
