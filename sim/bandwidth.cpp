@@ -1,7 +1,6 @@
 #include "sim/bandwidth.h"
 
 #include <algorithm>
-#include <ranges>
 
 namespace loyal::sim {
 namespace {
@@ -44,8 +43,12 @@ bool Bandwidth::Connection::is_ready(std::size_t send_class) const {
 }
 
 bool Bandwidth::Connection::has_ready() const {
-    return std::ranges::any_of(std::views::iota(std::size_t{0}, queues.size()),
-                               [this](std::size_t send_class) { return is_ready(send_class); });
+    for (std::size_t send_class = 0; send_class < queues.size(); ++send_class) {
+        if (is_ready(send_class)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void Bandwidth::resume(Connection& connection) {
