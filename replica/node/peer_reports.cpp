@@ -138,7 +138,12 @@ consensus::ReplicaBits PeerReports::circle_of(const Heartbeat& own, std::uint64_
 void PeerReports::look(const Heartbeat& own, std::uint64_t now_ms) {
     const consensus::ReplicaBits circle = circle_of(own, now_ms);
     if ((circle & consensus::bit_of(standing_.self.value)) != 0) {
-        circle_ = circle;
+        // Just after startup, the heartbeats of a peer may predate its other connections. Replicas would then report
+        // different quorums, from which `loyal status` would conclude that writes cannot commit.
+        const bool is_complete = static_cast<std::size_t>(std::popcount(circle)) == peers_.size();
+        if (circle_ != 0 || is_complete || now_ms >= silence_ms_) {
+            circle_ = circle;
+        }
         apart_since_ms_.reset();
     } else if (!apart_since_ms_) {
         apart_since_ms_ = now_ms;

@@ -202,6 +202,22 @@ Heartbeat beat(Part part) {
     return heartbeat;
 }
 
+TEST(PeerReports, reports_an_incomplete_quorum_only_after_startup) {
+    const auto circle_at = [](std::uint64_t now_ms, std::initializer_list<std::size_t> peers) {
+        Alone alone;
+        alone.now_ms = now_ms;
+        for (const std::size_t peer : peers) {
+            EXPECT_TRUE(alone.hear(peer, beat(Part::whole)));
+        }
+        (void)alone.speak();
+        EXPECT_FALSE(alone.words->view(now_ms).apart_ms);
+        return alone.words->view(now_ms).circle;
+    };
+    EXPECT_EQ(circle_at(100, {0, 2}), 0U);
+    EXPECT_EQ(circle_at(100, {0, 2, 3}), 0b1111U);
+    EXPECT_EQ(circle_at(10'000, {0, 2}), 0b0111U);
+}
+
 // One that halted compares clocks for ever.
 TEST(PeerReports, who_sends_no_heartbeats_works_with_nobody) {
     Alone alone;
