@@ -63,7 +63,8 @@ Result<std::optional<kvstore::StateMeta>> stored_meta(kvstore::Store& state, con
     const kvstore::TreeRoots roots = TRY(kvstore::read_complete_tree_roots(*txn));
     TRY(check_tree_shape(*txn, roots.current.node));
     kvstore::InnerNodeCache cache;
-    return kvstore::TreeRecords(state, cache).meta();
+    kvstore::ReachedHeight reached;
+    return kvstore::TreeRecords(state, cache, reached).meta();
 }
 
 // Returns the number at the start of the file, or 0 if there is none.

@@ -54,25 +54,29 @@ class TreeEngine final : public StateEngine {
     TreeEngine(Store& store, consensus::CheckpointGrid grid) : store_(store), grid_(std::move(grid)) {}
 
     Access access(StateView& view) const override {
-        auto stored = std::make_unique<TreeRecords>(store_, cache_);
+        auto stored = std::make_unique<TreeRecords>(store_, cache_, reached_);
         auto layout = tree_layout(view, *stored);
         return {std::move(stored), std::move(layout)};
     }
 
     // `sparing` is ignored, because a tree commit copies no old values. Checkpoints::give_back_room() evicts them.
-    Result<void> write(const Generation& generation, consensus::Height, Durability durability, bool) override {
+    Result<void> write(const Generation& generation, consensus::Height from, Durability durability, bool) override {
         const SortedChanges sorted(generation);
         const StateMeta& meta = generation.meta;
         const bool is_kept = is_kept_state(grid_, meta);
         const TreeLabel label{meta.height, meta.revision, is_kept, is_kept && meta.snapshot == meta.hlc};
-        return commit_tree(store_, {label, sorted.changes(), generation.versions.segments(), generation.released},
-                           durability);
+        TreeCommit commit{label, sorted.changes(), generation.versions.segments(), generation.released};
+        commit.base = from;
+        TRY(commit_tree(store_, commit, durability));
+        reached_.raise(meta.height);
+        return {};
     }
 
  private:
     Store& store_;
     consensus::CheckpointGrid grid_;
     mutable InnerNodeCache cache_;  // Only reads use it, and they all run on one thread.
+    mutable ReachedHeight reached_;
 };
 
 }  // namespace

@@ -32,8 +32,11 @@ class TreeRecordCursor final : public RecordCursor {
 
 Result<void> TreeRecords::open() {
     if (!txn_) {
+        const consensus::Height reached = reached_.get();
         auto txn = TRY(store_.begin_read());
         const TreeRoots roots = TRY(read_complete_tree_roots(*txn));
+        TRY(check_tree_reaches(roots.current, reached));
+        reached_.raise(roots.current.height);
         root_ = roots.current;
         txn_ = std::move(txn);
     }

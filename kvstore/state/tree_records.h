@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kvstore/state/stored_records.h"
+#include "kvstore/tree/reached_height.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_roots.h"
 
@@ -9,8 +10,10 @@ namespace loyal::kvstore {
 
 class TreeRecords final : public StoredRecords {
  public:
-    // Both arguments must outlive this object.
-    TreeRecords(Store& store, InnerNodeCache& cache) : store_(store), cache_(cache) {}
+    // All arguments must outlive this object. Reads fail with Errc::corrupted if the store's tree is older than
+    // `reached`, and raise `reached` if it is newer.
+    TreeRecords(Store& store, InnerNodeCache& cache, ReachedHeight& reached)
+        : store_(store), cache_(cache), reached_(reached) {}
 
     [[nodiscard]] Result<std::optional<StateMeta>> meta() override;
     [[nodiscard]] Result<std::optional<ByteView>> find(StateTable table, ByteView key) override;
@@ -27,6 +30,7 @@ class TreeRecords final : public StoredRecords {
 
     Store& store_;
     InnerNodeCache& cache_;
+    ReachedHeight& reached_;
     std::unique_ptr<ReadTxn> txn_;
     TreeRoot root_;
 };

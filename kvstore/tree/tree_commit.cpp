@@ -1,12 +1,14 @@
 #include "kvstore/tree/tree_commit.h"
 
 #include "base/assert.h"
+#include "kvstore/tree/reached_height.h"
 
 namespace loyal::kvstore {
 
 Result<void> commit_tree(Store& store, const TreeCommit& commit, Durability durability) {
     TreeWriter writer(store, commit.transaction_bytes);
     const TreeRoot before = TRY(writer.begin());
+    TRY(check_tree_reaches(before, commit.base));
     LOYAL_ASSERT(before.height < commit.label.height, "a tree commit must advance the height");
     for (const SegmentBuilder& segment : commit.segments) {
         TRY(writer.append(segment));

@@ -14,6 +14,7 @@ struct TreeCommit {
     std::span<const SegmentBuilder> segments;  // The versions with revisions above that of the previous commit.
     std::span<const ChangeId> released;        // The versions that the new tree does not refer to any more.
     std::size_t transaction_bytes = tree_transaction_bytes;
+    consensus::Height base = {};  // The commit fails with Errc::corrupted if the store's tree is older than this.
 };
 
 // Only one thread may commit to a store. After an error, the previous commit is still current, and the call may be

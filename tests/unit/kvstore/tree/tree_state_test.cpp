@@ -222,6 +222,35 @@ TEST_F(TreeStateTest, a_value_is_stored_once_and_leaves_the_store_after_its_dele
     EXPECT_EQ(test::TreeContents::stored_in(state_.store).versions.size(), 1U);
 }
 
+TEST_F(TreeStateTest, a_store_that_goes_back_in_time_is_corrupt) {
+    const test::MemoryStore::Tables empty = state_.store.tables;
+    put_keys(0, 10, "first");
+    state_.flush();
+    const test::MemoryStore::Tables older = state_.store.tables;
+    put_keys(0, 10, "second");
+    state_.flush();
+    const test::MemoryStore::Tables current = state_.store.tables;
+    for (const bool is_reopened : {false, true}) {
+        for (const auto* tables : {&empty, &older}) {
+            state_.store.tables = current;
+            if (is_reopened) {
+                state_.open();
+            }
+            state_.store.tables = *tables;
+            const auto read = state_->read(test::between("", ""));
+            ASSERT_FALSE(read);
+            EXPECT_EQ(read.error().code, Errc::corrupted);
+        }
+    }
+    state_.store.tables = current;
+    put_keys(0, 10, "third");
+    ASSERT_TRUE(state_->freeze());
+    state_.store.tables = older;
+    const auto written = state_->write_frozen(Durability::lazy);
+    ASSERT_FALSE(written);
+    EXPECT_EQ(written.error().code, Errc::corrupted);
+}
+
 TEST_F(TreeStateTest, a_flipped_bit_or_a_lost_record_never_changes_a_response) {
     put_keys(0, 100, "first");
     state_.flush();
