@@ -54,6 +54,9 @@ class Checkpoints {
     // Records that the blocks up to height `top` have a commit certificate. With that certificate, this replica can
     // prove to peers that the checkpoint hashes in those blocks' headers are correct.
     void certified(Height top, const Now& now);
+    // Records a committed header that was missing from the log at startup and has been fetched again. `top` is as for
+    // certified().
+    void restored(const Header& header, Height top, const Now& now);
     void executed(Height height) { tell_stable(height); }
 
     // ---- Replacing the local state (protocol rules S1, S6)

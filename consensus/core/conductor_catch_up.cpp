@@ -299,8 +299,13 @@ void Core::Conductor::on_log_damaged(const std::vector<BlockRef>& blocks) {
 // Rewrites a corrupt block to the log. Any peer's copy is safe to use, because the block ID is a hash of the block and
 // is known from the local committed chain.
 void Core::Conductor::store_again(const BlockPtr& block) {
-    if (catch_up_.take_damaged(block->id)) {
-        journal_.write(BlockRecord{block});
+    if (!catch_up_.take_damaged(block->id)) {
+        return;
+    }
+    journal_.write(BlockRecord{block});
+    // The log could not supply this header at startup, and a state transfer to its checkpoint needs it (S6).
+    if (block->header.height <= chain_.committed().height) {
+        checkpoints_.restored(block->header, chain_.certified().height, now());
     }
 }
 

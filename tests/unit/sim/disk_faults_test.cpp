@@ -233,5 +233,29 @@ TEST_P(DeceivedTest, a_state_that_diverged_is_noticed_and_replaced) {
 INSTANTIATE_TEST_SUITE_P(Models, DeceivedTest, ::testing::Values(consensus::FaultModel::byzantine),
                          [](const auto&) { return "byzantine"; });
 
+// ---- Regression seeds of `loyal-sim run --disk-faults --state-format 3`
+
+void expect_repair_in_format_3(std::uint64_t seed) {
+    crypto::initialize();
+    Mix mix;
+    mix.disk_faults = true;
+    mix.state_format = consensus::StateFormat::tree;
+    mix.geography = Mix::geography_some;
+    const RunResult result = run_scenario(make_scenario(seed, mix));
+    EXPECT_TRUE(result.passed) << "seed " << seed << ": " << result.failure;
+    EXPECT_GE(result.numbers.installs, 1U) << "seed " << seed;
+}
+
+TEST(DiskFaultSeeds, a_store_that_loses_all_its_records_is_not_taken_for_an_empty_one) {
+    expect_repair_in_format_3(335);
+    expect_repair_in_format_3(2799);
+}
+
+// The replica restarts with a state that is ahead of its log, and then loses the state. The cluster is idle, so the
+// only checkpoint that peers serve is one whose block the log had lost.
+TEST(DiskFaultSeeds, a_state_transfer_can_target_a_checkpoint_whose_block_was_repaired) {
+    expect_repair_in_format_3(2017);
+}
+
 }  // namespace
 }  // namespace loyal::sim
