@@ -143,11 +143,13 @@ void Checkpoints::certified(Height top, const Now& now) {
     }
 }
 
-void Checkpoints::restored(const Header& header, Height top, const Now& now) {
-    if (setup_.grid.has(header.height)) {
-        remember(header, now.committed);
-        certified(top, now);
+bool Checkpoints::restored(const Header& header, Height top, const Now& now) {
+    if (!setup_.grid.has(header.height)) {
+        return false;
     }
+    const bool lost = committed(header, now);
+    certified(top, now);
+    return lost;
 }
 
 // Emits Stable only if this replica holds the certified state itself, because only then may it truncate its log (D4,

@@ -55,8 +55,8 @@ class Checkpoints {
     // prove to peers that the checkpoint hashes in those blocks' headers are correct.
     void certified(Height top, const Now& now);
     // Records a committed header that was missing from the log at startup and has been fetched again. `top` is as for
-    // certified().
-    void restored(const Header& header, Height top, const Now& now);
+    // certified(). Returns true if the header shows that the local state differs from the certified one.
+    [[nodiscard]] bool restored(const Header& header, Height top, const Now& now);
     void executed(Height height) { tell_stable(height); }
 
     // ---- Replacing the local state (protocol rules S1, S6)

@@ -304,8 +304,9 @@ void Core::Conductor::store_again(const BlockPtr& block) {
     }
     journal_.write(BlockRecord{block});
     // The log could not supply this header at startup, and a state transfer to its checkpoint needs it (S6).
-    if (block->header.height <= chain_.committed().height) {
-        checkpoints_.restored(block->header, chain_.certified().height, now());
+    if (block->header.height <= chain_.committed().height &&
+        checkpoints_.restored(block->header, chain_.certified().height, now())) {
+        forget_old_blocks();  // This can free `block`.
     }
 }
 
