@@ -370,6 +370,13 @@ void StateMachine::drop_frozen() {
         live_.meta = *std::exchange(converted_, std::nullopt);
         overlay_ = Overlay();  // It holds no changes, but remembers empty ranges of the old history table.
         use_format(StateFormat::tree);
+        // The first read tells the new engine the height of its store, below which it reports corruption.
+        const auto stored = StateView(*engine_, overlay_).stored().meta();
+        if (!stored) {
+            failed_ = stored.error();
+        } else if (!*stored) {
+            failed_ = Error{Errc::corrupted, "the state store is empty after its conversion to format 3"};
+        }
     }
 }
 

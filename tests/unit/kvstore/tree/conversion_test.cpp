@@ -53,6 +53,19 @@ TEST(Conversion, changes_no_response_and_gives_every_replica_the_same_root) {
     EXPECT_GT(blocks_after, 8 * seed_count());
 }
 
+TEST(Conversion, notices_a_store_that_is_emptied_before_the_first_read) {
+    BlockGenerator generate(1);
+    SteppedState state(generate.options(), StateFormats{Height(2)});
+    const MemoryStore::Tables empty = state.store.tables;
+    (void)state.execute(*generate.next_block(*state));
+    state.flush();
+    ASSERT_EQ(state->format(), StateFormat::tree);
+    state.store.tables = empty;
+    const auto read = state->read(between("", ""));
+    ASSERT_FALSE(read);
+    EXPECT_EQ(read.error().code, Errc::corrupted);
+}
+
 void write_mixed_history(WrittenState& state) {
     for (int round = 0; round < 3; ++round) {
         std::vector<Operation> operations;
