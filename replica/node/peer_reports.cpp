@@ -140,7 +140,8 @@ void PeerReports::look(const Heartbeat& own, std::uint64_t now_ms) {
     if ((circle & consensus::bit_of(standing_.self.value)) != 0) {
         // Just after startup, the heartbeats of a peer may predate its other connections. Replicas would then report
         // different quorums, from which `loyal status` would conclude that writes cannot commit.
-        const bool is_complete = static_cast<std::size_t>(std::popcount(circle)) == peers_.size();
+        const auto refused = std::ranges::count_if(peers_, [](const Peer& peer) { return !peer.refused.empty(); });
+        const bool is_complete = std::popcount(circle) + refused >= std::ssize(peers_);
         if (circle_ != 0 || is_complete || now_ms >= silence_ms_) {
             circle_ = circle;
         }
