@@ -1,12 +1,18 @@
 # loyal_data: the parts that clients need too, namely operations, the format of the state, and state proofs.
 file(GLOB data CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checkpoint/*.cpp operation/*.cpp tables/*.cpp
     tree/*.cpp)
+list(APPEND data
+    format2/checkpoint_reader.cpp format2/checkpoint_tables.cpp format2/checkpoint_taker.cpp
+    format2/linked_checkpoints.cpp format2/linked_table.cpp format2/record_proof.cpp format2/snapshot_taker.cpp
+    format2/sorted_runs.cpp format2/state_builder.cpp format2/state_digest.cpp format2/state_scrubber.cpp
+    format2/whole_state.cpp)
 loyal_library(loyal_data SOURCES ${data} PUBLIC loyal_base loyal_crypto loyal_consensus PRIVATE PkgConfig::xxhash)
 
 # loyal_kvstore: the replicated state, its storage and the consensus log. It uses the block, envelope and record types
 # of consensus/, but not the protocol logic. Only store/ uses LMDB.
 loyal_library(loyal_kvstore
     SOURCES
+        format2/generation_writer.cpp format2/linked_engine.cpp format2/linked_layout.cpp
         log/consensus_log.cpp log/file_log_records.cpp log/file_log_start.cpp log/frame_format.cpp log/frame_scan.cpp
         log/log_append.cpp log/log_file.cpp log/log_index.cpp log/log_inspection.cpp log/log_mending.cpp
         log/log_proofs.cpp log/log_reading.cpp log/log_recovery.cpp log/log_start.cpp log/log_takeover.cpp
@@ -14,10 +20,10 @@ loyal_library(loyal_kvstore
         log/store_log_records.cpp log/file_log_clearing.cpp log/log_erasure.cpp
         state/erasure.cpp state/reclaimer.cpp
         state/block_budget.cpp state/empty_spans.cpp
-        state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/generation_writer.cpp state/key_reader.cpp
+        state/block_executor.cpp state/changed_records.cpp state/client_applier.cpp state/key_reader.cpp
         state/live_state.cpp state/locks.cpp state/operation_applier.cpp state/overlay.cpp state/queries.cpp
         state/state_machine.cpp state/state_view.cpp state/state_writer.cpp state/txn_applier.cpp state/governor.cpp
-        state/key_layout.cpp state/key_tally.cpp state/linked_engine.cpp state/linked_layout.cpp state/tree_engine.cpp
+        state/key_layout.cpp state/key_tally.cpp state/tree_engine.cpp
         state/tree_layout.cpp state/tree_records.cpp state/conversion.cpp
         store/data_lock.cpp store/disk_calls.cpp store/free_pages.cpp store/lmdb_environment.cpp store/lmdb_store.cpp
         store/lmdb_transactions.cpp store/page_walk.cpp store/readable_map.cpp
@@ -29,7 +35,8 @@ set_source_files_properties(store/disk_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INC
 
 # loyal_state_transfer: fetches and serves checkpoints. It does no I/O, so the simulator can run it too.
 loyal_library(loyal_state_transfer
-    SOURCES transfer/fetch_answers.cpp transfer/fetch_peers.cpp transfer/fetch_requests.cpp transfer/log_release.cpp
-        transfer/old_state.cpp transfer/serve_queue.cpp transfer/serve_state.cpp transfer/state_fetch.cpp transfer/target_tree.cpp
+    SOURCES format2/fetch_answers.cpp format2/fetch_requests.cpp format2/linked_fetch.cpp format2/linked_parts.cpp
+        format2/old_state.cpp format2/state_fetch.cpp format2/target_tree.cpp
+        transfer/fetch_peers.cpp transfer/log_release.cpp transfer/serve_queue.cpp transfer/serve_state.cpp
         transfer/state_fetcher.cpp transfer/tree_builder.cpp transfer/tree_fetch.cpp transfer/tree_parts.cpp transfer/tree_sweep.cpp
     PUBLIC loyal_consensus loyal_kvstore)

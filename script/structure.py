@@ -36,6 +36,7 @@ kvstore/checkpoint  : kvstore/operation kvstore/store kvstore/tables kvstore/tre
 kvstore/state       : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
 kvstore/log         : kvstore/store
 kvstore/transfer    : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/tree
+kvstore/format2     : kvstore/operation kvstore/store kvstore/tables kvstore/checkpoint kvstore/state kvstore/transfer
 wire                : base crypto consensus kvstore
 faults              : base crypto consensus kvstore wire
 faults/traitors     : faults
@@ -94,6 +95,10 @@ FORBIDDEN = (
     # The storage code may use the block and message types, but not the protocol logic.
     (r"kvstore/",
      r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance)\.h)"),
+    # Other code reaches state format 2 through the ports. The exceptions take and restore backups of that format, or
+    # keep a released include path working.
+    (r"(?!kvstore/format2/|client/backup/(founding\.cpp|linked_download\.cpp|spool\.h)|"
+     r"client/released/kvstore/state_builder\.h|tests/)", r"kvstore/format2/"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
     (r"(?!gateway/transport/|config/tls\.cpp|replica/links/http_server\.cpp|tests/)", r"openssl/|boost/asio/ssl"),

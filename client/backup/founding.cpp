@@ -11,7 +11,7 @@
 #include "client/backup/file_io.h"
 #include "client/backup/root_calculator.h"
 #include "config/assemble.h"
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 

@@ -2,7 +2,7 @@
 #include "client/backup/download.h"
 #include "client/backup/root_calculator.h"
 #include "client/backup/spool.h"
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 
 namespace loyal::backup {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/files.h"
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
 #include "kvstore/tables/state_digest.h"
 
 namespace loyal::backup {

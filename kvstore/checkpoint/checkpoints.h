@@ -107,4 +107,8 @@ class Checkpoints {
     [[nodiscard]] static tl::unexpected<Error> no_checkpoint(consensus::Height height);
 };
 
+// Checkpoints::open() calls this function for a state of format 2. It is defined in kvstore/format2/.
+[[nodiscard]] Result<std::unique_ptr<Checkpoints>> open_linked_checkpoints(Store& state,
+                                                                           const CheckpointOptions& options);
+
 }  // namespace loyal::kvstore

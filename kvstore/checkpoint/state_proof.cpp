@@ -37,14 +37,6 @@ tl::unexpected<Error> not_proven(const std::string& why) {
     return fail(Errc::unauthentic, why);
 }
 
-std::size_t place_on(std::size_t level, Bucket bucket) {
-    return (bucket >> (4U * (bucket_level - level))) % tree_fan_out;  // `level` from 1
-}
-
-bool by_name(const Leaf& leaf, const LeafName& name) {
-    return leaf.name < name;
-}
-
 // ---- Encoding
 
 void write_record(CanonicalWriter& out, const RecordProof& record) {
@@ -151,79 +143,11 @@ const Vote* lowest_head(const std::vector<Vote>& votes) {
     return lowest == votes.end() ? nullptr : &*lowest;
 }
 
-// ---- Making
-
-// The digests beside the way to `bucket`, out of two parts of the tree.
-Result<void> fill_siblings(const Checkpoints& checkpoints, consensus::Height checkpoint, Bucket bucket,
-                           RecordProof& record) {
-    const std::uint32_t node = bucket / static_cast<std::uint32_t>(subtree_digests);  // of level 2
-    for (std::size_t part = 0; part < 2; ++part) {
-        const auto digests = TRY(checkpoints.subtree(checkpoint, part == 0 ? 0 : node + 1));
-        const std::span<const Digest> all(digests);
-        const std::size_t lower = part == 0 ? node : bucket % subtree_digests;
-        const std::size_t group = lower / tree_fan_out;
-        auto& above = record.siblings[2 * part];
-        auto& below = record.siblings[2 * part + 1];
-        for (std::size_t i = 0; i < tree_fan_out; ++i) {
-            above[i] = i == group ? Digest{} : node_digest(all.subspan(i * tree_fan_out, tree_fan_out));
-            below[i] = i == lower % tree_fan_out ? Digest{} : all[group * tree_fan_out + i];
-        }
-    }
-    return {};
-}
-
-Result<RecordProof> prove_record(const Checkpoints& checkpoints, consensus::Height checkpoint, const Salt& salt,
-                                 StateTable table, ByteView key) {
-    RecordProof proof;
-    proof.table = table;
-    proof.key.assign(key.begin(), key.end());
-    const LeafName name = leaf_name(salt, table, key);
-    auto leaves = TRY(checkpoints.leaves(checkpoint, bucket_of(name)));
-    auto records = TRY(checkpoints.records(checkpoint, {name}, record_bytes_max));
-    if (!records.empty()) {
-        proof.content = std::move(records.front().content);
-        leaves.erase(std::lower_bound(leaves.begin(), leaves.end(), name, by_name));
-    }
-    proof.neighbours = std::move(leaves);
-    TRY(fill_siblings(checkpoints, checkpoint, bucket_of(name), proof));
-    return proof;
-}
-
 }  // namespace
 
 Bytes root_content(const StateRoot& root, consensus::ReplicaId replica) {
     CanonicalWriter out(8 + 32 + 2);
     return out.number(root.height.value).digest(root.root).number(replica.value).take();
-}
-
-Result<Digest> root_over(const Salt& salt, const RecordProof& proof) {
-    const LeafName name = leaf_name(salt, proof.table, proof.key);
-    const Bucket bucket = bucket_of(name);
-    std::vector<Leaf> leaves = proof.neighbours;
-    for (std::size_t i = 0; i < leaves.size(); ++i) {
-        if (bucket_of(leaves[i].name) != bucket || (i > 0 && !(leaves[i - 1].name < leaves[i].name))) {
-            return not_proven("a leaf in the proof belongs to another bucket or is out of order");
-        }
-    }
-    const auto place = std::lower_bound(leaves.begin(), leaves.end(), name, by_name);
-    if (place != leaves.end() && place->name == name) {
-        return not_proven(proof.content ? "the proof lists the record's leaf twice"
-                                        : "the proof claims that the key is absent, but lists a leaf for it");
-    }
-    if (proof.content) {
-        leaves.insert(place, {name, leaf_digest(proof.table, proof.key, *proof.content)});
-    }
-    Digest digest = bucket_digest(leaves);
-    for (std::size_t level = bucket_level; level > 0; --level) {
-        std::array<Digest, tree_fan_out> children = proof.siblings[level - 1];
-        Digest& own = children[place_on(level, bucket)];
-        if (!own.is_zero()) {
-            return not_proven("the proof has a sibling digest in the position of the record's own path");
-        }
-        own = digest;
-        digest = node_digest(children);
-    }
-    return digest;
 }
 
 void StateProof::set_tree(TreeProof proof) {
@@ -299,20 +223,6 @@ Result<StateProof> decode_state_proof(ByteView bytes) {
     return in.finish() ? Result<StateProof>(std::move(proof)) : refuse_proof("there are extra bytes at the end");
 }
 
-Result<StateFacts> check_records(const Salt& salt, const StateProof& proof) {
-    const StateRoot root = proof.root();
-    for (const RecordProof* record : {&proof.record, &proof.meta}) {
-        const auto over = TRY(root_over(salt, *record));
-        if (over != root.root) {
-            return not_proven("a record's Merkle path does not lead to the state root");
-        }
-    }
-    if (proof.meta.table != StateTable::meta || text_of(proof.meta.key) != meta_key || !proof.meta.content) {
-        return not_proven("the proof lacks the state's meta record");
-    }
-    return facts_of_meta(*proof.meta.content, root);
-}
-
 Result<StateFacts> facts_of_meta(ByteView content, const StateRoot& root) {
     const auto meta = decode_meta(content);
     if (!meta) {
@@ -375,16 +285,6 @@ std::optional<CertifiedRoot> certified_root(const CheckpointProof& proof, std::s
     // A certificate far above the carrier may be too long once its target is the lowest head.
     const auto again = checkpoint_of(certified);
     return again && again->headers.size() <= limits::fetch_blocks_max ? std::optional(certified) : std::nullopt;
-}
-
-Result<StateProof> make_state_proof(const Checkpoints& checkpoints, consensus::Height checkpoint, const Salt& salt,
-                                    StateTable table, ByteView key) {
-    StateProof proof;
-    auto record = TRY(prove_record(checkpoints, checkpoint, salt, table, key));
-    auto meta = TRY(prove_record(checkpoints, checkpoint, salt, StateTable::meta, view_of(meta_key)));
-    proof.record = std::move(record);
-    proof.meta = std::move(meta);
-    return proof;
 }
 
 }  // namespace loyal::kvstore

@@ -15,9 +15,7 @@ struct KeptTree {
     TreeRoot root;
 };
 
-// The implementations between which Checkpoints::open() chooses.
-[[nodiscard]] Result<std::unique_ptr<Checkpoints>> open_linked_checkpoints(Store& state,
-                                                                           const CheckpointOptions& options);
+// Checkpoints::open() calls this function for a state of format 3.
 [[nodiscard]] Result<std::unique_ptr<Checkpoints>> open_tree_checkpoints(Store& state,
                                                                          const CheckpointOptions& options);
 

@@ -228,7 +228,7 @@ struct ClientQuery {
 };
 
 // Makes every replica keep a readable snapshot of the state after this block, for a backup
-// (kvstore/checkpoint/snapshot_taker.h). Only an operator may do this. Fails with Status::exhausted if the previous
+// (kvstore/format2/snapshot_taker.h). Only an operator may do this. Fails with Status::exhausted if the previous
 // snapshot was taken less than limits::snapshot_pause_ms ago. Requires cluster feature version 1 or later.
 struct SnapshotTake {};
 

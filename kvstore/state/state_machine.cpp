@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
-#include "kvstore/checkpoint/sorted_runs.h"
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_executor.h"
 #include "kvstore/state/conversion.h"

@@ -1,6 +1,5 @@
 #include "kvstore/tables/kv_tables.h"
 
-#include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
 
@@ -35,23 +34,6 @@ void read_meta_flags(crypto::CanonicalReader& in, StateMeta& meta) {
 }
 
 }  // namespace
-
-const LinkedTable& linked_table(StateTable id) {
-    for (const RootedTable& rooted : rooted_tables) {
-        if (rooted.id == id) {
-            return rooted.table;
-        }
-    }
-    LOYAL_ASSERT(false, "every StateTable must be listed in rooted_tables");
-    return rooted_tables.front().table;
-}
-
-Result<void> create_tables(WriteTxn& txn) {
-    for (const RootedTable& rooted : rooted_tables) {
-        TRY(rooted.table.create(txn));
-    }
-    return {};
-}
 
 Bytes encode_key_record(const KeyView& view) {
     crypto::CanonicalWriter out(44 + view.value.size());
@@ -150,14 +132,6 @@ Result<StateMeta> decode_meta(ByteView content) {
         return fail(Errc::corrupted, "the state's meta record is malformed");
     }
     return meta;
-}
-
-Result<std::optional<StateMeta>> read_meta(const ReadTxn& txn) {
-    const auto content = TRY(linked_table(StateTable::meta).find(txn, view_of(meta_key)));
-    if (!content) {
-        return std::optional<StateMeta>();
-    }
-    return decode_meta(*content).map([](StateMeta&& meta) { return std::optional(std::move(meta)); });
 }
 
 }  // namespace loyal::kvstore

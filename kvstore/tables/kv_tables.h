@@ -39,6 +39,11 @@ inline constexpr TableIndex clients_table = 12;  // Clients and permissions chan
 inline constexpr std::string_view keys_table_name = "keys";
 inline constexpr std::string_view sessions_table_name = "sessions";
 inline constexpr std::string_view meta_table_name = "meta";
+inline constexpr std::string_view pre_table_name = "pre";
+inline constexpr std::string_view leaves_table_name = "leaves";
+inline constexpr std::string_view nodes_table_name = "nodes";
+inline constexpr std::string_view progress_table_name = "progress";
+inline constexpr std::string_view runs_table_name = "runs";
 
 // A table that is covered by the state's Merkle root. Each is a LinkedTable. Code that processes the whole replicated
 // state iterates over `rooted_tables`.

@@ -16,6 +16,8 @@
 // one checksum, and a miss reads the two neighboring records. Thread safety and the lifetime of returned views are
 // those of the transaction. Besides the store's own errors, methods fail with Errc::corrupted, naming the table and the
 // key.
+//
+// Only state format 2 has linked tables, so the functions are defined in kvstore/format2/.
 #pragma once
 
 #include <array>

@@ -10,6 +10,8 @@
 // Level 0 is the root, and level 4 holds the buckets. A record's `content` is the output of its table's codec
 // (kv_tables.h), without the parts that are local to a replica (predecessor hashes and checksums). Nothing in this file
 // does I/O or uses global state.
+//
+// Only state format 2 has this tree, so the functions are defined in kvstore/format2/. Both formats use StateTable.
 #pragma once
 
 #include <array>

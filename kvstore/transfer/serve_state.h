@@ -1,6 +1,5 @@
 // The serving side of state transfer: builds the response to a peer's StateRequest from a local checkpoint (protocol.md
-// §13 S6), and defines the encoding for the leaves of several buckets. These functions may be called from any thread
-// that may read the checkpoints.
+// §13 S6). These functions may be called from any thread that may read the checkpoints.
 #pragma once
 
 #include <optional>
@@ -23,13 +22,10 @@ struct ServedPart {
 // Returns a "checkpoint not available" response. Use it when the local state is incomplete and has no checkpoints.
 [[nodiscard]] consensus::StateChunk no_such_checkpoint(const consensus::StateRequest& request);
 
-// Encodes the Merkle leaves of several hash buckets as the content of a StateChunk. Each bucket is written as a u32
-// length followed by the output of encode_leaves().
-[[nodiscard]] Bytes encode_buckets(const std::vector<std::vector<Leaf>>& leaves);
-// Decodes the Merkle leaves of consecutive hash buckets from a state transfer response. The first bucket is number
-// `first`, and there must be between 1 and `count_max` of them. Fails with Errc::invalid_argument on malformed input.
-[[nodiscard]] Result<std::vector<std::vector<Leaf>>> decode_buckets(Bucket first, std::size_t count_max,
-                                                                    ByteView bytes);
+// Returns the content of a response for a checkpoint of format 2. It is defined in kvstore/format2/. Fails with the
+// same errors as Checkpoints.
+[[nodiscard]] Result<Bytes> read_linked_part(const Checkpoints& checkpoints, const consensus::StateRequest& request);
+
 // A state transfer response may omit some of the requested data, but only if it is at least this large. A correct
 // replica omits data only when the response is close to its size limit (limits::state_chunk_bytes_max), so a smaller
 // partial response shows that the peer is faulty.

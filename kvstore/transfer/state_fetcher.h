@@ -10,12 +10,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "consensus/messages.h"
+#include "kvstore/checkpoint/checkpoints.h"
 #include "kvstore/tables/state_digest.h"
 #include "kvstore/transfer/fetch_peers.h"
 
@@ -133,5 +135,14 @@ class StateFetcher {
     consensus::Height behind_{~std::uint64_t{0}};
     std::vector<DroppedPeer> dropped_;
 };
+
+// Starts or resumes the transfer of a checkpoint of format 2 into `store`. It is defined in kvstore/format2/. `old` has
+// the checkpoints of the state that is being replaced, whose records are reused, and may be null. `store` and `old`
+// must outlive the returned object. Fails with Errc::conflict if `store` holds a complete state, or with the store's
+// errors.
+[[nodiscard]] Result<std::unique_ptr<StateFetcher>> begin_linked_fetch(const FetchOptions& options,
+                                                                       const StateRoot& target, Store& store,
+                                                                       const CheckpointOptions& store_options,
+                                                                       const Checkpoints* old);
 
 }  // namespace loyal::kvstore

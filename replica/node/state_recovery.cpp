@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "kvstore/transfer/old_state.h"
 #include "kvstore/transfer/tree_fetch.h"
 
 namespace loyal::replica {
@@ -178,9 +177,8 @@ Result<void> StateRecovery::start_fetcher(const kvstore::StateRoot& wanted) {
     if (options_.state.checkpoints.formats.tree_from) {
         TRY(kvstore::TreeBuilder::check_has_no_tree(*next_.store));
     }
-    builder_ = TRY(kvstore::StateBuilder::begin(*next_.store, options_.state.checkpoints, wanted));
-    old_ = std::make_unique<kvstore::OldState>(checkpoints_.get());
-    fetch_ = std::make_unique<kvstore::StateFetch>(options, wanted, *builder_, *old_);
+    fetch_ =
+        TRY(kvstore::begin_linked_fetch(options, wanted, *next_.store, options_.state.checkpoints, checkpoints_.get()));
     return {};
 }
 
@@ -265,8 +263,6 @@ void StateRecovery::end_fetch() {
         status_.progress = fetch_->progress();
     }
     fetch_.reset();
-    old_.reset();
-    builder_.reset();
 }
 
 void StateRecovery::close_next() {

@@ -19,7 +19,7 @@
 
 #include "consensus/input_effect.h"
 #include "kvstore/transfer/serve_state.h"
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/transfer/state_fetcher.h"
 #include "kvstore/transfer/tree_builder.h"
 #include "replica/node/open_state.h"
 
@@ -181,9 +181,6 @@ class StateRecovery {
     // The time at which to retry a failed transfer. If it is nullopt, the transfer waits for the next call to fetch().
     std::optional<std::uint64_t> retry_at_ms_;
     OpenState next_;
-    // The next two members are null while a state of format 3 is fetched.
-    std::unique_ptr<kvstore::StateBuilder> builder_;
-    std::unique_ptr<kvstore::LocalState> old_;
     std::unique_ptr<kvstore::StateFetcher> fetch_;
     bool stale_reported_ = false;
 };

@@ -8,10 +8,10 @@
 
 #include "base/assert.h"
 #include "crypto/random.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/checkpoints.h"
-#include "kvstore/checkpoint/state_builder.h"
-#include "kvstore/state/generation_writer.h"
+#include "kvstore/format2/checkpoint_tables.h"
+#include "kvstore/format2/generation_writer.h"
+#include "kvstore/format2/state_builder.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
 

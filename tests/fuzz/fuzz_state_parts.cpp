@@ -4,7 +4,8 @@
 #include <cstdlib>
 
 #include "crypto/checksum.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
+#include "kvstore/format2/linked_parts.h"
 #include "kvstore/tables/linked_table.h"
 #include "kvstore/transfer/serve_state.h"
 

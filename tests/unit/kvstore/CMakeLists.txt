@@ -7,7 +7,7 @@ loyal_test(kvstore_test
 target_compile_definitions(kvstore_test PRIVATE STORAGE_DOCUMENTS="${PROJECT_SOURCE_DIR}/docs/internals")
 
 loyal_test(kvstore_state_test
-    SOURCES checkpoint/checkpoints_test.cpp checkpoint/snapshots_test.cpp tables/linked_table_test.cpp checkpoint/state_builder_test.cpp tables/state_digest_test.cpp checkpoint/state_proof_test.cpp
+    SOURCES format2/checkpoints_test.cpp format2/snapshots_test.cpp format2/linked_table_test.cpp format2/state_builder_test.cpp format2/state_digest_test.cpp checkpoint/state_proof_test.cpp
     LINK loyal_kvstore loyal_consensus loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)
 
@@ -28,7 +28,7 @@ endif()
 
 # Tests of state transfer.
 loyal_test(state_transfer_test
-    SOURCES transfer/log_release_test.cpp transfer/serve_queue_test.cpp transfer/state_fetch_test.cpp
+    SOURCES transfer/log_release_test.cpp transfer/serve_queue_test.cpp format2/state_fetch_test.cpp
         transfer/fetch_timeouts_test.cpp transfer/wide_area_fetch_test.cpp
     LINK loyal_state_transfer
     LABELS unit

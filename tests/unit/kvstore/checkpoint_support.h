@@ -7,8 +7,8 @@
 #include <map>
 #include <set>
 
-#include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "tests/unit/kvstore/memory_store.h"
 #include "tests/unit/kvstore/support.h"
 

@@ -4,7 +4,7 @@
 
 #include <sstream>
 
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
 #include "kvstore/tree/tree_node.h"
 #include "tests/unit/kvstore/log_support.h"

@@ -8,10 +8,10 @@
 #include <set>
 #include <sstream>
 
+#include "kvstore/format2/old_state.h"
+#include "kvstore/format2/state_fetch.h"
 #include "kvstore/state/block_budget.h"
-#include "kvstore/transfer/old_state.h"
 #include "kvstore/transfer/serve_state.h"
-#include "kvstore/transfer/state_fetch.h"
 #include "tests/unit/kvstore/memory_store.h"
 #include "tests/unit/kvstore/state/block_generator.h"
 

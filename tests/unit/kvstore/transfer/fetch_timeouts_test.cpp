@@ -1,7 +1,7 @@
 // The timeouts and penalties of a state transfer (protocol rule S6), one request at a time.
 #include <gtest/gtest.h>
 
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 #include "tests/unit/kvstore/transfer/state_world.h"
 
 namespace loyal::replica::state_test {

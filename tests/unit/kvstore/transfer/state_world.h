@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "kvstore/checkpoint/checkpoints.h"
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
+#include "kvstore/format2/state_fetch.h"
 #include "kvstore/tables/state_digest.h"
 #include "kvstore/transfer/serve_state.h"
-#include "kvstore/transfer/state_fetch.h"
 
 namespace loyal::replica::state_test {
 

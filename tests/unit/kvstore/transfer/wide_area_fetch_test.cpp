@@ -5,7 +5,7 @@
 #include <deque>
 
 #include "base/limits.h"
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 #include "tests/unit/kvstore/transfer/state_world.h"
 
 namespace loyal::replica::state_test {

@@ -10,7 +10,7 @@
 
 #include "base/files.h"
 #include "config/folder_rules.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/log/frame_format.h"
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/disk_calls.h"

@@ -1,5 +1,5 @@
 // StateFetch against servers in memory: honest ones, every kind of liar, interruptions, loss.
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,8 @@
 #include <random>
 
 #include "base/limits.h"
-#include "kvstore/transfer/old_state.h"
+#include "kvstore/format2/linked_parts.h"
+#include "kvstore/format2/old_state.h"
 #include "tests/unit/kvstore/transfer/state_world.h"
 
 namespace loyal::replica::state_test {

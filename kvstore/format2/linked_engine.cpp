@@ -1,7 +1,7 @@
 // Implements StateEngine for state format 2, which keeps each table's records in an LMDB table of its own.
-#include "kvstore/checkpoint/checkpoint_tables.h"
-#include "kvstore/state/generation_writer.h"
-#include "kvstore/state/linked_layout.h"
+#include "kvstore/format2/checkpoint_tables.h"
+#include "kvstore/format2/generation_writer.h"
+#include "kvstore/format2/linked_layout.h"
 #include "kvstore/state/state_engine.h"
 
 namespace loyal::kvstore {

@@ -8,11 +8,11 @@
 // The state at c is therefore the live tables overridden by `pre`, and it survives a restart.
 #include <algorithm>
 
-#include "kvstore/checkpoint/checkpoint_reader.h"
-#include "kvstore/checkpoint/checkpoint_taker.h"
-#include "kvstore/checkpoint/snapshot_taker.h"
-#include "kvstore/checkpoint/state_scrubber.h"
-#include "kvstore/checkpoint/tree_checkpoints.h"
+#include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_reader.h"
+#include "kvstore/format2/checkpoint_taker.h"
+#include "kvstore/format2/snapshot_taker.h"
+#include "kvstore/format2/state_scrubber.h"
 
 namespace loyal::kvstore {
 

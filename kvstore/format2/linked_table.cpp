@@ -286,4 +286,31 @@ Result<void> LinkedCursor::step_back(ByteView below, const Link& link) {
     return table_.open(*before).map([&](const LinkedEntry& entry) { entry_ = entry; });
 }
 
+// ---- The functions of kv_tables.h that access linked tables
+
+const LinkedTable& linked_table(StateTable id) {
+    for (const RootedTable& rooted : rooted_tables) {
+        if (rooted.id == id) {
+            return rooted.table;
+        }
+    }
+    LOYAL_ASSERT(false, "every StateTable must be listed in rooted_tables");
+    return rooted_tables.front().table;
+}
+
+Result<void> create_tables(WriteTxn& txn) {
+    for (const RootedTable& rooted : rooted_tables) {
+        TRY(rooted.table.create(txn));
+    }
+    return {};
+}
+
+Result<std::optional<StateMeta>> read_meta(const ReadTxn& txn) {
+    const auto content = TRY(linked_table(StateTable::meta).find(txn, view_of(meta_key)));
+    if (!content) {
+        return std::optional<StateMeta>();
+    }
+    return decode_meta(*content).map([](StateMeta&& meta) { return std::optional(std::move(meta)); });
+}
+
 }  // namespace loyal::kvstore

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "consensus/messages.h"
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
+#include "kvstore/format2/target_tree.h"
 #include "kvstore/tables/state_digest.h"
 #include "kvstore/transfer/state_fetcher.h"
-#include "kvstore/transfer/target_tree.h"
 
 namespace loyal::kvstore {
 
@@ -48,7 +48,7 @@ class NoLocalState final : public LocalState {
     [[nodiscard]] std::vector<StateRecord> records(const std::vector<Leaf>&) override { return {}; }
 };
 
-class StateFetch final : public StateFetcher {
+class StateFetch : public StateFetcher {
  public:
     // `builder` and `local` must outlive this object. `builder` must have been started with the same `target`.
     StateFetch(const FetchOptions& options, const StateRoot& target, StateBuilder& builder, LocalState& local);

@@ -14,15 +14,12 @@
 
 #include <cstdint>
 #include <optional>
-#include <string_view>
 #include <vector>
 
 #include "kvstore/store/store.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::kvstore {
-
-inline constexpr std::string_view runs_table_name = "runs";
 
 struct RunEntry {
     StateTable table = StateTable::keys;

@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/state_scrubber.h"
+#include "kvstore/format2/state_scrubber.h"
 
 #include <algorithm>
 #include <array>

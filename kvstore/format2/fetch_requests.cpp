@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 
 namespace loyal::kvstore {
 

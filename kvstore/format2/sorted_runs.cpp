@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/sorted_runs.h"
+#include "kvstore/format2/sorted_runs.h"
 
 #include <algorithm>
 #include <array>

@@ -13,7 +13,6 @@
 #pragma once
 
 #include <optional>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -22,11 +21,6 @@
 #include "kvstore/tables/state_digest.h"
 
 namespace loyal::kvstore {
-
-inline constexpr std::string_view pre_table_name = "pre";
-inline constexpr std::string_view leaves_table_name = "leaves";
-inline constexpr std::string_view nodes_table_name = "nodes";
-inline constexpr std::string_view progress_table_name = "progress";
 
 // ---- pre
 

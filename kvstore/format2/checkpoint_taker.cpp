@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/checkpoint_taker.h"
+#include "kvstore/format2/checkpoint_taker.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,10 +1,10 @@
-#include "kvstore/checkpoint/whole_state.h"
+#include "kvstore/format2/whole_state.h"
 
 #include <array>
 #include <cstring>
 #include <string>
 
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/snapshot_taker.h"
+#include "kvstore/format2/snapshot_taker.h"
 
 #include <algorithm>
 #include <utility>

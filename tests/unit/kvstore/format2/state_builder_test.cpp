@@ -1,6 +1,6 @@
 // A state put together from another store's checkpoint is that state: the same digests from there on. Whatever
 // interrupts it, and whatever is wrong with what it was given.
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

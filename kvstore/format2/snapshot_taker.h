@@ -16,9 +16,9 @@
 #include <chrono>
 #include <optional>
 
-#include "kvstore/checkpoint/checkpoint_reader.h"
-#include "kvstore/checkpoint/checkpoint_taker.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_reader.h"
+#include "kvstore/format2/checkpoint_taker.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 
 #include <algorithm>
 #include <functional>

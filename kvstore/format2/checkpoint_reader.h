@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "consensus/checkpoint_grid.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/transfer/old_state.h"
+#include "kvstore/format2/old_state.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,8 +1,8 @@
-#include "kvstore/state/generation_writer.h"
+#include "kvstore/format2/generation_writer.h"
 
 #include <utility>
 
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::kvstore {

@@ -8,9 +8,9 @@
 #include <map>
 #include <set>
 
-#include "kvstore/checkpoint/checkpoint_reader.h"
-#include "kvstore/checkpoint/checkpoint_tables.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_reader.h"
+#include "kvstore/format2/checkpoint_tables.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {

@@ -2,8 +2,8 @@
 // found before the record is needed (see Checkpoints::scrub).
 #pragma once
 
-#include "kvstore/checkpoint/checkpoint_taker.h"
 #include "kvstore/checkpoint/checkpoints.h"
+#include "kvstore/format2/checkpoint_taker.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {

@@ -1,4 +1,4 @@
-#include "kvstore/state/linked_layout.h"
+#include "kvstore/format2/linked_layout.h"
 
 #include <algorithm>
 

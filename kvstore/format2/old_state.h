@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kvstore/checkpoint/checkpoints.h"
-#include "kvstore/transfer/state_fetch.h"
+#include "kvstore/format2/state_fetch.h"
 
 namespace loyal::kvstore {
 

@@ -8,8 +8,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "kvstore/format2/linked_parts.h"
+#include "kvstore/format2/state_fetch.h"
 #include "kvstore/transfer/serve_state.h"
-#include "kvstore/transfer/state_fetch.h"
 
 namespace loyal::kvstore {
 

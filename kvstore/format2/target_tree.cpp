@@ -1,4 +1,4 @@
-#include "kvstore/transfer/target_tree.h"
+#include "kvstore/format2/target_tree.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,12 +1,12 @@
-#include "kvstore/checkpoint/state_builder.h"
+#include "kvstore/format2/state_builder.h"
 
 #include <algorithm>
 #include <map>
 #include <utility>
 
-#include "kvstore/checkpoint/checkpoint_tables.h"
-#include "kvstore/checkpoint/sorted_runs.h"
-#include "kvstore/checkpoint/whole_state.h"
+#include "kvstore/format2/checkpoint_tables.h"
+#include "kvstore/format2/sorted_runs.h"
+#include "kvstore/format2/whole_state.h"
 
 namespace loyal::kvstore {
 

@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/checkpoint_tables.h"
+#include "kvstore/format2/checkpoint_tables.h"
 
 #include <algorithm>
 #include <utility>

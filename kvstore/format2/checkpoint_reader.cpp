@@ -1,4 +1,4 @@
-#include "kvstore/checkpoint/checkpoint_reader.h"
+#include "kvstore/format2/checkpoint_reader.h"
 
 #include <algorithm>
 #include <map>
