@@ -182,7 +182,8 @@ struct InitOptions {
     crypto::Digest genesis_cluster;
     std::function<Result<void>(const Cluster& cluster, std::uint16_t id)> fill_data;
     Timers timers = {};
-    consensus::StateFormat state_format = consensus::StateFormat::linked_tables;
+    // Replicas of releases 0.1.0 and 0.2.0 can run only a cluster of format 2 (`linked_tables`).
+    consensus::StateFormat state_format = consensus::StateFormat::tree;
 };
 struct InitReport {
     Cluster cluster;

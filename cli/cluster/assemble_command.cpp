@@ -21,6 +21,7 @@ struct AssembleArguments {
     std::vector<std::string> files, clients;
     std::optional<unsigned> approvals;
     config::InitOptions options;
+    const CLI::Option* state_format = nullptr;
 };
 
 // Formats the cluster ID in groups of eight digits, so that people can compare it by reading it aloud.
@@ -109,9 +110,13 @@ Answer<Exit> assemble(const Globals& globals, const AssembleArguments& arguments
             "the first argument must be the output directory, not a .toml file: loyal cluster assemble DIR FILE...");
     }
     const config::Parties parties = TRY(parties_in(arguments));
-    const config::Cluster cluster = TRY(config::assemble_cluster(parties, arguments.options).map_error(failure_of));
-    const std::string text = config::render_cluster(cluster);
     const auto there = config::load_cluster(file);
+    config::InitOptions options = arguments.options;
+    if (there && arguments.state_format->count() == 0) {
+        options.state_format = there->first_state_format();  // The command can be repeated for a cluster of format 2.
+    }
+    const config::Cluster cluster = TRY(config::assemble_cluster(parties, options).map_error(failure_of));
+    const std::string text = config::render_cluster(cluster);
     if (!there || config::render_cluster(there->founded()) != text) {
         TRY(make_folders(folder).map_error(input_failure_of));
         TRY(write_new_file(file, view_of(text), 0644).map_error(input_failure_of));
@@ -232,6 +237,7 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
                      "such as 3 of 4)")
         ->check(CLI::Range(std::size_t{1}, limits::approvers_max));
     (void)add_rule_options(command, parts->options);
+    parts->state_format = command->get_option("--state-format");
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });
 
     auto checked = std::make_shared<CheckArguments>();

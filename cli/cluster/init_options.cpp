@@ -67,8 +67,8 @@ std::vector<CLI::Option*> add_rule_options(CLI::App* command, config::InitOption
                           "a replica crash or misbehave, so do not use this in production"),
         command
             ->add_option("--state-format", options.state_format,
-                         "Storage format of the state: 3 is faster and allows longer keys, and 2 is the format of "
-                         "release 0.2.0 (default: 2)")
+                         "Storage format of the state. Choose 2 only if replicas, backups or state proofs must work "
+                         "with release 0.2.0; it is slower and limits keys to 480 bytes (default: 3)")
             ->type_name("N")
             ->transform(choice(std::map<std::string, consensus::StateFormat>{
                 {"2", consensus::StateFormat::linked_tables}, {"3", consensus::StateFormat::tree}})),

@@ -298,7 +298,7 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
         app, "restore",
         "Create a new cluster from a backup file or from the data directories of surviving replicas. --replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
-        "format 3 keeps its format",
+        "format 2 is converted to format 3, unless you give --state-format 2",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
         "cluster.toml --replicas 4 ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,

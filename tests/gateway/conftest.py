@@ -15,9 +15,10 @@ def at_end():
 
 
 @pytest.fixture
-def cluster(tmp_path, at_end):
+def cluster(request, tmp_path, at_end):
+    """An indirect parameter gives further options of `loyal cluster init`."""
     at_end.callback(shutil.rmtree, tmp_path)
-    return Cluster(tmp_path, at_end)
+    return Cluster(tmp_path, at_end, getattr(request, "param", ""))
 
 
 @pytest.fixture

@@ -3,9 +3,12 @@ import json
 import os
 import random
 
+import pytest
 from rig import SEED, b64, prefix
 
 KEYS = ["\0", "a", "a\0", "ab", "b", "c", "c" * 480, "\xff"]
+# Format 2 has its own handling of long range bounds and of large counts.
+in_each_format = pytest.mark.parametrize("cluster", ["", "--state-format 2"], ids=["default", "format2"], indirect=True)
 
 
 def plain(answer):
@@ -78,6 +81,7 @@ class Requests(random.Random):
         ], [4, 3, 1, 1, 5])[0]
 
 
+@in_each_format
 def test_random_requests(gateway, etcd):
     assert plain(gateway.post("lease/grant", TTL=9000)) == plain(etcd.post("lease/grant", TTL=9000, ID=1))
     for _ in range(2):
@@ -149,6 +153,7 @@ def test_an_alarm_that_a_client_activates(gateway, etcd):
         same(gateway, etcd, "kv/deleterange", key=b64("absent"))
 
 
+@in_each_format
 def test_answers_of_many_pages(gateway, etcd):
     for server in (gateway, etcd):
         server.fill([f"k{i:0479}" for i in range(2500)])

@@ -9,7 +9,7 @@ REMEDY = "loyal members set state_format=3"
 
 
 def test_format_3_takes_keys_of_4096_bytes(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(tmp_path, at_end, "--state-format 3")
+    cluster = Cluster(tmp_path, at_end)
     gateway = cluster.gateway()
     lease = gateway.post("lease/grant", TTL=600)["ID"]
     gateway.put(LONGEST, "one", lease=lease)

@@ -18,7 +18,7 @@ def contents(cluster: Cluster) -> list[Any]:
 
 def test_a_backup_under_load_restores_into_a_cluster_that_survives_a_lost_disk(
         tmp_path: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3 --checkpoint-interval 32")
+    cluster = Cluster(tmp_path / "cluster", at_end, "--checkpoint-interval 32")
     for line in ("put user/a 1", "put user/a 2", "del user/a", "put user/a 3", "put user/gone 1", "del user/gone"):
         cluster.loyal(line)
     cluster.loyal("import -", stdin="".join(f"user/{number}\tvalue {number}\n" for number in range(900)))
@@ -60,7 +60,7 @@ def test_a_backup_under_load_restores_into_a_cluster_that_survives_a_lost_disk(
 
 
 def test_a_compacted_and_already_restored_cluster_restores_again(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3")
+    cluster = Cluster(tmp_path / "cluster", at_end)
     for name in ("first", "second"):
         for line in ("put a 1", "put b 1", "del b", "put c 1", "put a 22"):
             cluster.loyal(line)
@@ -82,10 +82,9 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
         tmp_path: Path, at_end: contextlib.ExitStack, release: str) -> None:
     run(f"tar -xSf {ROOT}/tests/released/{release}.tar.zst -C {tmp_path}")
     answers = []
-    for state_format in (2, 3):
+    for state_format, option in ((2, "--state-format 2"), (3, "")):
         folder = tmp_path / f"new{state_format}"
-        made = json.loads(run(f"loyal -w json restore b.lkv {folder} --base-port 0 --state-format {state_format}",
-                              cwd=tmp_path))
+        made = json.loads(run(f"loyal -w json restore b.lkv {folder} --base-port 0 {option}", cwd=tmp_path))
         assert made["state_format"] == state_format
         new = Cluster(folder, at_end)
         answers.append([new.json("get --prefix ''")["items"], new.loyal("history a")])
@@ -96,7 +95,7 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
 @from_each_release
 def test_a_released_client_is_told_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
     programs = programs_of(old_version)
-    cluster = Cluster(tmp_path / "cluster", at_end, "--state-format 3")
+    cluster = Cluster(tmp_path / "cluster", at_end)
     old = Cluster(cluster.folder, at_end, up=False, programs=programs)
     old.loyal("put k v")
     began = time.monotonic()

@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import tomllib
+from pathlib import Path
 
 import pytest
 from rig import PATIENCE_S, Cluster, Running, environment, free_ports, run, soon
@@ -132,6 +133,16 @@ def test_everybody_assembles_the_same_file_and_can_check_it(tmp_path, parties):
     check("--key org-b/org-b.key", 6)
     (tmp_path / "x/cluster.toml").write_text(text.replace('advertise = "127.0.0.1"', 'advertise = "127.0.0.2"'))
     check("org-b/org-b.toml", 6)
+
+
+def test_assembling_again_keeps_the_state_format(tmp_path: Path, parties: list[Party]) -> None:
+    assemble(tmp_path / "old", parties, "--state-format 2")
+    assemble(tmp_path / "new", parties)
+    before = (tmp_path / "old/cluster.toml").read_text()
+    assert before != (tmp_path / "new/cluster.toml").read_text()
+    assemble(tmp_path / "old", parties)
+    assemble(tmp_path / "old", parties, "--state-format 3", code=2)
+    assert (tmp_path / "old/cluster.toml").read_text() == before
 
 
 def test_assemble_refuses_what_is_damaged_or_twice(tmp_path, parties):

@@ -72,7 +72,7 @@ TEST(Auth, a_refused_client_leaves_no_key_behind) {
     const auto before = files();
     EXPECT_EQ(cluster.loyal({"--as", "default", "auth", "add-client", "bob", "--rights", "rw"}).exit, 5);
     EXPECT_EQ(cluster.loyal({"auth", "add-client", "default"}).exit, 1) << "there is one";
-    EXPECT_EQ(cluster.loyal({"auth", "add-client", "carol", "--rights", "r", "--prefix", std::string(600, 'x')}).exit,
+    EXPECT_EQ(cluster.loyal({"auth", "add-client", "carol", "--rights", "r", "--prefix", std::string(4097, 'x')}).exit,
               2);
     EXPECT_EQ(files(), before);
     EXPECT_EQ(cluster.loyal({"put", "k", "1"}).exit, 0) << "the key of `default` is what it was";

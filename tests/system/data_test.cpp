@@ -84,7 +84,7 @@ TEST(Data, keys_and_values_are_bytes) {
     EXPECT_EQ(cluster.loyal({"put", "largest", "-"}, largest).exit, 0);
     EXPECT_EQ(cluster.get("largest"), largest);
     EXPECT_EQ(cluster.loyal({"put", "too-large", "-"}, largest + "x").exit, 2);
-    EXPECT_EQ(cluster.loyal({"put", std::string(480, 'k'), "v"}).exit, 0);
+    EXPECT_EQ(cluster.loyal({"put", std::string(4096, 'k'), "v"}).exit, 0);
     EXPECT_EQ(cluster.loyal({"put", std::string(4097, 'k'), "v"}).exit, 2);
 }
 

@@ -59,7 +59,7 @@ TEST_F(Library, the_history_gives_the_answer_that_a_transaction_had) {
 TEST_F(Library, pages_show_one_revision_and_go_on_behind_the_longest_keys) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
-        records += fmt::format("k{:0479}\tv\n", i);
+        records += fmt::format("k{:04095}\tv\n", i);
     }
     ASSERT_EQ(cluster.loyal({"import", "-"}, records).exit, 0);
     EXPECT_TRUE(cluster.loyal({"export"}).out == records);

@@ -95,7 +95,7 @@ TEST(Proof, a_tampered_file_proves_nothing_and_other_files_are_no_proofs) {
     EXPECT_EQ(cluster.loyal({"get", "--prefix", "k", "--proof", cluster.path("b")}).exit, 2);
 }
 
-TEST(Proof, of_the_state_at_a_checkpoint) {
+TEST(Proof, of_the_state_at_a_checkpoint_in_state_format_2) {
     for (const char* model : {"byzantine", "crash"}) {
         const bool crash = std::string(model) == "crash";
         ClusterOfProcesses cluster({"--fault-model", model, "--replicas", crash ? "3" : "4", "--experiments",
@@ -186,7 +186,7 @@ TEST(Proof, of_keys_absences_and_ranges_in_state_format_3) {
     for (const bool crash : {false, true}) {
         SCOPED_TRACE(crash ? "crash" : "byzantine");
         ClusterOfProcesses cluster({"--fault-model", crash ? "crash" : "byzantine", "--replicas", crash ? "3" : "4",
-                                    "--experiments", "--checkpoint-interval", "32", "--state-format", "3"});
+                                    "--experiments", "--checkpoint-interval", "32"});
         cluster.up();
         ASSERT_EQ(cluster.loyal({"auth", "add-client", "bob", "--rights", "rw", "--prefix", "bob/"}).exit, 0);
         std::string records = "alice/1\tsecret\ncarol/1\tsecret\n", filler;

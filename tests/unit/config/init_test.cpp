@@ -50,6 +50,7 @@ TEST(InitCluster, writes_a_cluster_as_the_contract_says) {
     EXPECT_EQ(cluster->cluster_id, report->cluster.cluster_id);
     EXPECT_EQ(cluster->fault_model, FaultModel::byzantine);
     EXPECT_FALSE(cluster->experiments);
+    EXPECT_EQ(cluster->first_state_format(), consensus::StateFormat::tree);
     ASSERT_EQ(cluster->replicas.size(), 4U);
     for (const auto& replica : cluster->replicas) {
         EXPECT_EQ(replica.peer_port, 7400 + replica.id);
