@@ -78,9 +78,19 @@ std::string owner_in(const DataDirIdentity& birth) {
                : "the replica with key " + to_hex(ByteView(birth.joined_with.bytes).first(8));
 }
 
+Result<void> write_birth_record(const std::filesystem::path& data, const DataDirIdentity& birth, std::uint8_t rules) {
+    remove_temporary_files_of(data / birth_name);
+    return write_new_file(data / birth_name, view_of(render_birth(birth, rules)), 0600);
+}
+
 }  // namespace
 
 Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth) {
+    return write_birth_with_rules(data, birth, 0);
+}
+
+Result<void> write_birth_with_rules(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                    std::uint8_t rules) {
     std::error_code error;
     if (!std::filesystem::exists(std::filesystem::symlink_status(data, error))) {
         TRY(make_folder(data, 0700));
@@ -88,12 +98,11 @@ Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentit
     } else if (!is_unused_directory(data)) {
         return fail(Errc::conflict, "cannot initialize " + data.string() + ": it is not an empty directory");
     }
-    return write_birth_file(data, birth);
+    return write_birth_record(data, birth, rules);
 }
 
 Result<void> write_birth_file(const std::filesystem::path& data, const DataDirIdentity& birth) {
-    remove_temporary_files_of(data / birth_name);
-    return write_new_file(data / birth_name, view_of(render_birth(birth)), 0600);
+    return write_birth_record(data, birth, 0);
 }
 
 Result<DataDirIdentity> read_birth(const std::filesystem::path& data) {

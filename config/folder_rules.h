@@ -11,11 +11,16 @@
 
 namespace loyal::config {
 
+struct DataDirIdentity;
+
 // Returns the cluster feature version (called "rules" in the code) that is recorded in the data directory's identity
 // file, or 0 if none is recorded. Fails if the identity file is missing or corrupt.
 [[nodiscard]] Result<std::uint8_t> read_folder_rules(const std::filesystem::path& data);
 // Raises the cluster feature version recorded in the data directory's identity file to the version `rules`, and never
 // lowers it. The update is atomic, and durable when this returns.
 [[nodiscard]] Result<void> raise_folder_rules(const std::filesystem::path& data, std::uint8_t rules);
+// Works like write_birth(), but records the cluster feature version `rules` from the start.
+[[nodiscard]] Result<void> write_birth_with_rules(const std::filesystem::path& data, const DataDirIdentity& birth,
+                                                  std::uint8_t rules);
 
 }  // namespace loyal::config

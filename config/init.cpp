@@ -15,9 +15,11 @@
 #include "base/rename.h"
 #include "config/cluster.h"
 #include "config/data_directory.h"
+#include "config/folder_rules.h"
 #include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
+#include "consensus/messages.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
 
@@ -331,10 +333,13 @@ class Initializer {
     }
 
     [[nodiscard]] Result<void> make_births() {
+        // An older loyald cannot see the state format in cluster.toml, but refuses a newer feature version.
+        const bool is_tree = options_.state_format == consensus::StateFormat::tree;
+        const std::uint8_t rules = is_tree ? consensus::execution_rules_newest : std::uint8_t{0};
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
             TRY(make_folder_if_missing(path, 0700));
-            TRY(write_birth(path, {cluster_.cluster_id, replica.id}));
+            TRY(write_birth_with_rules(path, {cluster_.cluster_id, replica.id}, rules));
             undo_.add(path / "birth");
         }
         TRY(fill_data());

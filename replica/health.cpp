@@ -99,7 +99,10 @@ std::size_t refused_peers(const Report& report) {
 
 void settings_differ(const Report& report, Reasons& reasons) {
     for (const PeerWord& peer : report.peers.words) {
-        if (!peer.refused.empty()) {
+        if (peer.must_upgrade) {
+            reasons.push_back({"settings", Hinders::nothing, peer.refused + ", so its messages are ignored",
+                               "install release 0.3.0 or later there, and start it with an empty data directory"});
+        } else if (!peer.refused.empty()) {
             reasons.push_back({"settings", Hinders::nothing, peer.refused + ", so the two ignore each other's messages",
                                "copy the correct cluster.toml to the mismatched replica and restart it"});
         }

@@ -43,6 +43,9 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     result.settings = {{"window", founded.window},
                        {"checkpoint_interval", founded.checkpoint_interval},
                        {"history_revisions", founded.history_revisions}};
+    if (const consensus::StateFormat format = founded.first_state_format(); format == consensus::StateFormat::tree) {
+        result.settings.push_back({first_state_format_setting, static_cast<std::uint64_t>(format)});
+    }
     result.timers = {{"heartbeat_ms", timers.heartbeat_ms},
                      {"precision_ms", timers.precision_ms},
                      {"message_delay_ms", timers.message_delay_ms},

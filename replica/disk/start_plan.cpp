@@ -82,13 +82,16 @@ StartResult<void> check_initialized(const fs::path& path) {
 }
 
 // An --init that was interrupted after it wrote the identity file looks like one that completed, so both can be
-// repeated until the replica's first start. That start records a cluster feature version in the identity file.
-StartResult<StartPlan> plan_init(const config::DataDirIdentity& birth, const fs::path& path) {
+// repeated until the replica's first start. That start records a cluster feature version in the identity file,
+// unless `loyal cluster init` already has, as it does for state format 3.
+StartResult<StartPlan> plan_init(const config::Cluster& cluster, const config::DataDirIdentity& birth,
+                                 const fs::path& path) {
     if (config::is_unused_directory(path)) {
         return StartPlan{StartPlan::Step::initialize};
     }
     const Result<void> fits = config::check_birth(path, birth);
-    if (fits && config::holds_only_identity(path) && config::read_folder_rules(path) == 0) {
+    if (fits && config::holds_only_identity(path) &&
+        (cluster.first_state_format() == consensus::StateFormat::tree || config::read_folder_rules(path) == 0)) {
         return StartPlan{StartPlan::Step::keep};
     }
     if (!fits && fits.error().code == Errc::not_found) {
@@ -107,7 +110,7 @@ StartResult<StartPlan> plan_start(const config::Cluster& cluster, const config::
     TRY(or_refuse(kvstore::check_lmdb_library()));
     TRY(check_location(path));
     if (mode == StartMode::init) {
-        return plan_init(birth, path);
+        return plan_init(cluster, birth, path);
     }
     // A member that joined and then lost its directory is recognized by the new directory's ID (protocol rule G8).
     if (mode != StartMode::member && config::is_unused_directory(path)) {

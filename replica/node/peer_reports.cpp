@@ -32,6 +32,11 @@ std::string difference(std::uint16_t peer, const std::vector<Setting>& ours, con
     return there.empty() ? "" : "replica " + std::to_string(peer) + " has " + there + ", this replica has " + here;
 }
 
+bool names_state_format(const std::vector<Setting>& settings) {
+    return std::any_of(settings.begin(), settings.end(),
+                       [](const Setting& setting) { return setting.name == first_state_format_setting; });
+}
+
 // Release 0.1.0 reports neither `part` nor `hears`, so it is assumed to participate and to be connected to all.
 consensus::PeerParticipation participation_of(const Heartbeat& beat) {
     const auto part = static_cast<Part>(beat.part);
@@ -58,8 +63,11 @@ std::vector<Setting> PeerReports::settings() const {
 
 void PeerReports::compare(ReplicaId peer, const std::vector<Setting>& theirs) {
     const std::uint16_t number = standing_.membership.number_of(peer);
-    peers_[peer.value].refused = difference(number, standing_.options.settings, theirs);
-    peers_[peer.value].unlike = difference(number, standing_.options.timers, theirs);
+    Peer& other = peers_[peer.value];
+    other.must_upgrade = names_state_format(standing_.options.settings) && !names_state_format(theirs);
+    other.refused = other.must_upgrade ? "replica " + std::to_string(number) + " runs a release without state format 3"
+                                       : difference(number, standing_.options.settings, theirs);
+    other.unlike = difference(number, standing_.options.timers, theirs);
 }
 
 bool PeerReports::take(ReplicaId from, const consensus::PeerMessage& message, std::uint64_t now_ms) {
@@ -160,6 +168,7 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         word.part = works(i, now_ms) ? static_cast<Part>(peer.said.part) : Part::untold;
         word.refused = peer.refused;
         word.unlike = peer.unlike;
+        word.must_upgrade = peer.must_upgrade;
     }
     view.committed = committed();
     view.circle = circle_;

@@ -37,6 +37,7 @@ struct PeerWord {
     // Describes how the peer's timer settings differ from this replica's. Empty if they are equal. Such a difference is
     // only reported, and the two replicas keep working together.
     std::string unlike;
+    bool must_upgrade = false;  // True if the peer is refused because its release lacks the cluster's state format.
 };
 
 struct PeersView {
@@ -79,6 +80,7 @@ class PeerReports {
         std::optional<std::uint64_t> heard_at_ms, said_at_ms;
         consensus::Heartbeat said;
         std::string refused, unlike;
+        bool must_upgrade = false;
     };
     [[nodiscard]] bool is_recent(std::optional<std::uint64_t> at_ms, std::uint64_t now_ms) const {
         return at_ms && now_ms - *at_ms < silence_ms_;

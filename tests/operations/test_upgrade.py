@@ -224,6 +224,28 @@ def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp
     machines.await_all("epoch 2", lambda row: (row["epoch"], row["timers"]["progress_min_ms"]) == (2, 800))
 
 
+def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
+    """It would run the cluster in state format 2."""
+    rig.Cluster(tmp_path / "cluster", at_end, up=False)
+    machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
+    new, old = machines.new, machines.old
+    before = content_of(machines.data(0))
+    assert machines.start(0, old).wait() == 66
+    assert content_of(machines.data(0)) == before
+
+    shutil.rmtree(machines.data(0))
+    rig.run(f"loyald --init --config {new.folder} --id 0", programs=old.programs)
+    for number in range(4):
+        machines.start(number, new if number else old)
+    rig.soon(lambda: "replica 0 runs a release without state format 3" in new.loyal("status", None), "the alarm")
+    new.loyal("put a 1 --timeout 90s")
+
+    machines.stop(0)
+    shutil.rmtree(machines.data(0))
+    machines.start(0, new)
+    machines.await_health()
+
+
 def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old: Path = rig.PROGRAMS) -> Machines:
     """Its stored cluster, on free ports."""
     subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{COMMITS[FIRST]}.tar.zst", "-C", tmp_path], check=True)

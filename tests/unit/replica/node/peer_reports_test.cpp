@@ -163,6 +163,18 @@ TEST(PeerReports, all_settings_that_differ_are_named_and_unknown_ones_are_not) {
     EXPECT_EQ(alone.of(0).unlike, "replica 0 has heartbeat_ms 500, this replica has 50");
 }
 
+TEST(PeerReports, a_cluster_created_in_format_3_refuses_a_release_without_it) {
+    const std::vector<Setting> settings = {{"window", 8}, {first_state_format_setting, 3}};
+    Alone alone(settings);
+    EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}}}));
+    EXPECT_FALSE(alone.hear(0, Heartbeat()));
+    EXPECT_EQ(alone.of(0).refused, "replica 0 runs a release without state format 3");
+    EXPECT_TRUE(alone.of(0).must_upgrade);
+    EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, settings}));
+    EXPECT_TRUE(alone.hear(0, Heartbeat()));
+    EXPECT_FALSE(alone.of(0).must_upgrade);
+}
+
 TEST(PeerReports, timers_that_differ_refuse_nobody) {
     Alone alone({{"window", 8}}, {{"tenure_ms", 0}});
     EXPECT_TRUE(alone.hear(0, consensus::Echo{std::nullopt, std::nullopt, {{"window", 8}, {"tenure_ms", 9}}}));
