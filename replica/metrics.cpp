@@ -230,7 +230,7 @@ void add_state(Page& page, const Report& report) {
                  "Corrupt consensus log records, other than blocks, that were repaired.", report.log_records_mended);
     page.counter("loyal_transfers_total", "State transfers started.", state.transfers);
     page.gauge("loyal_transfer_buckets_done",
-               "Number of hash buckets that the running state transfer has completed; 0 if none is running.",
+               "Progress of the running state transfer, from 0 to 65536; 0 if none is running.",
                state.transferring ? state.progress.buckets_done : 0);
     page.gauge("loyal_transfer_records_fetched", "Number of records that the latest state transfer fetched from peers.",
                state.progress.records_fetched);
