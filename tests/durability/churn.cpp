@@ -44,7 +44,7 @@ double on_disk_mib(const fs::path& folder) {
 }
 
 void overwrite(const Settings& settings, Report& report) {
-    const auto time = settings.full ? 300s : 12s;
+    const auto time = settings.full ? 300s : 24s;
     FleetOptions options;
     options.history_revisions = churned_keys;  // it fills up within the first samples
     Fleet fleet(settings.folder / "cluster", options);
