@@ -34,6 +34,14 @@ bool is_inside_discarded(const StateMeta& meta, const ChangeId& position) {
     return position.part != last_part && had_changes && revision <= meta.discarded();
 }
 
+// Returns true if `selection` keeps every key in key order, so that it only adds the range's count to a page.
+bool only_counts(const Selection& selection) {
+    const auto holds_all = [](const Revisions& filter) {
+        return filter.hold(Revision(0)) && filter.hold(Revision(UINT64_MAX));
+    };
+    return selection.order == SortBy::key && holds_all(selection.created) && holds_all(selection.modified);
+}
+
 }  // namespace
 
 // An answer that is being filled.
@@ -234,10 +242,14 @@ Result<void> KeyReader::fill(const Range& range, Page& page) {
     return walk_at(range, at, page, [&](ByteView key, const KeyView& view) { return page.add(key, view); });
 }
 
-Result<void> KeyReader::count(const Range& range, std::optional<Revision> at, Page& page) {
+Result<std::optional<std::uint64_t>> KeyReader::count_without_scan(const Range& range, std::optional<Revision> at) {
     const Revision counted_at = at.value_or(meta_.revision);
     const std::uint64_t changes_since = meta_.revision.minus(counted_at.value).value;
-    const auto keys = TRY(view_.layout().count(range.begin, *range.end, counted_at, changes_since));
+    return view_.layout().count(range.begin, *range.end, counted_at, changes_since);
+}
+
+Result<void> KeyReader::count(const Range& range, std::optional<Revision> at, Page& page) {
+    const auto keys = TRY(count_without_scan(range, at));
     if (keys) {
         page.result.count = *keys;
         return {};
@@ -295,6 +307,12 @@ Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, P
     if (is_past_scan_max()) {
         return {};
     }
+    if (range.end && only_counts(*range.selection)) {
+        const auto total = TRY(count_without_scan(range, at));
+        if (total) {
+            return page_with_total(range, at, *total, page);
+        }
+    }
     Selector selector(range, page.items_max, page.bytes_max);
     const auto visit = [&](ByteView key, const KeyView& view) {
         selector.add(item_of(key, view, false), view.value);
@@ -304,6 +322,20 @@ Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, P
     if (selector.seen() <= range_count_max) {
         page.result = selector.take();
     }
+    return {};
+}
+
+Result<void> KeyReader::page_with_total(const Range& range, std::optional<Revision> at, std::uint64_t total,
+                                        Page& page) {
+    // A separate page, because an interrupted selection must return no items.
+    Page filled{range, page.items_max, page.bytes_max, false, 0, {}};
+    if (range.count_only) {
+        filled.result.count = total;
+    } else {
+        TRY(walk_at(range, at, filled, [&](ByteView key, const KeyView& view) { return filled.add(key, view); }));
+    }
+    filled.result.total = total;
+    page.result = std::move(filled.result);
     return {};
 }
 

@@ -78,6 +78,12 @@ class KeyReader {
     [[nodiscard]] Result<void> count(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> single(const Range& range, std::optional<Revision> at, Page& page);
     [[nodiscard]] Result<void> select(const Range& range, std::optional<Revision> at, Page& page);
+    // Returns the number of keys in the range, or nullopt if the range has to be scanned to count them.
+    [[nodiscard]] Result<std::optional<std::uint64_t>> count_without_scan(const Range& range,
+                                                                          std::optional<Revision> at);
+    // Answers a selection that neither sorts nor filters by reading only the keys of the page.
+    [[nodiscard]] Result<void> page_with_total(const Range& range, std::optional<Revision> at, std::uint64_t total,
+                                               Page& page);
     [[nodiscard]] Result<void> history(const Range& range, Page& page);
     [[nodiscard]] Result<void> walk_at(const Range& range, std::optional<Revision> at, Page& page,
                                        const Visitor& visit);

@@ -183,6 +183,32 @@ TEST_F(TreeStateTest, a_count_does_not_scan_its_range) {
     EXPECT_TRUE(count(test::between("k", ""), Revision(3'000)).more) << "too far back: it scans, and can be continued";
 }
 
+TEST_F(TreeStateTest, a_page_with_the_count_of_its_range_reads_only_the_page) {
+    put_keys(0, 3'000, "v");
+    state_.flush();
+    const Revision before = state_->revision();
+    execute({test::del("k100001")});
+    const auto read = [&](const Range& range) {
+        return must(decode_range_result(must(decode_query_answer(must(state_->read(range)).result)).result));
+    };
+    Range plain = test::between("k", "");
+    plain.limit = 5;
+    for (const auto& [at, total] : {std::pair(state_->revision(), 2'999U), std::pair(before, 3'000U)}) {
+        for (const bool reverse : {false, true}) {
+            plain.revision = at;
+            plain.reverse = reverse;
+            RangeResult expected = read(plain);
+            ASSERT_EQ(expected.items.size(), 5U);
+            expected.total = total;
+            Range counted = plain;
+            counted.selection.emplace();
+            EXPECT_EQ(read(counted), expected);
+        }
+    }
+    plain.selection = Selection{.order = SortBy::modified};
+    EXPECT_EQ(read(plain), (RangeResult{{}, true})) << "a sorted read scans, and reaches the work limit";
+}
+
 TEST(TreeState, compaction_keeps_up_with_the_largest_blocks) {
     StateMachineOptions options = test::two_clients();
     options.history_revisions = 1;
