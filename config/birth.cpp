@@ -15,6 +15,7 @@
 #include "config/cluster.h"
 #include "config/data_directory.h"
 #include "config/folder_rules.h"
+#include "consensus/messages.h"
 #include "crypto/identity.h"
 
 namespace loyal::config {
@@ -87,6 +88,11 @@ Result<void> write_birth_record(const std::filesystem::path& data, const DataDir
 
 Result<void> write_birth(const std::filesystem::path& data, const DataDirIdentity& birth) {
     return write_birth_with_rules(data, birth, 0);
+}
+
+std::uint8_t initial_folder_rules(const Cluster& cluster) {
+    const bool is_tree = cluster.first_state_format() == consensus::StateFormat::tree;
+    return is_tree ? consensus::execution_rules_newest : std::uint8_t{0};
 }
 
 Result<void> write_birth_with_rules(const std::filesystem::path& data, const DataDirIdentity& birth,

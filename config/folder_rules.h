@@ -11,6 +11,7 @@
 
 namespace loyal::config {
 
+struct Cluster;
 struct DataDirIdentity;
 
 // Returns the cluster feature version (called "rules" in the code) that is recorded in the data directory's identity
@@ -19,6 +20,9 @@ struct DataDirIdentity;
 // Raises the cluster feature version recorded in the data directory's identity file to the version `rules`, and never
 // lowers it. The update is atomic, and durable when this returns.
 [[nodiscard]] Result<void> raise_folder_rules(const std::filesystem::path& data, std::uint8_t rules);
+// Returns the cluster feature version that a new data directory of `cluster` records. An older loyald cannot see state
+// format 3 in cluster.toml, but it refuses a directory with a newer feature version.
+[[nodiscard]] std::uint8_t initial_folder_rules(const Cluster& cluster);
 // Works like write_birth(), but records the cluster feature version `rules` from the start.
 [[nodiscard]] Result<void> write_birth_with_rules(const std::filesystem::path& data, const DataDirIdentity& birth,
                                                   std::uint8_t rules);

@@ -19,7 +19,6 @@
 #include "config/founders.h"
 #include "config/ports.h"
 #include "config/validate.h"
-#include "consensus/messages.h"
 #include "crypto/identity.h"
 #include "crypto/random.h"
 
@@ -333,9 +332,7 @@ class Initializer {
     }
 
     [[nodiscard]] Result<void> make_births() {
-        // An older loyald cannot see the state format in cluster.toml, but refuses a newer feature version.
-        const bool is_tree = options_.state_format == consensus::StateFormat::tree;
-        const std::uint8_t rules = is_tree ? consensus::execution_rules_newest : std::uint8_t{0};
+        const std::uint8_t rules = initial_folder_rules(cluster_);
         for (const auto& replica : cluster_.replicas) {
             const auto path = cluster_.data_path(replica.id);
             TRY(make_folder_if_missing(path, 0700));

@@ -83,7 +83,7 @@ StartResult<void> check_initialized(const fs::path& path) {
 
 // An --init that was interrupted after it wrote the identity file looks like one that completed, so both can be
 // repeated until the replica's first start. That start records a cluster feature version in the identity file,
-// unless `loyal cluster init` already has, as it does for state format 3.
+// unless the directory was created with one, as it is for state format 3.
 StartResult<StartPlan> plan_init(const config::Cluster& cluster, const config::DataDirIdentity& birth,
                                  const fs::path& path) {
     if (config::is_unused_directory(path)) {

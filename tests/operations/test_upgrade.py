@@ -234,6 +234,10 @@ def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: c
     assert content_of(machines.data(0)) == before
 
     shutil.rmtree(machines.data(0))
+    rig.run(f"loyald --init --config {new.folder} --id 0")
+    assert machines.start(0, old).wait() == 66
+
+    shutil.rmtree(machines.data(0))
     rig.run(f"loyald --init --config {new.folder} --id 0", programs=old.programs)
     for number in range(4):
         machines.start(number, new if number else old)
