@@ -146,6 +146,7 @@ class Taking {
     template <class Ask, class Take>
     [[nodiscard]] bool ask_all(const Ask& ask, const Take& take, std::uint64_t rest_ms = checkpoint_wait_ms);
     [[nodiscard]] Result<Proved> newest_checkpoint();
+    [[nodiscard]] Result<Proved> await_checkpoint();
     // Fails if too few replicas make progress for `patience_ms`.
     [[nodiscard]] Result<Proved> snapshot_from(consensus::Height height, std::uint64_t patience_ms);
     [[nodiscard]] Result<Proved> newer_state();
@@ -245,8 +246,11 @@ Result<Taking::Proved> Taking::newest_checkpoint() {
             return false;
         }
         if (auto checked = verifier().check_checkpoint(*answer.proof); !checked) {
-            note(fmt::format("replica {} sent a certificate that does not verify ({}); continuing without that replica",
-                             number_of(from).value, checked.error().message));
+            if (liars_.insert(from).second) {
+                note(fmt::format(
+                    "replica {} sent a certificate that does not verify ({}); continuing without that replica",
+                    number_of(from).value, checked.error().message));
+            }
         } else if (!best || best->root().height < answer.proof->root().height) {
             best = answer.proof;
         }
@@ -260,6 +264,22 @@ Result<Taking::Proved> Taking::newest_checkpoint() {
     }
     return Proved{best->root(), best->block.hlc, SectionKind::proof, consensus::encode_checkpoint_proof(*best),
                   membership_.epoch()};
+}
+
+// A replica can drop the older of its checkpoints shortly before its log has the certificate of the next one, and all
+// replicas do so at about the same time. This polls again for a while if a checkpoint should already be stable.
+Result<Taking::Proved> Taking::await_checkpoint() {
+    const std::uint64_t until_ms = monotonic_ms() + checkpoint_wait_ms;
+    const auto is_due = [this] {
+        const std::uint64_t interval = membership_.checkpoint_interval;
+        return denials_ == 0 && interval != 0 && executed_max_.value >= 2 * interval;
+    };
+    auto found = newest_checkpoint();
+    while (!found && is_due() && monotonic_ms() < until_ms) {
+        std::this_thread::sleep_for(pause);
+        found = newest_checkpoint();
+    }
+    return found;
 }
 
 bool Taking::is_word_of(ReplicaId from, const kvstore::SnapshotProof& proof) {
@@ -329,7 +349,7 @@ Result<Taking::Proved> Taking::snapshot_from(consensus::Height height, std::uint
 
 Result<Taking::Proved> Taking::prove_state() {
     if (options_.checkpoint) {
-        return newest_checkpoint();
+        return await_checkpoint();
     }
     if (membership_.checkpoint_interval == 0) {
         return tl::unexpected(why_no_checkpoint());
@@ -337,7 +357,7 @@ Result<Taking::Proved> Taking::prove_state() {
     const auto height = TRY(source_.keep_state());
     follow_members();
     report_.is_current = height != consensus::Height(0);
-    return report_.is_current ? snapshot_from(height, options_.patience_ms) : newest_checkpoint();
+    return report_.is_current ? snapshot_from(height, options_.patience_ms) : await_checkpoint();
 }
 
 // Prefers a snapshot that another backup requested. If two backups each kept requesting a new snapshot, they would

@@ -296,6 +296,14 @@ TEST_P(Backup, takes_the_newest_certificate_that_verifies) {
     expect_backup_of(2 * interval, 20);
 }
 
+TEST_P(Backup, waits_for_the_certificate_of_a_checkpoint_that_is_due) {
+    everybody_has(interval, 10);
+    source.withheld_proofs = 2 * source.current.size();
+    const auto report = take_backup(options(), source);
+    ASSERT_TRUE(report) << report.error().message;
+    expect_backup_of(interval, 10);
+}
+
 TEST_P(Backup, follows_a_cluster_that_has_forgotten_the_checkpoint) {
     everybody_has(interval, 2'000, "old ");
     source.before_part = [this](std::size_t answered) {

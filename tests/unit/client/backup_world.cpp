@@ -241,6 +241,10 @@ void MemorySource::checkpoint(ReplicaId replica, OnCheckpoint done) {
         if (spoil_proof) {
             spoil_proof(replica, *answer.proof);
         }
+        if (withheld_proofs > 0) {
+            --withheld_proofs;
+            answer.proof.reset();
+        }
     }
     done(answer);
 }

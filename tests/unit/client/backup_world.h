@@ -79,7 +79,8 @@ class MemorySource final : public Source {
     }
     void snapshot(ReplicaId replica, Height from, OnCheckpoint done) override;
 
-    Height kept;  // 0: it cannot be asked for
+    std::size_t withheld_proofs = 0;  // The number of further responses that lack their checkpoint's proof.
+    Height kept;                      // 0: it cannot be asked for
     std::function<void()> on_keep;
     std::function<void(ReplicaId, kvstore::SnapshotProof&)> spoil_word;
     std::function<std::uint32_t(ReplicaId)> looked_at;     // how far it is with the snapshot
