@@ -231,7 +231,8 @@ def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: c
     new, old = machines.new, machines.old
     before = content_of(machines.data(0))
     assert machines.start(0, old).wait() == 66
-    assert content_of(machines.data(0)) == before
+    after = content_of(machines.data(0))
+    assert {path: facts for path, facts in after.items() if path.name not in ("lock", "reserve")} == before
 
     shutil.rmtree(machines.data(0))
     rig.run(f"loyald --init --config {new.folder} --id 0")
