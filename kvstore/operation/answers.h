@@ -57,7 +57,7 @@ inline constexpr std::uint64_t range_count_max = 50'000;
 struct RangeResult {
     std::vector<Item> items;
     bool more = false;  // True if the page size or the limit was reached before the end of the range.
-    // Number of items in this result or, for a count-only read, the number of keys counted (at most range_count_max).
+    // Number of items in this result or, for a count-only read, the number of keys counted (see range_count_max).
     std::uint64_t count = 0;
     // The number of keys in the range before revision filters are applied. Set only for a sorted or filtered read
     // (Range::selection).

@@ -99,7 +99,8 @@ struct Revisions {
 };
 // The sort order and revision filters of a range read. Keys can be filtered by their create and modify revisions, and
 // ties are sorted by ascending key. Such a read scans and counts the whole range. If the range holds more than
-// range_count_max keys, the result contains no items and has `more` set.
+// range_count_max keys, the result contains no items and has `more` set. In state format 3, a selection that neither
+// sorts nor filters takes the count from the tree instead, and has no such limit.
 struct Selection {
     SortBy order = SortBy::key;
     Revisions created{};
