@@ -328,9 +328,7 @@ bool SessionWrites::sign(SentEnvelope& envelope) {
     content.ack_low = ack_low;
     content.operations = envelope.encoded;
     const auto& context = cluster_.membership.context;
-    auto bytes =
-        std::make_shared<const Bytes>(consensus::make_envelope(content, context.cluster_id, context.epoch, signer_));
-    auto version = consensus::parse_envelope(std::move(bytes));
+    auto version = consensus::make_parsed_envelope(content, context.cluster_id, context.epoch, signer_);
     if (!version) {
         settle_all(envelope, not_applied(version.error().message));
         return false;

@@ -86,6 +86,18 @@ Bytes make_envelope(const EnvelopeContent& content, const crypto::Digest& cluste
     return writer.signature(signature).take();
 }
 
+Result<Envelope> make_parsed_envelope(const EnvelopeContent& content, const crypto::Digest& cluster_id, Epoch epoch,
+                                      const crypto::Signer* signer) {
+    const auto bytes = std::make_shared<Bytes>(make_envelope(content, cluster_id, epoch, nullptr));
+    Envelope envelope = TRY(parse_envelope(bytes));
+    if (signer != nullptr) {
+        envelope.signature =
+            signer->sign(signed_bytes({cluster_id, epoch}, SignDomain::submit, envelope.digest.view()));
+        std::copy_backward(envelope.signature.bytes.begin(), envelope.signature.bytes.end(), bytes->end());
+    }
+    return envelope;
+}
+
 Bytes make_body(const std::vector<Envelope>& envelopes) {
     std::size_t size = 0;
     for (const Envelope& envelope : envelopes) {

@@ -55,6 +55,9 @@ struct EnvelopeContent {
 // and the signature is all zeros.
 [[nodiscard]] Bytes make_envelope(const EnvelopeContent& content, const crypto::Digest& cluster_id, Epoch epoch,
                                   const crypto::Signer* signer);
+// Returns the same as parse_envelope() on the result of make_envelope(), but hashes the operations only once.
+[[nodiscard]] Result<Envelope> make_parsed_envelope(const EnvelopeContent& content, const crypto::Digest& cluster_id,
+                                                    Epoch epoch, const crypto::Signer* signer);
 
 // make_body() encodes the body of a block from its client request batches (envelopes), each as a u32 length followed by
 // its bytes. parse_body() does the reverse, and rejects any other content.

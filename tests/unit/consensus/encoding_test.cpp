@@ -170,6 +170,9 @@ RC_GTEST_PROP(Encoding, envelopes_and_bodies, ()) {
     const auto shared = std::make_shared<const Bytes>(bytes);
     const auto envelope = parse_envelope(shared);
     RC_ASSERT(envelope.has_value());
+    const Envelope direct = make_parsed_envelope(content, crypto::digest_of("test", {}), Epoch(1), &signer).value();
+    RC_ASSERT(Bytes(direct.bytes.begin(), direct.bytes.end()) == bytes);
+    RC_ASSERT(direct.digest == envelope->digest && direct.signature == envelope->signature);
     RC_ASSERT(envelope->session == content.session);
     RC_ASSERT(envelope->count == content.count);
     RC_ASSERT(Bytes(envelope->operations.begin(), envelope->operations.end()) == content.operations);
