@@ -1,8 +1,6 @@
 #include "crypto/checksum.h"
 
 #include <sodium.h>
-#define XXH_STATIC_LINKING_ONLY  // Exposes XXH3_state_t, so that it can live on the stack.
-#include <xxhash.h>
 
 #include <algorithm>
 #include <array>
@@ -12,6 +10,7 @@
 
 #include "base/fast_paths.h"
 #include "crypto/released_checksums.h"
+#include "crypto/xxh3.h"
 
 namespace loyal::crypto {
 namespace {
@@ -55,7 +54,7 @@ Checksum canonical(XXH128_hash_t hash) noexcept {
 }
 
 Checksum checksum_of(std::string_view table, ByteView key, ByteView content) noexcept {
-    return canonical(XXH3_128bits_withSeed(content.data(), content.size(), seed_of(table, key)));
+    return canonical(xxh3_128(content, seed_of(table, key)));
 }
 
 Checksum earlier_checksum_of(std::string_view table, ByteView key, ByteView first, ByteView second = {}) noexcept {
@@ -88,6 +87,9 @@ void write_released_checksums(bool released) noexcept {
 Checksum checksum_of(std::string_view table, ByteView key, ByteView first, ByteView second) {
     if (!uses_xxh3()) {
         return earlier_checksum_of(table, key, first, second);
+    }
+    if (second.empty()) {
+        return checksum_of(table, key, first);
     }
     // For small inputs, concatenating the parts is faster than setting up a streaming hash.
     constexpr std::size_t joined_bytes_max = 1024;

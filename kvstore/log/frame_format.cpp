@@ -1,11 +1,10 @@
 #include "kvstore/log/frame_format.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <cstring>
 
 #include "crypto/canonical.h"
+#include "crypto/xxh3.h"
 
 namespace loyal::kvstore {
 
@@ -31,7 +30,7 @@ Number number_at(const std::uint8_t* at) {
 
 // Seeded by where the sector lies, so that one that landed elsewhere is none.
 std::uint64_t checksum_of(const std::uint8_t* sector, std::uint64_t position) {
-    return XXH3_64bits_withSeed(sector + checksum_bytes, sector_bytes - checksum_bytes, position);
+    return crypto::xxh3_64({sector + checksum_bytes, sector_bytes - checksum_bytes}, position);
 }
 
 void put_mark(std::uint8_t* sector, const SectorMark& mark, std::uint64_t position) {
