@@ -26,6 +26,28 @@ tl::unexpected<Error> missing_version(const ChangeId& id) {
                                      std::to_string(id.revision.value) + " is missing from table tree_versions");
 }
 
+// Returns the position of `wanted` among `size` ascending IDs. Most revisions have one version, so the function first
+// tries the position that this implies, which saves the cache misses of a binary search.
+template <class IdAt>
+std::optional<std::size_t> find_id(std::size_t size, const ChangeId& wanted, const IdAt& id_at) {
+    if (size == 0) {
+        return std::nullopt;
+    }
+    if (const std::uint64_t guess = wanted.revision.value - id_at(0).revision.value;
+        guess < size && id_at(guess) == wanted) {
+        return guess;
+    }
+    std::size_t low = 0;
+    for (std::size_t high = size; low < high;) {
+        if (const std::size_t middle = (low + high) / 2; id_at(middle) < wanted) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < size && id_at(low) == wanted ? std::optional(low) : std::nullopt;
+}
+
 }  // namespace
 
 Result<SegmentView> SegmentView::parse(const RawEntry& stored) {
@@ -53,15 +75,7 @@ ChangeId SegmentView::id(std::size_t index) const {
 }
 
 std::optional<std::size_t> SegmentView::find(const ChangeId& wanted) const {
-    std::size_t low = 0;
-    for (std::size_t high = size_; low < high;) {
-        if (const std::size_t middle = (low + high) / 2; id(middle) < wanted) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < size_ && id(low) == wanted ? std::optional(low) : std::nullopt;
+    return find_id(size_, wanted, [this](std::size_t index) { return id(index); });
 }
 
 Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
@@ -150,13 +164,12 @@ void SegmentBuilder::copy(const SegmentView& from, std::size_t index) {
 }
 
 std::optional<ByteView> SegmentBuilder::find(const ChangeId& id) const {
-    const auto slot =
-        std::partition_point(slots_.begin(), slots_.end(), [&](const Slot& each) { return each.id < id; });
-    if (slot == slots_.end() || slot->id != id) {
+    const auto found = find_id(slots_.size(), id, [this](std::size_t index) { return slots_[index].id; });
+    if (!found) {
         return std::nullopt;
     }
-    const std::size_t begin = slot == slots_.begin() ? 0 : std::prev(slot)->end;
-    return ByteView(versions_).subspan(begin, slot->end - begin - crypto::checksum_bytes);
+    const std::size_t begin = *found == 0 ? 0 : slots_[*found - 1].end;
+    return ByteView(versions_).subspan(begin, slots_[*found].end - begin - crypto::checksum_bytes);
 }
 
 Result<void> SegmentBuilder::write(WriteTxn& txn, ByteView key) const {
@@ -172,28 +185,33 @@ Result<void> SegmentBuilder::write(WriteTxn& txn, ByteView key) const {
 
 // ---- VersionBuffer
 
-VersionRef VersionBuffer::add(const Version& version) {
-    if (segments_.empty() || !segments_.back().fits(version_bytes(version))) {
+SegmentBuilder& VersionBuffer::segment_for(const ChangeId& id, std::size_t version_bytes) {
+    if (segments_.empty() || !segments_.back().fits(version_bytes)) {
         segments_.emplace_back();
+        first_ids_.push_back(id);
     }
-    return {version.now.id, version_digest(segments_.back().add(version))};
+    return segments_.back();
+}
+
+VersionRef VersionBuffer::add(const Version& version) {
+    return {version.now.id, version_digest(segment_for(version.now.id, version_bytes(version)).add(version))};
 }
 
 void VersionBuffer::add_encoded(const ChangeId& id, ByteView encoded) {
-    if (segments_.empty() || !segments_.back().fits(encoded.size())) {
-        segments_.emplace_back();
-    }
-    segments_.back().add_encoded(id, encoded);
+    segment_for(id, encoded.size()).add_encoded(id, encoded);
 }
 
 void VersionBuffer::append(VersionBuffer&& newer) {
     std::move(newer.segments_.begin(), newer.segments_.end(), std::back_inserter(segments_));
+    first_ids_.insert(first_ids_.end(), newer.first_ids_.begin(), newer.first_ids_.end());
 }
 
 std::optional<ByteView> VersionBuffer::find(const ChangeId& id) const {
-    const auto is_before = [&](const SegmentBuilder& each) { return each.last() < id; };
-    const auto segment = std::partition_point(segments_.begin(), segments_.end(), is_before);
-    return segment == segments_.end() ? std::nullopt : segment->find(id);
+    if (first_ids_.empty() || id < first_ids_.front()) {
+        return std::nullopt;
+    }
+    const auto next = std::upper_bound(first_ids_.begin(), first_ids_.end(), id);
+    return segments_[static_cast<std::size_t>(next - first_ids_.begin()) - 1].find(id);
 }
 
 }  // namespace loyal::kvstore

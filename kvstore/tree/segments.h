@@ -88,7 +88,10 @@ class VersionBuffer {
     [[nodiscard]] const std::vector<SegmentBuilder>& segments() const { return segments_; }
 
  private:
+    SegmentBuilder& segment_for(const ChangeId& id, std::size_t version_bytes);
+
     std::vector<SegmentBuilder> segments_;
+    std::vector<ChangeId> first_ids_;  // One per segment, so that a search touches only the segment that it finds.
 };
 
 }  // namespace loyal::kvstore
