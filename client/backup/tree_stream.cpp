@@ -12,11 +12,9 @@ using kvstore::StateTable;
 
 // `last_key` is the last key before the subtree, and becomes the subtree's last key. Keys must ascend strictly, so no
 // node can be reached twice.
-Result<void> check_subtree(const kvstore::ReadTxn& txn, const NodeRef& ref, std::optional<std::size_t> level,
-                           Bytes& last_key) {
+Result<void> check_subtree(const kvstore::ReadTxn& txn, const NodeRef& ref, Bytes& last_key) {
     const kvstore::NodeView node = TRY(kvstore::read_tree_node(txn, ref));
-    bool is_valid = node.level() == level.value_or(node.level()) && node.keys_before(node.size()) == ref.keys &&
-                    node.records_before(node.size()) == ref.records;
+    bool is_valid = node.keys_before(node.size()) == ref.keys && node.records_before(node.size()) == ref.records;
     Bytes key;
     for (std::size_t i = 0; is_valid && i < node.size(); ++i) {
         node.copy_key(i, key);
@@ -24,7 +22,7 @@ Result<void> check_subtree(const kvstore::ReadTxn& txn, const NodeRef& ref, std:
             is_valid = kvstore::key_less(last_key, key);
             last_key = key;
         } else {
-            TRY(check_subtree(txn, node.child(i), node.level() - 1, last_key));
+            TRY(check_subtree(txn, node.child(i), last_key));
             is_valid = last_key == key;
         }
     }
@@ -56,7 +54,7 @@ Result<void> visit_records(const kvstore::ReadTxn& txn, const NodeRef& root, con
 
 Result<void> check_tree_shape(const kvstore::ReadTxn& txn, const NodeRef& root) {
     Bytes last_key;
-    return root.number == 0 ? Result<void>() : check_subtree(txn, root, std::nullopt, last_key);
+    return root.number == 0 ? Result<void>() : check_subtree(txn, root, last_key);
 }
 
 Result<void> visit_tree(const kvstore::ReadTxn& txn, const NodeRef& root, const TreeVisitor& visitor,

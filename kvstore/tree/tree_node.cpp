@@ -124,7 +124,7 @@ bool NodeView::has_key_at(std::size_t index, ByteView key) const {
 NodeRef NodeView::child(std::size_t index) const {
     crypto::CanonicalReader in(content(index));
     const auto number = children_.empty() ? 0 : load_number<std::uint64_t>(children_, index * node_number_bytes);
-    return {number, in.digest(), in.number<std::uint64_t>(), in.number<std::uint64_t>()};
+    return {number, in.digest(), in.number<std::uint64_t>(), in.number<std::uint64_t>(), level() - 1};
 }
 
 std::size_t NodeView::lower_bound(ByteView key) const {
@@ -186,7 +186,11 @@ Result<NodeView> read_tree_node(const ReadTxn& txn, const NodeRef& ref) {
     if (in.digest() != ref.digest) {
         return corrupt("is not the node that its parent names");
     }
-    return NodeView::parse(in.raw(in.left()));
+    const NodeView node = TRY(NodeView::parse(in.raw(in.left())));
+    if (node.level() != ref.level.value_or(node.level())) {
+        return corrupt("is not one level below its parent");
+    }
+    return node;
 }
 
 Bytes stored_tree_node(const NodeRef& ref, ByteView body, const std::vector<std::uint64_t>& children) {

@@ -10,6 +10,7 @@
 // number is never used again.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "crypto/digest.h"
@@ -22,6 +23,9 @@ struct NodeRef {
     crypto::Digest digest;
     std::uint64_t keys = 0;     // The number of existing user keys below the node.
     std::uint64_t records = 0;  // The number of records of all tables below the node.
+    // The level that the node must have, if the reference comes from a parent. Checking it keeps a forged file from
+    // leading a descent in a cycle.
+    std::optional<std::size_t> level = {};
 };
 
 [[nodiscard]] Bytes node_key(std::uint64_t number);

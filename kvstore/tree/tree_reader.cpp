@@ -14,7 +14,8 @@ void InnerNodeCache::use_for(const NodeRef& root) {
 
 Result<NodeView> InnerNodeCache::read(const ReadTxn& txn, const NodeRef& ref) {
     constexpr std::size_t bytes_max = std::size_t{32} << 20U;  // Enough for about 20 million keys.
-    if (const auto found = nodes_.find(ref.number); found != nodes_.end()) {
+    if (const auto found = nodes_.find(ref.number);
+        found != nodes_.end() && (!ref.level || found->second.node.level() == *ref.level)) {
         return found->second.node;
     }
     const NodeView node = TRY(read_tree_node(txn, ref));

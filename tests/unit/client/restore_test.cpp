@@ -268,7 +268,8 @@ TEST_F(StoredTree, with_a_cycle_is_refused) {
         ASSERT_TRUE(txn->put(kvstore::tree_nodes.index, kvstore::node_key(child.number), forged));
         const auto checked = check_tree_shape(*txn, root);
         ASSERT_FALSE(checked);
-        EXPECT_THAT(checked.error().message, HasSubstr("do not form a tree"));
+        EXPECT_THAT(checked.error().message,
+                    HasSubstr(forged == own_parent ? "not one level below" : "do not form a tree"));
     }
 }
 

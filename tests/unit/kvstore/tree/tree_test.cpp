@@ -7,6 +7,7 @@
 #include "kvstore/state/key_tally.h"
 #include "kvstore/tree/tree_commit.h"
 #include "kvstore/tree/tree_reader.h"
+#include "kvstore/tree/tree_tables.h"
 #include "tests/unit/kvstore/state/block_generator.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
 
@@ -268,6 +269,22 @@ TEST(Tree, a_mutated_node_is_rejected_or_has_another_digest) {
             }
         }
     }
+}
+
+TEST(Tree, a_node_that_names_itself_as_its_child_is_corrupt) {
+    const NodeRef root{1, {}};
+    NodeBuilder builder(1);
+    (void)builder.add_child(numbered_key(1, 1), root);
+    const Bytes built = builder.take(1).stored;
+    const NodeView node = must(NodeView::parse(ByteView(built).subspan(32, built.size() - 32 - 16)));
+    MemoryStore store;
+    const auto txn = must(store.begin_write());
+    must(txn->put(tree_nodes.index, node_key(1), stored_tree_node(root, node.body(), {1})));
+    ASSERT_TRUE(read_tree_node(*txn, root));
+    ASSERT_FALSE(read_tree_node(*txn, node.child(0)));
+    InnerNodeCache cache;
+    EXPECT_EQ(find_in_tree(*txn, root, numbered_key(1, 1), cache).error().code, Errc::corrupted);
+    EXPECT_EQ(TreeCursor(*txn, root, false).start({}).error().code, Errc::corrupted);
 }
 
 TEST(KeyTally, counts_like_a_multiset) {
