@@ -13,7 +13,8 @@
 
 namespace loyal::kvstore {
 
-inline constexpr std::size_t tree_transaction_bytes = std::size_t{16} << 20U;
+// Larger transactions save few bytes, and their commits delay the syncs of the log.
+inline constexpr std::size_t tree_transaction_bytes = std::size_t{4} << 20U;
 
 // What finish() records about the new version of the tree.
 struct TreeLabel {
