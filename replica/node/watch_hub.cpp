@@ -95,15 +95,18 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
         }
         remove(old);
     }
+    const std::size_t long_key_bytes = long_key_bytes_of(request);
     if (state.watches.size() >= bounds_.per_link || watches_.size() >= bounds_.total ||
-        long_key_bytes_ + long_key_bytes_of(request) > bounds_.long_key_bytes) {
+        state.long_key_bytes + long_key_bytes > bounds_.long_key_bytes_per_link ||
+        long_key_bytes_ + long_key_bytes > bounds_.long_key_bytes) {
         ++counters_.refused;
         wire::WatchEnd refusal{request.id, request.nonce, ++state.sent, wire::WatchEndReason::too_many, {}};
         state.told_since = true;
         return port_.tell(link, refusal);
     }
     const Handle handle = next_handle_++;
-    long_key_bytes_ += long_key_bytes_of(request);
+    long_key_bytes_ += long_key_bytes;
+    state.long_key_bytes += long_key_bytes;
     index_.add(handle, request.begin, request.end);
     state.watches[request.id.value] = handle;
     Watch watch;
@@ -145,9 +148,11 @@ void WatchHub::remove(Handle handle) {
     LOYAL_ASSERT(found != watches_.end(), "a watch must not be removed twice");
     const Watch& watch = found->second;
     reads_.erase(watch.ticket);
+    LinkState& state = links_.at(watch.link);
     long_key_bytes_ -= long_key_bytes_of(watch.asked);
+    state.long_key_bytes -= long_key_bytes_of(watch.asked);
     index_.remove(handle, watch.asked.begin, watch.asked.end);
-    links_.at(watch.link).watches.erase(watch.asked.id.value);
+    state.watches.erase(watch.asked.id.value);
     watches_.erase(found);
     drop_gone(behind_);
     drop_gone(to_read_);

@@ -46,8 +46,10 @@ struct WatchBounds {
     std::size_t recent_bytes = limits::watch_recent_bytes_max;
     std::size_t backlog_bytes = limits::watch_backlog_bytes_max;
     std::size_t reads = limits::watch_reads_max;
-    // Limit on the bytes by which the keys and range ends of all watches exceed limits::key_bytes_max.
+    // Limits on the bytes by which keys and range ends exceed limits::key_bytes_max, in all watches and in those of one
+    // connection.
     std::size_t long_key_bytes = std::size_t{64} << 20U;
+    std::size_t long_key_bytes_per_link = std::size_t{8} << 20U;
 };
 
 struct WatchCounters {         // Counters of watch activity, for metrics. They only increase.
@@ -109,6 +111,7 @@ class WatchHub {
     };
     struct LinkState {
         std::unordered_map<std::uint64_t, Handle> watches;  // This connection's watches, keyed by WatchId.
+        std::size_t long_key_bytes = 0;
         std::uint64_t sent = 0;
         // True if a message was sent on this connection since its last progress notification (WatchProgress).
         bool told_since = false;

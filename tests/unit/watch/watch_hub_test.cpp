@@ -265,6 +265,23 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
 }
 
+TEST(WatchHub, one_connection_cannot_take_all_memory_for_long_keys) {
+    const Committed log = some_writes(1);
+    WatchBounds bounds;
+    bounds.long_key_bytes = 8'000;
+    bounds.long_key_bytes_per_link = 4'000;
+    HubWorld world(log, bounds);
+    const std::string key(limits::tree_key_bytes_max, 'k');
+    world.hub.ask(link, watch_of(1, key));
+    world.hub.ask(link, watch_of(2, key));
+    world.hub.ask(link + 1, watch_of(1, key));
+    world.hub.unwatch(link, {WatchId(1), 1});
+    world.hub.ask(link, watch_of(3, key));
+    ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
+    EXPECT_TRUE(world.told_of<WatchEnd>(link + 1).empty());
+}
+
 TEST(WatchHub, a_watch_from_a_revision_to_come_is_told_nothing_earlier) {
     Committed log = some_writes(3);
     HubWorld world(log);
