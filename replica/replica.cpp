@@ -40,12 +40,8 @@ NodeOptions node_options(const config::Cluster& cluster, consensus::ReplicaId se
     // These are the values of epoch 0. Later epochs have their own, but executing the first blocks and locating
     // checkpoints depends on these.
     const config::Cluster& founded = cluster.founded();
-    result.settings = {{"window", founded.window},
-                       {"checkpoint_interval", founded.checkpoint_interval},
-                       {"history_revisions", founded.history_revisions}};
-    if (const consensus::StateFormat format = founded.first_state_format(); format == consensus::StateFormat::tree) {
-        result.settings.push_back({first_state_format_setting, static_cast<std::uint64_t>(format)});
-    }
+    result.settings = founding_settings(founded.window, founded.checkpoint_interval, founded.history_revisions,
+                                        founded.first_state_format());
     result.timers = {{"heartbeat_ms", timers.heartbeat_ms},
                      {"precision_ms", timers.precision_ms},
                      {"message_delay_ms", timers.message_delay_ms},

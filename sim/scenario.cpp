@@ -440,6 +440,7 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     }
     Scenario scenario =
         mix.kind == MixKind::mutate ? make_mutating_scenario(seed, mix) : make_faulty_scenario(seed, mix);
+    scenario.compares_settings = mix.kind == MixKind::mutate;
     add_geography(scenario, mix);
     choose_state_format(scenario, mix);
     return scenario;

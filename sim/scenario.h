@@ -242,6 +242,8 @@ struct Scenario {
     std::uint64_t checkpoint_interval = 0;  // Blocks between two checkpoints; 0 disables checkpoints.
     consensus::StateFormat state_format = consensus::StateFormat::linked_tables;  // The format at genesis.
     bool converts_state = false;  // If true, a random membership change converts the state to format 3.
+    // If true, the replicas compare their settings in ECHO messages, which gives a mutating replica real ones to edit.
+    bool compares_settings = false;
     // Returns true if clients use long keys. Before a conversion, the replicas must reject them.
     [[nodiscard]] bool has_long_keys() const { return state_format == consensus::StateFormat::tree || converts_state; }
     // The consensus options that all simulated replicas use. Only the field `self` differs: each replica sets it to its

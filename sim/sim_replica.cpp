@@ -61,6 +61,10 @@ void SimReplica::start() {
         options.core.execution_rules = consensus::execution_rules_newest;
         options.core.upgrade.under_way = true;
     }
+    if (const Scenario& scenario = context_.scenario; scenario.compares_settings) {
+        options.settings = replica::founding_settings(scenario.window, scenario.checkpoint_interval,
+                                                      context_.state_options.history_revisions, scenario.state_format);
+    }
     options.folder = folder_;
     options.read_wait_max_ms = 300;
     replica::NodePort& port = *this;

@@ -46,6 +46,16 @@ consensus::PeerParticipation participation_of(const Heartbeat& beat) {
 
 }  // namespace
 
+std::vector<Setting> founding_settings(std::uint64_t window, std::uint64_t checkpoint_interval,
+                                       std::uint64_t history_revisions, consensus::StateFormat format) {
+    std::vector<Setting> settings = {
+        {"window", window}, {"checkpoint_interval", checkpoint_interval}, {"history_revisions", history_revisions}};
+    if (format == consensus::StateFormat::tree) {
+        settings.push_back({first_state_format_setting, static_cast<std::uint64_t>(format)});
+    }
+    return settings;
+}
+
 PeerReports::PeerReports(const NodeState& standing)
     : standing_(standing),
       silence_ms_(std::max(silence_ms_min, silence_heartbeats * standing.options.core.heartbeat_ms)),

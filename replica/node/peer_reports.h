@@ -25,6 +25,11 @@ namespace loyal::replica {
     return blocks > 2 * limits::window_max;
 }
 
+// Returns the settings that must be equal on all replicas (NodeOptions::settings), from the values of epoch 0.
+[[nodiscard]] std::vector<consensus::Setting> founding_settings(std::uint64_t window, std::uint64_t checkpoint_interval,
+                                                                std::uint64_t history_revisions,
+                                                                consensus::StateFormat format);
+
 struct PeerWord {
     // True if no heartbeat has arrived from this peer recently. A peer whose messages are dropped because of mismatched
     // settings does not count as silent.
