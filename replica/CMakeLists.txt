@@ -28,7 +28,7 @@ loyal_library(loyal_replica
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)
 set_source_files_properties(upgrade.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")
 
-add_executable(loyald main.cpp)
+add_executable(loyald allocator.cpp main.cpp)
 target_link_libraries(loyald PRIVATE loyal_replica loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
 # Threads pass messages to each other, so memory is often freed by a thread that did not allocate it. That causes lock
 # contention in glibc's allocator, so use mimalloc instead. Sanitizer builds have their own allocator.

@@ -9,15 +9,12 @@
 #include <exception>
 #include <thread>
 
-#ifdef LOYAL_MIMALLOC
-#include <mimalloc.h>
-#endif
-
 #include "base/daemon.h"
 #include "base/fast_paths.h"
 #include "base/help_format.h"
 #include "base/safe_text.h"
 #include "config/resolver.h"
+#include "replica/allocator.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
 #include "replica/disk/lasting_fault.h"
@@ -33,8 +30,6 @@ using loyal::FatalCode;
 using loyal::replica::Host;
 using loyal::replica::HostServices;
 using loyal::replica::log_as;
-
-[[maybe_unused]] constexpr long memory_kept_ms = 2'000;
 
 struct Arguments {
     std::string config = ".";
@@ -109,17 +104,6 @@ void start_logging(const Arguments& arguments) {
     loyal::replica::start_log();
     loyal::replica::set_log_level(arguments.local.log_level.empty() ? "info" : arguments.local.log_level);
     log_as(arguments.host.id ? std::to_string(*arguments.host.id) : "?");
-}
-
-// Keeps freed memory for a short time, because the next block will need it again, and returning it to the kernel and
-// getting zeroed pages back costs more than the work itself. Idle threads do return it (workers/spare_memory.h).
-void keep_memory_for_a_while() {
-#if defined(LOYAL_MIMALLOC) && MI_MALLOC_VERSION < 210
-    mi_option_set(mi_option_decommit_delay, memory_kept_ms);
-    mi_option_set(mi_option_segment_decommit_delay, memory_kept_ms);
-#elif defined(LOYAL_MIMALLOC)
-    mi_option_set(mi_option_purge_delay, memory_kept_ms);
-#endif
 }
 
 loyal::config::Cluster load(const Arguments& arguments) {
@@ -307,7 +291,7 @@ int main(int argc, char** argv) {
     }
     loyal::prepare_to_serve();
     loyal::replica::hold_hangups();
-    keep_memory_for_a_while();
+    loyal::replica::configure_allocator();
     loyal::crypto::initialize();
     start_logging(arguments);
     try {
