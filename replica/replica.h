@@ -104,8 +104,10 @@ class Replica final : private NodePort {
         // Votes share this allowance with reads because they are just as cheap to decode: their signatures are verified
         // later.
         std::size_t reads_left = 128;
-        // Number of executor tasks that the event loop may still run itself in the current batch of inputs.
+        // Number of blocks and admission checks that the event loop may still run inline in the current batch.
         std::size_t tasks_left = 16;
+        // Number of single-key reads that the event loop may still run inline in the current batch.
+        std::size_t lookups_left = 128;
     };
     // Records when this replica last executed and committed a block, and when its periodic checks last ran.
     struct Progress {

@@ -86,8 +86,9 @@ void Replica::hand_over_writes() {
 
 // Precondition: the executor exists.
 void Replica::give_executor(ExecutorTask task) {
-    if (batch_.tasks_left > 0 && workers_.executor->run_here(task)) {
-        --batch_.tasks_left;
+    std::size_t& left = std::holds_alternative<ReadTask>(task) ? batch_.lookups_left : batch_.tasks_left;
+    if (left > 0 && workers_.executor->run_here(task)) {
+        --left;
         executed_here_ = true;  // flush() collects the results, so that the node is not reentered.
     } else {
         workers_.executor->submit(std::move(task));

@@ -1,6 +1,9 @@
 #include "replica/workers/executor.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
+#include <utility>
 
 #include "base/fast_paths.h"
 #include "base/limits.h"
@@ -14,15 +17,17 @@ namespace {
 
 // An unsynced flush can be lost in a power failure. Syncing every Nth flush bounds the replay at startup.
 constexpr std::uint64_t sync_every = 8;
-// Limits for tasks that run inline on the event loop; such a task costs about as much as a few signature checks. An
-// inline task that takes longer than `waited_for_disk` is assumed to have blocked on the disk.
-constexpr std::size_t short_task_bytes = 4U << 10U, short_block_operations = 4;
+// Limits for tasks that run inline on the event loop; such a task costs about as much as a few signature checks.
+constexpr std::size_t short_task_bytes = 4U << 10U, short_block_operations = 4, short_answer_bytes = 32U << 10U;
 // Largest overlay that may be frozen (sorted) inline.
 constexpr std::size_t short_freeze_bytes = std::size_t{1} << 20U;
-constexpr std::chrono::milliseconds waited_for_disk{1};
+// The event loop checks whether it has waited for the disk whenever it has spent this long in inline tasks.
+constexpr std::chrono::milliseconds fault_check_interval{1};
 constexpr std::chrono::seconds not_here_for{1};
 constexpr std::chrono::milliseconds long_write{100}, look_at_keeper_every{5};
 constexpr std::chrono::milliseconds long_reads_slice{1};
+// Once the single-key reads of a batch of tasks have caused this many major page faults, the others are deferred.
+constexpr long cold_batch_faults = 8;
 
 bool changes_single_keys(const consensus::Envelope& envelope) {
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -44,11 +49,11 @@ ChangesDone unavailable_changes(const ChangesTask& task, const char* why) {
 
 // Serves one time slice, so that a backlog of scans delays a block or an admission by about one scan.
 template <class Task, class Serve>
-void serve_slice(FairQueue<Task>& scans, const Serve& serve) {
+void serve_slice(FairQueue<Task>& scans, std::chrono::steady_clock::duration slice, const Serve& serve) {
     if (scans.empty()) {
         return;
     }
-    const auto until = std::chrono::steady_clock::now() + long_reads_slice;
+    const auto until = std::chrono::steady_clock::now() + slice;
     do {
         Task task = scans.pop();
         serve(task);
@@ -56,6 +61,12 @@ void serve_slice(FairQueue<Task>& scans, const Serve& serve) {
 }
 
 }  // namespace
+
+long count_major_faults() {
+    rusage usage{};
+    ::getrusage(RUSAGE_THREAD, &usage);
+    return usage.ru_majflt;
+}
 
 ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     constexpr std::uint64_t parts = 256;
@@ -123,13 +134,15 @@ void Executor::run() {
     name_this_thread("executor");
     FairQueue<ChangesTask> history_reads(limits::pending_reads_max);
     while (!queue_.stopped()) {
-        const bool is_idle = long_reads_.empty() && history_reads.empty();
+        const bool is_idle = long_reads_.empty() && cold_reads_.empty() && history_reads.empty();
         std::deque<ExecutorTask> tasks = queue_.take_until(is_idle ? next_freeze() : std::chrono::steady_clock::now());
         const std::lock_guard machine(machine_mutex_);
+        const auto begin = std::chrono::steady_clock::now();
+        long read_faults = 0;
         for (ExecutorTask& task : tasks) {
             auto* changes = std::get_if<ChangesTask>(&task);
             if (changes == nullptr) {
-                take_task(task);
+                take_task(task, read_faults);
             } else if (const consensus::ClientId client = changes->client; history_reads.has_room_for(client)) {
                 history_reads.push(client, std::move(*changes));
             } else {
@@ -137,15 +150,20 @@ void Executor::run() {
             }
             unfinished_.fetch_sub(1, std::memory_order_release);
         }
-        serve_long_reads();
-        serve_slice(history_reads, [this](ChangesTask& read) { handle(read); });
+        const auto serve = [this](auto& read) { handle(read); };
+        // Deferred reads get as much time as the batch took, so that a steady load of blocks cannot starve them.
+        serve_slice(cold_reads_, std::chrono::steady_clock::now() - begin, serve);
+        serve_slice(long_reads_, long_reads_slice, serve);
+        serve_slice(history_reads, long_reads_slice, serve);
         drop_written(false);
         freeze_if_due();
     }
     const std::lock_guard machine(machine_mutex_);
-    while (!long_reads_.empty()) {
-        ReadTask read = long_reads_.pop();
-        refuse(read, "this replica is shutting down; try again");
+    for (FairQueue<ReadTask>* reads : {&cold_reads_, &long_reads_}) {
+        while (!reads->empty()) {
+            ReadTask read = reads->pop();
+            refuse(read, "this replica is shutting down; try again");
+        }
     }
     while (!history_reads.empty()) {
         finish(unavailable_changes(history_reads.pop(), "this replica is shutting down"));
@@ -153,20 +171,24 @@ void Executor::run() {
     final_write();
 }
 
-// A read may be answered from a later state than the one it waited for, so blocks can overtake reads that scan.
-void Executor::take_task(ExecutorTask& task) {
+// A read may be answered from a later state than the one it waited for, so blocks can overtake slow reads.
+void Executor::take_task(ExecutorTask& task, long& read_faults) {
     auto* read = std::get_if<ReadTask>(&task);
-    if (read == nullptr || is_short(*read)) {
-        std::visit([this](auto& one) { handle(one); }, task);
-    } else if (const consensus::ClientId client = read->client; long_reads_.has_room_for(client)) {
+    if (read == nullptr) {
+        return std::visit([this](auto& one) { handle(one); }, task);
+    }
+    const consensus::ClientId client = read->client;
+    if (is_short(*read) && read_faults >= cold_batch_faults && cold_reads_.has_room_for(client)) {
+        cold_reads_.push(client, std::move(*read));
+    } else if (is_short(*read)) {
+        const long before = options_.major_faults();
+        handle(*read);
+        read_faults += options_.major_faults() - before;
+    } else if (long_reads_.has_room_for(client)) {
         long_reads_.push(client, std::move(*read));
     } else {
         refuse(*read, "too many reads are queued on this replica; try again");
     }
-}
-
-void Executor::serve_long_reads() {
-    serve_slice(long_reads_, [this](ReadTask& read) { handle(read); });
 }
 
 void Executor::refuse(ReadTask& task, const char* why) {
@@ -192,11 +214,19 @@ bool Executor::run_here(ExecutorTask& task) {
         return false;
     }
     const bool was_written = machine_.overlay_bytes() == 0;
+    const std::size_t answer_bytes_before = answer_bytes_.load(std::memory_order_relaxed);
     here_ = true;
     std::visit([this](auto& one) { handle(one); }, task);
     here_ = false;
     const auto end = std::chrono::steady_clock::now();
-    if (end - begin > waited_for_disk) {
+    // The time alone does not show that a task is too slow for the loop, because the loop may have been preempted.
+    bool is_too_slow = answer_bytes_.load(std::memory_order_relaxed) > answer_bytes_before + short_answer_bytes;
+    if ((unchecked_time_ += end - begin) > fault_check_interval) {
+        const long faults = options_.major_faults();
+        is_too_slow = std::exchange(loop_faults_, faults) != faults || is_too_slow;
+        unchecked_time_ = {};
+    }
+    if (is_too_slow) {
         not_here_yet_ = end + not_here_for;
     }
     const bool is_to_write = was_written && machine_.overlay_bytes() > 0;

@@ -1,7 +1,7 @@
 // Executor is the thread that owns the state machine. It executes committed blocks in order, runs admission checks on
 // envelopes, and serves reads. Results are delivered in task order, except that other tasks may overtake long range
-// scans. While the thread is idle, the event loop may run a short task inline (run_here), which is cheaper than
-// dispatching it.
+// scans, and a backlog of reads that wait for the disk. While the thread is idle, the event loop may run a short task
+// inline (run_here), which is cheaper than dispatching it.
 //
 // Executed changes first accumulate in memory, in a layer called the overlay. Periodically the accumulated changes are
 // frozen (made read-only), and a second thread, the writer, flushes them to the state store.
@@ -74,6 +74,9 @@ struct StateFailed {
 };
 using ExecutorResult = std::variant<kvstore::ExecutedBlock, AdmitDone, ReadDone, ChangesDone, StateFailed>;
 
+// Returns how often the calling thread has waited for the disk to read a page of mapped memory.
+[[nodiscard]] long count_major_faults();
+
 struct ExecutorOptions {
     // Returns executor options suited to a disk of this size. They limit the amount of unflushed changes, so that a
     // flush easily fits into the space that the replica reserves for when the disk is full.
@@ -98,6 +101,7 @@ struct ExecutorOptions {
     // Observer that is notified of every executed block, or null. The caller must already have told it where execution
     // starts, with ExecutionWitness::begins_at().
     ExecutionWitness* witness = nullptr;
+    long (*major_faults)() = count_major_faults;  // Tests replace this function to simulate a cold page cache.
 };
 
 class Executor {
@@ -151,8 +155,8 @@ class Executor {
     };
 
     void run();
-    void take_task(ExecutorTask& task);
-    void serve_long_reads();
+    // `read_faults` counts the major page faults of the single-key reads in the current batch of tasks.
+    void take_task(ExecutorTask& task, long& read_faults);
     void refuse(ReadTask& task, const char* why);
     [[nodiscard]] std::chrono::steady_clock::time_point next_freeze();
     void run_writer();
@@ -188,8 +192,9 @@ class Executor {
     DiskSpace& room_;
     ExecutorOptions options_;
     WorkQueue<ExecutorTask> queue_;
-    // Queued range scans. Only the executor thread uses this queue.
-    FairQueue<ReadTask> long_reads_{limits::pending_reads_max};
+    // Queued range scans, and single-key reads that were deferred because earlier ones waited for the disk. Only the
+    // executor thread uses these queues.
+    FairQueue<ReadTask> long_reads_{limits::pending_reads_max}, cold_reads_{limits::pending_reads_max};
     // Number of submitted tasks that the executor thread has not processed yet.
     std::atomic<std::size_t> unfinished_{0};
     // Guards the state machine and all members below, except atomics and queues. It is held by the executor thread, or
@@ -197,8 +202,11 @@ class Executor {
     std::mutex machine_mutex_;
     bool here_ = false;  // True while the event loop is running a task inline.
     // Earliest time at which the event loop may again run an executor task itself. After such a task has blocked the
-    // loop on disk I/O, all tasks go to the executor thread until this time.
+    // loop on disk I/O or copied a large value, all tasks go to the executor thread until this time.
     std::chrono::steady_clock::time_point not_here_yet_;
+    // The event loop's last known count of major page faults, and its time in inline tasks since that count.
+    long loop_faults_ = 0;
+    std::chrono::steady_clock::duration unchecked_time_{};
     std::chrono::steady_clock::time_point last_freeze_;
     std::chrono::steady_clock::time_point last_executed_;
     std::chrono::steady_clock::time_point last_block_;

@@ -150,6 +150,30 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
+TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
+    ExecutorOptions options;
+    options.major_faults = [] {
+        thread_local long faults = 0;
+        return ++faults;
+    };
+    ExecutorRig rig(options);
+    rig.disk.read_takes = 2ms;
+    constexpr std::size_t flood = 60;
+    {
+        const std::lock_guard closed(rig.disk.reads_gate);
+        for (std::size_t i = 0; i < flood; ++i) {
+            rig.read(1);
+        }
+        rig.execute(blocks(1));
+    }
+    const auto results = rig.waiter.collect(rig.results, flood + 1);
+    ASSERT_EQ(results.size(), flood + 1);
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        const auto* read = std::get_if<ReadDone>(&results[i]);
+        EXPECT_TRUE(read != nullptr ? read->answer.has_value() : i < flood / 2) << i;
+    }
+}
+
 TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_clients) {
     ExecutorRig rig;
     const auto chain = blocks(2);
@@ -223,6 +247,22 @@ TEST(ExecutorTest, what_the_loop_executed_is_written_in_time) {
     while (rig.disk.writes == writes) {
         std::this_thread::yield();
     }
+}
+
+TEST(ExecutorTest, the_loop_runs_no_reads_for_a_second_after_a_page_fault) {
+    ExecutorOptions options;
+    options.major_faults = [] { return 1L; };
+    ExecutorRig rig(options);
+    rig.disk.read_takes = 2ms;
+    ReadTask read{1, kvstore::test::client_of('r'), {}, Height(0)};
+    read.request.query = kvstore::test::get("absent");
+    const auto begin = std::chrono::steady_clock::now();
+    for (int i = 0; i < 2; ++i) {
+        for (ExecutorTask task = read; !rig.executor.run_here(task);) {
+            std::this_thread::yield();
+        }
+    }
+    EXPECT_GE(std::chrono::steady_clock::now() - begin, 1s);
 }
 
 TEST(ExecutorTest, the_loop_does_nothing_that_may_take_long) {
