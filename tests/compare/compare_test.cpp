@@ -25,6 +25,7 @@ constexpr std::uint64_t operations_max = 150;  // of a sequence
 struct Compared {
     std::uint64_t sequences = 0;
     std::uint64_t operations = 0;
+    std::uint64_t tree_operations = 0;
     std::uint64_t answers = 0;
 };
 
@@ -59,18 +60,23 @@ TEST(Etcd, answers_every_operation_as_this_store_does) {
     EtcdClient client(etcd.port());
     Compared compared;
     EXPECT_TRUE(rc::check("both stores say the same", [&] {
-        Pair pair(client);
+        const bool is_tree = one_of(4) != 3;
+        kvstore::StateMachineOptions options = kvstore::test::two_clients();
+        options.formats.tree_from = is_tree ? std::optional(consensus::Height(0)) : std::nullopt;
+        Pair pair(client, options);
         const OperationGenerator generate([&pair] { return pair.revision(); });
         run_a_sequence(pair, generate);
         ++compared.sequences;
         compared.operations += pair.operations();
+        compared.tree_operations += is_tree ? pair.operations() : 0;
         compared.answers += pair.answers();
     }));
     RecordProperty("operations", std::to_string(compared.operations));
-    std::printf("%llu operations in %llu sequences compared with etcd %s, %llu answers in all\n",
-                static_cast<unsigned long long>(compared.operations),
-                static_cast<unsigned long long>(compared.sequences), etcd.version().c_str(),
-                static_cast<unsigned long long>(compared.answers));
+    std::printf(
+        "%llu operations (%llu on state format 3) in %llu sequences compared with etcd %s, %llu answers in all\n",
+        static_cast<unsigned long long>(compared.operations), static_cast<unsigned long long>(compared.tree_operations),
+        static_cast<unsigned long long>(compared.sequences), etcd.version().c_str(),
+        static_cast<unsigned long long>(compared.answers));
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ Range all_keys() {
 
 }  // namespace
 
-Pair::Pair(EtcdClient& etcd) : etcd_(etcd) {
+Pair::Pair(EtcdClient& etcd, kvstore::StateMachineOptions options) : etcd_(etcd), store_(std::move(options)) {
     empty_etcd();
 }
 

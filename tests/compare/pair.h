@@ -18,7 +18,7 @@ struct Difference : std::runtime_error {
 class Pair {
  public:
     // Empties the etcd.
-    explicit Pair(EtcdClient& etcd);
+    Pair(EtcdClient& etcd, kvstore::StateMachineOptions options);
 
     // An operation of in_common (differences.h).
     void apply(const kvstore::Operation& operation);

@@ -49,8 +49,9 @@ T must(Result<T> result) {
     }
 }
 
-inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& folder) {
-    return must(LmdbStore::open({folder / "kv", StateMachine::state_tables(), true}));
+inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& folder,
+                                          StateFormat format = StateFormat::linked_tables) {
+    return must(LmdbStore::open({folder / "kv", StateMachine::state_tables(format), true}));
 }
 inline std::unique_ptr<LmdbStore> open_log_store(const std::filesystem::path& folder) {
     return must(LmdbStore::open({folder / "log", ConsensusLog::log_tables(), false}));
@@ -164,7 +165,7 @@ class Machine {
     explicit Machine(StateMachineOptions options = two_clients()) : options_(std::move(options)) { open(); }
 
     void open() {
-        store_ = open_kv(folder_.path());
+        store_ = open_kv(folder_.path(), options_.formats.newest());
         machine_ = must(StateMachine::open(*store_, options_));
     }
     // What a crash of the process leaves: the store.
