@@ -81,6 +81,7 @@ def loyal_cluster(
         "0",
         *(["--experiments"] if experiments else []),
         *(["--state-format", str(place.state_format)] if place.state_format else []),
+        *(["--checkpoint-interval", str(place.checkpoint_interval)] if place.checkpoint_interval else []),
     ]
     pids: list[int] = []
     try:

@@ -27,8 +27,23 @@ def cpu_seconds(pids: Iterable[int]) -> float:
     return ticks / TICKS_A_SECOND
 
 
-def written_bytes(pids: Iterable[int]) -> int:
-    """Returns the bytes that these processes have caused to be written to block devices."""
+def warm_page_cache(pids: Iterable[int]) -> None:
+    """Reads the database files that these processes have mapped, because some virtual machines evict idle pages."""
+    lines = [line.split(maxsplit=5) for pid in pids for line in Path(f"/proc/{pid}/maps").read_text().splitlines()]
+    for path in {Path(fields[5]) for fields in lines if fields[1] == "r--s" and len(fields) == 6}:
+        if path.is_file():
+            with path.open("rb", buffering=0) as file:
+                while file.read(2**20):
+                    pass
+
+
+def written_bytes(directory: Path, pids: Iterable[int]) -> int:
+    """Returns the bytes written to the block device that holds `directory`. If its file system has no device of its
+    own, returns the bytes that the processes have dirtied, which overstates small writes to large page cache folios."""
+    device = directory.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    if counters.exists():
+        return 512 * int(counters.read_text().split()[6])
     lines = [line for pid in pids for line in Path(f"/proc/{pid}/io").read_text().splitlines()]
     return sum(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
 

@@ -8,7 +8,7 @@ import time
 from versus.figures import Figures
 from versus.load import Load
 from versus.loyal_cluster import LoyalCluster, loyal, loyal_cluster
-from versus.machine import memory_of
+from versus.machine import memory_of, warm_page_cache
 from versus.parts.against_etcd import clients_word
 from versus.parts.effort import Effort
 from versus.parts.state import READ_S
@@ -67,6 +67,7 @@ def keys(place: Place, effort: Effort) -> Figures:
             for _ in range(effort.rounds):
                 # The mix "write" would begin with keys of its own.
                 for what, mix, seconds in (("reads", "read", READ_S), ("writes", "0/100", effort.seconds)):
+                    warm_page_cache(cluster.pids)
                     measured = cluster.bench(Load(mix=mix, seconds=seconds, keys=count, value_bytes=SMALL_VALUE))
                     say(f"  {count:>12,} keys  {what:6}  {measured.per_second:9,.0f}/s  {measured.p50_ms:8.2f} ms")
                     add_measured(figures, what, "64 clients", name, measured)

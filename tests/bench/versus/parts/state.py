@@ -1,6 +1,7 @@
 """Measures steady overwrites and reads of states of several shapes, and the cost of one page of a list."""
 import base64
 import json
+import os
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -11,8 +12,8 @@ from statistics import median
 from versus.etcd_cluster import EtcdCluster
 from versus.figures import Figures
 from versus.load import Load
-from versus.loyal_cluster import loyal_cluster
-from versus.machine import written_bytes
+from versus.loyal_cluster import LoyalCluster, loyal_cluster
+from versus.machine import warm_page_cache, written_bytes
 from versus.parts.against_etcd import contenders
 from versus.parts.effort import Effort
 from versus.progress import say
@@ -27,20 +28,35 @@ SHAPES = {
     "16k": ("16 KiB values", Load(keys=10_000, value_bytes=16384)),
 }
 READ_S = 5
+# A quarter of the default, so that a run of a minute reaches the steady state in which checkpoints free space.
+CHECKPOINT_INTERVAL = 2_048
 PAGE_KEYS, PAGE_REQUESTS = 500, 21
 # LoyalKV's default history.
 KEPT_REVISIONS, KEPT_BYTES = 100_000, 2**30
 
 
-def measure_shape(system: System, name: str, point: str, shape: Load, seconds: float, figures: Figures) -> None:
+def checkpoints(system: System) -> int:
+    if not isinstance(system, LoyalCluster):
+        return 0
+    return int(system.status()["replicas"][0]["executed"]) // CHECKPOINT_INTERVAL
+
+
+def measure_shape(place: Place, system: System, name: str, case: str, seconds: float, figures: Figures) -> None:
+    point, shape = SHAPES[case]
     loaders = 1_000 if shape.value_bytes < 1024 else 64
     system.bench(replace(shape, clients=loaders, mix="read", seconds=0.1, timeout="30s"))  # stores the keys
     kept = min(KEPT_REVISIONS, KEPT_BYTES // shape.value_bytes)
     with system.compacting(kept) if isinstance(system, EtcdCluster) else nullcontext():
-        before, begin = written_bytes(system.pids), time.monotonic()
+        warm_page_cache(system.pids)
+        os.sync()  # The device must not count the writes that stored the keys.
+        first = checkpoints(system)
+        before, begin = written_bytes(place.scratch, system.pids), time.monotonic()
         writes = system.bench(replace(shape, mix="0/100", seconds=seconds))
-        rate = (written_bytes(system.pids) - before) / (time.monotonic() - begin)
+        rate = (written_bytes(place.scratch, system.pids) - before) / (time.monotonic() - begin)
     each = rate / writes.per_second / len(system.pids)
+    if isinstance(system, LoyalCluster):
+        figures.add("checkpoints during the writes", point, "", name, checkpoints(system) - first)
+    warm_page_cache(system.pids)
     reads = system.bench(replace(shape, mix="read", seconds=min(READ_S, seconds)))
     say(f"  {name:12} {point:15} {writes.per_second:8,.0f} writes/s {each:8,.0f} B {reads.per_second:8,.0f} reads/s")
     add_measured(figures, "writes", point, name, writes)
@@ -79,7 +95,7 @@ def state(place: Place, effort: Effort) -> Figures:
                 figures.add("one page of 500 with its count", f"{count:,} keys", "ms", LOYAL, took, False)
             continue
         for _ in range(effort.rounds):
-            for contender in contenders(place):
+            for contender in contenders(replace(place, checkpoint_interval=CHECKPOINT_INTERVAL)):
                 with contender.start() as system:
-                    measure_shape(system, contender.name, *SHAPES[case], effort.seconds, figures)
+                    measure_shape(place, system, contender.name, case, effort.seconds, figures)
     return figures
