@@ -58,7 +58,7 @@ bool SimReplica::open_state() {
     const auto opened = [this]() -> Result<void> {
         TRY(replica::open_machine(state_options(), state_));
         if (!loss_) {
-            TRY(replica::execute_again(*state_.machine, *log_, this));
+            TRY(replica::replay_at_startup(*state_.machine, *log_, this));
         }
         return {};
     }();

@@ -212,7 +212,7 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     if (converts) {
         spdlog::info("event=state_conversion format=3 height={}", setup.machine.formats.tree_from->value);
     }
-    const auto again = execute_again(*data.state.machine, *data.log, data.witness);
+    const auto again = replay_at_startup(*data.state.machine, *data.log, data.witness);
     if (!again) {
         return lose_state(data, again.error());
     }

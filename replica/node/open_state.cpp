@@ -5,9 +5,10 @@
 namespace loyal::replica {
 namespace {
 
-// Replay flushes the in-memory changes to the store when they reach this size, as the executor does.
+// Replay flushes the in-memory changes to the store when they reach this size. In format 3, that is the two
+// batches that a crash can lose: the one that was being flushed, and the next one.
 std::size_t replay_freeze_bytes(const kvstore::StateMachine& machine) {
-    return std::size_t{machine.format() == kvstore::StateFormat::tree ? 64U : 8U} << 20U;
+    return std::size_t{machine.format() == kvstore::StateFormat::tree ? 96U : 8U} << 20U;
 }
 
 Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability durability) {
@@ -17,24 +18,7 @@ Result<void> write_frozen(kvstore::StateMachine& machine, kvstore::Durability du
     return machine.write_frozen(durability).map([&] { machine.drop_frozen(); });
 }
 
-}  // namespace
-
-Result<void> open_machine(const StateOptions& options, OpenState& state) {
-    auto machine = TRY(kvstore::StateMachine::open(*state.store, options.machine));
-    // In format 3, they also free the garbage.
-    if (options.checkpoints.grid.any() || options.checkpoints.formats.tree_from) {
-        auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, options.checkpoints));
-        // This check is possible only as long as the checkpoint at height 0 is kept.
-        if (const auto genesis = checkpoints->genesis_root(); genesis && *genesis != options.genesis_state) {
-            return fail(Errc::corrupted, "the state at height 0 does not match genesis_state in cluster.toml");
-        }
-        state.checkpoints = std::move(checkpoints);
-    }
-    state.machine = std::move(machine);
-    return {};
-}
-
-Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
+Result<std::uint64_t> replay_blocks(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
                                     ExecutionWitness* witness, std::uint64_t blocks_max) {
     if (witness != nullptr) {
         witness->begins_at(machine);
@@ -57,7 +41,36 @@ Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstor
             TRY(write_frozen(machine, durability));
         }
     }
+    return blocks;
+}
+
+}  // namespace
+
+Result<void> open_machine(const StateOptions& options, OpenState& state) {
+    auto machine = TRY(kvstore::StateMachine::open(*state.store, options.machine));
+    // In format 3, they also free the garbage.
+    if (options.checkpoints.grid.any() || options.checkpoints.formats.tree_from) {
+        auto checkpoints = TRY(kvstore::Checkpoints::open(*state.store, options.checkpoints));
+        // This check is possible only as long as the checkpoint at height 0 is kept.
+        if (const auto genesis = checkpoints->genesis_root(); genesis && *genesis != options.genesis_state) {
+            return fail(Errc::corrupted, "the state at height 0 does not match genesis_state in cluster.toml");
+        }
+        state.checkpoints = std::move(checkpoints);
+    }
+    state.machine = std::move(machine);
+    return {};
+}
+
+Result<std::uint64_t> execute_again(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
+                                    ExecutionWitness* witness, std::uint64_t blocks_max) {
+    const std::uint64_t blocks = TRY(replay_blocks(machine, log, witness, blocks_max));
     return write_frozen(machine, kvstore::Durability::lazy).map([blocks] { return blocks; });
+}
+
+Result<std::uint64_t> replay_at_startup(kvstore::StateMachine& machine, const kvstore::ConsensusLog& log,
+                                        ExecutionWitness* witness) {
+    return machine.format() == kvstore::StateFormat::tree ? replay_blocks(machine, log, witness, UINT64_MAX)
+                                                          : execute_again(machine, log, witness);
 }
 
 Result<consensus::Recovered> recover_without_state(const kvstore::ConsensusLog& log) {
