@@ -23,13 +23,23 @@ Result<void> check_stored_node(const RawEntry& entry) {
     return {};
 }
 
-Result<std::uint64_t> check_segment(const ReadTxn& txn, const RawEntry& entry) {
+Result<std::uint64_t> check_segment(const RawEntry& entry) {
     const SegmentView segment = TRY(SegmentView::parse(entry));
-    TRY(verify_dead_marks(txn, segment));
+    TRY(segment.verify_index());
     for (std::size_t i = 0; i < segment.size(); ++i) {
         TRY(segment.version(i));
     }
     return std::max<std::uint64_t>(segment.size(), 1);
+}
+
+// The marks are reached through their own table, because a record with a corrupt key belongs to no segment.
+Result<void> check_marks(const ReadTxn& txn, const RawEntry& entry) {
+    const auto stored = TRY(txn.get(tree_versions.index, entry.key));
+    if (!stored) {
+        return fail(Errc::corrupted, "record " + to_hex(entry.key) + " of table tree_dead has no segment");
+    }
+    const SegmentView segment = TRY(SegmentView::parse({entry.key, *stored}));
+    return verify_dead_marks(txn, segment);
 }
 
 }  // namespace
@@ -48,6 +58,7 @@ Result<TreeScrubber::Step> TreeScrubber::step(const ReadTxn& txn) {
 Result<std::uint64_t> TreeScrubber::check_stored(const ReadTxn& txn) {
     const TreeTable& table = stage_ == Stage::nodes      ? tree_nodes
                              : stage_ == Stage::segments ? tree_versions
+                             : stage_ == Stage::marks    ? tree_dead
                                                          : tree_garbage;
     const auto entry = TRY(txn.seek(table.index, last_key_, !last_key_.empty()));
     if (!entry) {
@@ -58,9 +69,11 @@ Result<std::uint64_t> TreeScrubber::check_stored(const ReadTxn& txn) {
     }
     last_key_.assign(entry->key.begin(), entry->key.end());
     if (stage_ == Stage::segments) {
-        return check_segment(txn, *entry);
+        return check_segment(*entry);
     }
-    TRY(stage_ == Stage::nodes ? check_stored_node(*entry) : verify_garbage_list(*entry));
+    TRY(stage_ == Stage::nodes   ? check_stored_node(*entry)
+        : stage_ == Stage::marks ? check_marks(txn, *entry)
+                                 : verify_garbage_list(*entry));
     return 1;
 }
 

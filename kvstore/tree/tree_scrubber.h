@@ -14,12 +14,12 @@ class TreeScrubber {
         std::uint64_t records = 0;
         bool wrapped = false;  // True if the step completed a pass over the store.
     };
-    // Verifies the next node, segment or list of garbage, or the next few records of the tree. After Errc::corrupted,
-    // the next call continues behind the corrupt record where that is possible.
+    // Verifies the next stored record, or the next few records of the tree. After Errc::corrupted, the next call
+    // continues behind the corrupt record where that is possible.
     [[nodiscard]] Result<Step> step(const ReadTxn& txn);
 
  private:
-    enum class Stage : std::uint8_t { nodes, segments, garbage, references };
+    enum class Stage : std::uint8_t { nodes, segments, marks, garbage, references };
     // These two methods return the number of records verified, which is 0 at the end of the stage.
     [[nodiscard]] Result<std::uint64_t> check_stored(const ReadTxn& txn);
     [[nodiscard]] Result<std::uint64_t> check_references(const ReadTxn& txn, const TreeRoot& current);

@@ -132,6 +132,14 @@ TEST(TreeCheckpoints, the_scrub_finds_every_flipped_bit_and_every_lost_record_of
         value[dice.below(value.size())] ^= static_cast<std::uint8_t>(1U << dice.below(8));
         ASSERT_TRUE(scrub_once(state)) << round;
     }
+    for (const TreeTable& table : tree_tables) {
+        state.store.tables = intact;
+        MemoryStore::Table& records = state.store.tables[table.index];
+        auto record = records.extract(std::prev(records.end()));
+        record.key().back() ^= 0x40U;
+        records.insert(std::move(record));
+        EXPECT_TRUE(scrub_once(state)) << "a key of " << table.name;
+    }
     for (const TreeTable& table : {tree_nodes, tree_versions, tree_roots}) {
         state.store.tables = intact;
         state.store.tables[table.index].erase(std::prev(state.store.tables[table.index].end()));
