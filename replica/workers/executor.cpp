@@ -221,7 +221,8 @@ bool Executor::run_here(ExecutorTask& task) {
     const auto end = std::chrono::steady_clock::now();
     // The time alone does not show that a task is too slow for the loop, because the loop may have been preempted.
     bool is_too_slow = answer_bytes_.load(std::memory_order_relaxed) > answer_bytes_before + short_answer_bytes;
-    if ((unchecked_time_ += end - begin) > fault_check_interval) {
+    unchecked_time_ += end - begin;
+    if (unchecked_time_ > fault_check_interval) {
         const long faults = options_.major_faults();
         is_too_slow = std::exchange(loop_faults_, faults) != faults || is_too_slow;
         unchecked_time_ = {};
