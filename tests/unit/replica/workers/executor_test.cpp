@@ -161,7 +161,12 @@ TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
     constexpr std::size_t flood = 60;
     {
         const std::lock_guard closed(rig.disk.reads_gate);
-        for (std::size_t i = 0; i < flood; ++i) {
+        // The first read holds the executor at the gate, so that all other tasks form one batch.
+        rig.read(1);
+        while (rig.executor.waiting() > 0) {
+            std::this_thread::yield();
+        }
+        for (std::size_t i = 1; i < flood; ++i) {
             rig.read(1);
         }
         rig.execute(blocks(1));
