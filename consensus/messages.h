@@ -69,8 +69,10 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 // - 6: Every operation is charged against the block's work budget (kvstore/state/block_budget.h). Adds values
 //   over 1 MiB, lease IDs that the client chooses, deeper transactions, compactions that keep their last changes,
 //   membership changes that set the timers (protocol rule G18), governed clusters (G20), and the roles auditor and
-//   backup.
-inline constexpr std::uint8_t execution_rules_newest = 6;
+//   backup. This is the version of release 0.3.0, and the first that supports state format 3.
+// - 7: In state format 3, a read of the current state is not charged for deleted keys, and erasure takes checkpoints
+//   between the regular ones (protocol rule S8).
+inline constexpr std::uint8_t execution_rules_newest = 7;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
 inline constexpr std::uint8_t execution_rules_etcd = 4;
@@ -80,6 +82,9 @@ inline constexpr std::uint8_t execution_rules_block_budget = 6;
 inline constexpr std::uint8_t execution_rules_etcd_limits = 6;
 inline constexpr std::uint8_t execution_rules_timers = 6;
 inline constexpr std::uint8_t execution_rules_governed = 6;
+inline constexpr std::uint8_t execution_rules_tree = 6;
+inline constexpr std::uint8_t execution_rules_live_scans = 7;
+inline constexpr std::uint8_t execution_rules_extra_checkpoints = 7;
 
 struct Header {
     View view;
