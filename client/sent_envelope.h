@@ -37,8 +37,8 @@ struct Asked {
     Patience patience;
     OnWrite done;
     Order order = Order::any;
-    // True if the operation needs the newest cluster feature version, which a cluster lacks during an upgrade.
-    bool needs_upgrade = false;
+    // The lowest cluster feature version that supports the operation. A cluster may lack it during an upgrade.
+    std::uint8_t feature_version = 0;
 };
 
 [[nodiscard]] inline WriteResult not_applied(const std::string& why, bool denied = false) {

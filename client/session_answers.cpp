@@ -119,7 +119,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
             if (stream.abandoned && *stream.abandoned < envelope.first_ack_low) {
                 stream.abandoned.reset();
             }
-            is_upgraded_ = is_upgraded_ || operation.asked.needs_upgrade;
+            feature_version_ = std::max(feature_version_, operation.asked.feature_version);
             settle(envelope, operation,
                    {Certainty::done, outcome, members_of(agreed.replicas), limit_message(envelope, operation, outcome),
                     false, envelope.session});

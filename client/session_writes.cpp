@@ -70,7 +70,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     const bool may_be_too_large =
         is_query || std::holds_alternative<kvstore::Txn>(operation) || (erase != nullptr && erase->end);
     const bool may_take_no_room = kvstore::takes_no_room(operation);
-    const bool needs_upgrade = kvstore::execution_rules_of(operation) == consensus::execution_rules_newest;
+    const std::uint8_t feature_version = kvstore::execution_rules_of(operation);
     const bool alone = kvstore::has_long_key(operation) && !takes_long_keys(cluster_.membership);
     std::vector<kvstore::Operation> one;
     one.push_back(std::move(operation));
@@ -83,7 +83,7 @@ void SessionWrites::write(kvstore::Operation operation, Patience patience, OnWri
     }
     const bool takes_no_room = may_take_no_room && encoded.size() <= limits::roomless_bytes_max;
     waiting_.push_back(Asked{std::move(encoded), is_query, may_be_too_large, takes_no_room, alone, cluster_.now_ms(),
-                             std::move(patience), std::move(done), order, needs_upgrade});
+                             std::move(patience), std::move(done), order, feature_version});
 }
 
 // ---- Launching
@@ -239,7 +239,7 @@ std::vector<Asked> SessionWrites::next_batch() {
         const bool same_kind =
             next.is_query == queries && (cluster_.full() == 0 || next.takes_no_room == takes_no_room);
         // An operation that the cluster does not support yet would invalidate its whole envelope.
-        const bool alone = next.alone || (next.needs_upgrade && !is_upgraded_);
+        const bool alone = next.alone || next.feature_version > feature_version_;
         const bool is_held =
             could_pass_earlier(next) || (next.order == Order::after_earlier_puts && may_overtake_abandoned());
         if (!same_kind || !fits || (alone && !batch.empty()) || is_held) {

@@ -40,6 +40,7 @@
 #include "client/session_outbox.h"
 #include "client/session_types.h"
 #include "client/write_timing.h"
+#include "consensus/messages.h"
 #include "crypto/signature.h"
 
 namespace loyal::client {
@@ -152,7 +153,8 @@ class SessionWrites {
     std::uint64_t launched_ms_ = 0;         // When the last envelope was launched.
     std::uint64_t resends_ = 0;
     std::uint64_t agreed_ms_ = 0;  // When the replicas last agreed on an outcome.
-    bool is_upgraded_ = false;     // True once the cluster has executed an operation with Asked::needs_upgrade.
+    // The feature version that the cluster is taken to have. It rises when the cluster executes a newer operation.
+    std::uint8_t feature_version_ = consensus::execution_rules_members;
 };
 
 }  // namespace loyal::client
