@@ -6,9 +6,13 @@ import os
 import queue
 import signal
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
+from reserved_ports import reserve_ports  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "build/release/bin"
@@ -99,6 +103,7 @@ class Cluster:
         self.kills = 0
         self.loyal("cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write "
                    + options)
+        reserve_ports(self.folder / "cluster.toml", at_end)
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 

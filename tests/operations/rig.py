@@ -12,6 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
+from reserved_ports import reserve_ports
+
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")).resolve()
 PATIENCE_S = 90
@@ -80,14 +82,16 @@ class Cluster:
     def __init__(self, folder: Path, at_end: contextlib.ExitStack, options: str = "--replicas 4 --experiments",
                  up: bool = True, programs: Path = PROGRAMS) -> None:
         self.folder, self.programs = folder, programs
+        self.command = f"loyal --cluster {folder}"
         if not (folder / "cluster.toml").exists():
             self.loyal(f"cluster init --base-port 0 {options}")
+        reserve_ports(folder / "cluster.toml", at_end)
         at_end.callback(self.loyal, "cluster down", None)
         if up:
             self.loyal("cluster up")
 
     def loyal(self, line: str, code: int | None = 0, stdin: str = "") -> str:
-        return run(f"loyal --cluster {self.folder} {line}", code, self.folder.parent, stdin, self.programs)
+        return run(f"{self.command} {line}", code, self.folder.parent, stdin, self.programs)
 
     def json(self, line: str, code: int | None = 0) -> Any:
         return json.loads(self.loyal(f"-w json {line}", code))

@@ -10,6 +10,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from reserved_ports import reserve_ports
 from rig import PATIENCE_S, Cluster, Running, environment, free_ports, run, soon
 
 WAIT = "--timeout 90s"
@@ -24,6 +25,7 @@ class Party:
         self.folder.mkdir(mode=0o700)
         self.printed = run(f"loyal key new {name} --host 127.0.0.1 {options}", cwd=self.folder)
         self.description = self.folder / f"{name}.toml"
+        reserve_ports(self.description, at_end)
 
     def start(self, cluster_file, join=False):
         if not (self.folder / "cluster.toml").exists():

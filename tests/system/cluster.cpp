@@ -1,5 +1,7 @@
 #include "tests/system/cluster.h"
 
+#include <netinet/in.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <fstream>
@@ -13,6 +15,28 @@
 namespace loyal::system_test {
 
 namespace fs = std::filesystem;
+
+namespace {
+
+// Keeps a concurrent test from picking the ports in `cluster_file` while their replica is down. A socket that is bound
+// with SO_REUSEADDR and does not listen makes a port look taken, but still lets a server listen on it.
+std::vector<int> reserve_ports(const std::string& cluster_file) {
+    const std::string field = "_port = ";
+    std::vector<int> sockets;
+    for (std::size_t at = cluster_file.find(field); at != std::string::npos; at = cluster_file.find(field, at + 1)) {
+        sockaddr_in address{};
+        address.sin_family = AF_INET;
+        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+        address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(cluster_file.substr(at + field.size(), 5))));
+        const int holder = sockets.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+        const int yes = 1;
+        ::setsockopt(holder, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+        (void)::bind(holder, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+    }
+    return sockets;
+}
+
+}  // namespace
 
 std::string read_text(const fs::path& path) {
     std::ifstream file(path, std::ios::binary);
@@ -33,12 +57,16 @@ ClusterOfProcesses::ClusterOfProcesses(const std::vector<std::string>& init) {
     if (ran.exit != 0) {
         throw std::runtime_error("cluster init: " + ran.error);
     }
+    reserved_ports_ = reserve_ports(read_text(folder_ / "cluster.toml"));
 }
 
 ClusterOfProcesses::~ClusterOfProcesses() {
     (void)loyal({"cluster", "down", "--timeout", "5s"});
     if (::testing::Test::HasFailure()) {
         std::fprintf(stderr, "%s", all_logs().c_str());
+    }
+    for (const int holder : reserved_ports_) {
+        ::close(holder);
     }
     std::error_code ignored;
     fs::remove_all(scratch_, ignored);

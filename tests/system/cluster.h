@@ -57,6 +57,7 @@ class ClusterOfProcesses {
  private:
     std::filesystem::path scratch_;
     std::filesystem::path folder_;
+    std::vector<int> reserved_ports_;  // Sockets that keep concurrent tests off the cluster's ports.
 };
 
 [[nodiscard]] std::string read_text(const std::filesystem::path& path);
