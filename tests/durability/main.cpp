@@ -82,8 +82,16 @@ int main(int count, char** words) {
            [](unsigned format) { loyal::durability::Fleet::state_format = loyal::consensus::StateFormat(format); },
            "State format of the clusters (default: that of `loyal cluster init`)")
         ->check(CLI::Range(2, 3));
+    bool lists = false;
+    app.add_flag("--list", lists, "Print the names of the parts, and run none");
     app.add_option("part", chosen, "Which; all if none is named");
     CLI11_PARSE(app, count, words);
+    if (lists) {
+        for (const Part& part : parts) {
+            std::puts(part.name);
+        }
+        return 0;
+    }
     loyal::crypto::initialize();
     const auto known = [](const std::string& name) {
         return std::any_of(std::begin(parts), std::end(parts), [&](const Part& part) { return part.name == name; });

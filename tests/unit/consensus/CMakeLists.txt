@@ -44,6 +44,13 @@ loyal_test(consensus_test
     LABELS unit
     LONG Random.* RandomCheckpoints.* RandomMutant.* Pitfall15.* Pitfall16.no_prepare_certificate_below_the_base
          Accountability.no_prosecutor_*)
+if(LOYAL_SANITIZE)
+    # The part of consensus_test that decodes and verifies what peers send. The rest is too slow to compile for CI.
+    loyal_test(verifier_test
+        SOURCES encoding_test.cpp skipped_guard.cpp verifier_recovery_test.cpp verifier_test.cpp
+        LINK consensus_test_support rapidcheck rapidcheck_gtest
+        LABELS memory)
+endif()
 # Tests of configurations, epoch-change certificates, and how the verifier treats messages from other epochs.
 loyal_test(epochs_test
     SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_guard.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
