@@ -29,6 +29,7 @@ enum FrameType : std::uint8_t {
 };
 constexpr std::uint8_t flag_end_stream = 1, flag_ack = 1, flag_end_headers = 4;
 constexpr std::size_t frame_header_bytes = 9, frame_bytes_max = 16'384;
+constexpr std::size_t message_prefix_bytes = 5;  // a compression flag and the length
 constexpr std::int64_t window_at_first = 65'535;
 constexpr std::uint32_t own_window = 0x7FFFFFFF;  // answers are never held back
 constexpr std::size_t window_part = std::size_t{1} << 30U;
@@ -129,7 +130,7 @@ void GrpcConnection::add_body(std::uint32_t stream, Call& call) {
             break;
         }
         const std::size_t part = std::min(call.body.size() - sent, static_cast<std::size_t>(room));
-        const bool last = sent + part == call.body.size();
+        const bool last = sent + part == call.body.size() && !call.on_message;
         add_frame(data, last ? flag_end_stream : 0, stream, std::string_view(call.body).substr(sent, part));
         sent += part;
         window_ -= static_cast<std::int64_t>(part);
@@ -139,12 +140,23 @@ void GrpcConnection::add_body(std::uint32_t stream, Call& call) {
 }
 
 void GrpcConnection::call(std::string_view path, const std::string& message, std::size_t caller) {
+    Call unary;
+    unary.caller = caller;
+    start(path, message, std::move(unary));
+}
+
+void GrpcConnection::open_stream(std::string_view path, const std::string& message, OnMessage on_message) {
+    Call streaming;
+    streaming.on_message = std::move(on_message);
+    start(path, message, std::move(streaming));
+}
+
+void GrpcConnection::start(std::string_view path, const std::string& message, Call started) {
     const std::uint32_t stream = std::exchange(next_stream_, next_stream_ + 2);
     add_headers(path, stream);
-    Call& call = calls_[stream];
-    call.caller = caller;
+    Call& call = calls_.emplace(stream, std::move(started)).first->second;
     call.window = stream_window_;
-    call.body.reserve(message.size() + 5);
+    call.body.reserve(message.size() + message_prefix_bytes);
     call.body += '\0';  // not compressed
     add_number(call.body, message.size(), 4);
     call.body += message;
@@ -178,6 +190,28 @@ void GrpcConnection::on_window(std::uint32_t stream, std::uint32_t more) {
     }
 }
 
+// A DATA frame can hold several messages, and can end anywhere in a message or its prefix.
+void GrpcConnection::split_messages(Call& call, std::string_view content) {
+    while (!content.empty()) {
+        if (call.prefix.size() < message_prefix_bytes) {
+            call.prefix += content.front();
+            content.remove_prefix(1);
+            if (call.prefix.size() < message_prefix_bytes) {
+                continue;
+            }
+            call.message_left = number_in(std::string_view(call.prefix).substr(1));
+        }
+        const std::size_t part = std::min(call.message_left, content.size());
+        content.remove_prefix(part);
+        call.message_left -= part;
+        if (call.message_left == 0) {
+            const std::size_t bytes = number_in(std::string_view(call.prefix).substr(1));
+            call.prefix.clear();
+            call.on_message(bytes);
+        }
+    }
+}
+
 void GrpcConnection::on_frame(const Frame& frame) {
     switch (frame.type) {
         case settings:
@@ -198,15 +232,22 @@ void GrpcConnection::on_frame(const Frame& frame) {
     if (found == calls_.end()) {
         return;
     }
-    CallResult& result = found->second.result;
+    Call& current = found->second;  // unlike `found`, this stays valid if a callback starts a call
+    CallResult& result = current.result;
     if (frame.type == data) {
         result.ok = true;
         result.body_bytes += frame.content.size();
+        if (current.on_message) {
+            split_messages(current, frame.content);
+        }
     }
     const bool ends = frame.type != reset && (frame.flags & flag_end_stream) != 0;
     if (ends || frame.type == reset) {
-        const Call call = std::move(found->second);
-        calls_.erase(found);
+        if (current.on_message) {
+            throw std::runtime_error("the server closed a stream; use more connections if it limits their streams");
+        }
+        const Call call = std::move(current);
+        calls_.erase(frame.stream);
         done_(call.caller, {call.result.ok && ends, call.result.body_bytes});
     }
 }

@@ -1,6 +1,6 @@
-// One HTTP/2 connection over which unary gRPC calls go, many at a time. No more of the protocol (RFC 9113, RFC 7541)
-// than a measurement needs, because the load shares its processor with the servers: answers' headers are not read, and
-// a call failed when nothing but headers came back. Nothing here blocks; a connection that breaks throws
+// One HTTP/2 connection that carries many concurrent gRPC calls. It implements only as much of the protocol (RFC 9113,
+// RFC 7541) as a measurement needs, because the load shares its CPUs with the servers: response headers are not parsed,
+// and a call counts as failed if only headers came back. No function blocks. A broken connection throws
 // std::runtime_error.
 #pragma once
 
@@ -23,6 +23,9 @@ class GrpcConnection {
     // `done` is called from receive(), with the number that call() was given.
     using Done = std::function<void(std::size_t caller, const CallResult& result)>;
 
+    // Called from receive() with the size of each complete message of a stream.
+    using OnMessage = std::function<void(std::size_t bytes)>;
+
     // To 127.0.0.1.
     GrpcConnection(std::uint16_t port, Done done);
     ~GrpcConnection();
@@ -32,6 +35,8 @@ class GrpcConnection {
     [[nodiscard]] int socket() const { return link_; }
     // `path` is "/package.Service/Method". Leaves with the next send().
     void call(std::string_view path, const std::string& message, std::size_t caller);
+    // Sends one message on a stream that stays open in both directions. receive() throws if the server closes it.
+    void open_stream(std::string_view path, const std::string& message, OnMessage on_message);
     // Takes what has arrived.
     void receive();
     // Sends what the socket takes; false: something is left, to be sent once the socket takes more.
@@ -43,6 +48,9 @@ class GrpcConnection {
         std::string body;  // what has not been sent yet
         std::int64_t window = 0;
         CallResult result;
+        OnMessage on_message;          // set only for open_stream()
+        std::string prefix;            // the received part of the five bytes before the current message
+        std::size_t message_left = 0;  // bytes of the current message that have not arrived yet
     };
     struct Frame {
         std::uint8_t type = 0, flags = 0;
@@ -50,6 +58,8 @@ class GrpcConnection {
         std::string_view content;
     };
 
+    static void split_messages(Call& call, std::string_view content);
+    void start(std::string_view path, const std::string& message, Call started);
     void add_headers(std::string_view path, std::uint32_t stream);
     void add_body(std::uint32_t stream, Call& call);
     void add_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream, std::string_view content);

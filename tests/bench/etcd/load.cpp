@@ -9,7 +9,9 @@
 #include <chrono>
 #include <memory>
 #include <random>
+#include <stdexcept>
 #include <system_error>
+#include <utility>
 
 #include "tests/bench/etcd/grpc_connection.h"
 
@@ -18,6 +20,7 @@ namespace loyal::etcd_load {
 namespace {
 
 constexpr std::size_t storing_callers_min = 256;  // as `loyal bench` has them
+constexpr std::uint64_t watch_creation_ns_max = 60'000'000'000;
 
 std::uint64_t now_ns() {
     return static_cast<std::uint64_t>(
@@ -25,7 +28,7 @@ std::uint64_t now_ns() {
             .count());
 }
 
-// etcd's PutRequest has key 1 and value 2, its RangeRequest key 1.
+// Appends a length-delimited Protobuf field. etcd's PutRequest has key 1 and value 2.
 void add_field(std::string& message, unsigned number, const std::string& bytes) {
     message += static_cast<char>(number << 3U | 2U);
     std::size_t length = bytes.size();
@@ -36,6 +39,16 @@ void add_field(std::string& message, unsigned number, const std::string& bytes) 
     message += bytes;
 }
 
+// Returns the key (1) and range_end (2) that select a prefix in a RangeRequest or a WatchCreateRequest.
+std::string prefix_range(const std::string& prefix) {
+    std::string end = prefix;
+    ++end.back();
+    std::string message;
+    add_field(message, 1, prefix);
+    add_field(message, 2, end);
+    return message;
+}
+
 struct Caller {
     std::size_t connection = 0;
     cli::BenchOp op = cli::BenchOp::put;
@@ -43,17 +56,20 @@ struct Caller {
     std::uint64_t key = 0;
     std::uint64_t begin_ns = 0;  // with a target rate, the scheduled start
     bool in_flight = false;
+    std::size_t awaited = 0;  // the response and the watch events that the operation still waits for
 };
 
 class Load {
  public:
     Load(const cli::BenchPlan& plan, const Target& target, cli::HistoryFile* history)
         : plan_(plan),
+          lists_(target.lists),
+          watchers_(target.watchers),
           history_(history),
           chooser_(plan.shape.keys, plan.zipf),
           random_(plan.seed),
           callers_(plan.callers) {
-        const std::size_t connections = std::min(plan.callers, target.connections_max);
+        const std::size_t connections = std::min(std::max(plan.callers, watchers_), target.connections_max);
         for (std::size_t i = 0; i < connections; ++i) {
             connections_.push_back(std::make_unique<GrpcConnection>(
                 target.ports[i % target.ports.size()],
@@ -83,6 +99,7 @@ class Load {
     }
 
     cli::BenchReport run(const std::atomic<bool>& stop) {
+        create_watches();
         const std::uint64_t begin = now_ns();
         due_ns_ = begin;
         end_ns_ = begin + static_cast<std::uint64_t>(plan_.seconds * 1e9);
@@ -106,6 +123,41 @@ class Load {
         if (::epoll_ctl(poll_, how, connections_[connection]->socket(), &event) != 0) {
             throw std::system_error(errno, std::generic_category(), "epoll_ctl");
         }
+    }
+
+    // Returns when the server has confirmed every watch.
+    void create_watches() {
+        std::string request;
+        add_field(request, 1, prefix_range(plan_.shape.prefix));  // WatchRequest.create_request
+        for (std::size_t i = 0; i < watchers_; ++i) {
+            connections_[i % connections_.size()]->open_stream(
+                "/etcdserverpb.Watch/Watch", request,
+                [this, created = false, events = std::uint64_t{0}](std::size_t bytes) mutable {
+                    if (std::exchange(created, true)) {
+                        on_event(++events, bytes);
+                    } else {
+                        ++watches_created_;
+                    }
+                });
+        }
+        flush_all();
+        const std::uint64_t deadline = now_ns() + watch_creation_ns_max;
+        while (watches_created_ < watchers_) {
+            if (now_ns() > deadline) {
+                throw std::runtime_error("the server did not confirm every watch within a minute");
+            }
+            turn();
+        }
+    }
+
+    // Only one write is in flight, so the nth message after a watch's confirmation must be the event of the nth write.
+    void on_event(std::uint64_t number, std::size_t bytes) {
+        if (number != callers_[0].count || bytes <= plan_.shape.value_bytes) {
+            throw std::runtime_error(
+                "a watch was canceled, or sent an unexpected event; use a prefix without other writers");
+        }
+        arrived(0);
+        flush(callers_[0].connection);  // the next write may have begun
     }
 
     [[nodiscard]] bool all_idle() const { return idle_.size() == callers_.size(); }
@@ -156,9 +208,7 @@ class Load {
             begin(idle_.back());
             idle_.pop_back();
         }
-        for (std::size_t i = 0; i < connections_.size(); ++i) {
-            flush(i);
-        }
+        flush_all();
     }
 
     void begin(std::size_t number) {
@@ -168,12 +218,17 @@ class Load {
             !loading_ && std::uniform_int_distribution<unsigned>(1, 100)(random_) <= plan_.mix.read_percent;
         caller.op = reads ? cli::BenchOp::get : cli::BenchOp::put;
         std::string message;
-        add_field(message, 1, cli::key_text(plan_.shape, caller.key));
+        if (reads && lists_) {
+            message = prefix_range(plan_.shape.prefix);
+        } else {
+            add_field(message, 1, cli::key_text(plan_.shape, caller.key));
+        }
         if (!reads) {
             add_field(message, 2, cli::value_text(plan_.shape, number, caller.count++));
         }
         caller.begin_ns = has_rate() ? due_ns_ : now_ns();
         caller.in_flight = true;
+        caller.awaited = 1 + watchers_;
         if (has_rate()) {
             due_ns_ += static_cast<std::uint64_t>(1e9 / plan_.rate_per_s);
         }
@@ -182,18 +237,34 @@ class Load {
     }
 
     void complete(std::size_t number, const CallResult& result) {
-        Caller& caller = callers_[number];
-        cli::BenchTally& tally = report_.by_op[static_cast<std::size_t>(caller.op)];
-        // A read that found nothing would be cheaper than the one that was meant.
-        if (result.ok && (caller.op == cli::BenchOp::put || result.body_bytes > plan_.shape.value_bytes)) {
-            tally.latency_ns.record(now_ns() - caller.begin_ns);
-            record(number, cli::HistoryStatus::ok);
-        } else {
-            ++tally.failed;
-            report_.last_error = result.ok ? "a key was not found" : "etcd answered with an error";
-            record(number, cli::HistoryStatus::fail);
+        const Caller& caller = callers_[number];
+        // A response that is smaller than the requested data would be cheaper than the intended one.
+        const std::size_t read_bytes_min =
+            (lists_ ? plan_.shape.keys : 1) * (plan_.shape.key_bytes + plan_.shape.value_bytes);
+        if (result.ok && (caller.op == cli::BenchOp::put || result.body_bytes > read_bytes_min)) {
+            arrived(number);
+            return;
         }
-        caller.in_flight = false;
+        if (watchers_ > 0) {
+            throw std::runtime_error("a write failed, so its watch events cannot be counted; check the server's log");
+        }
+        ++report_.by_op[static_cast<std::size_t>(caller.op)].failed;
+        report_.last_error = result.ok ? "a key was not found" : "etcd answered with an error";
+        finish(number, cli::HistoryStatus::fail);
+    }
+
+    // Counts the response or one watch event of a caller's operation.
+    void arrived(std::size_t number) {
+        Caller& caller = callers_[number];
+        if (--caller.awaited == 0) {
+            report_.by_op[static_cast<std::size_t>(caller.op)].latency_ns.record(now_ns() - caller.begin_ns);
+            finish(number, cli::HistoryStatus::ok);
+        }
+    }
+
+    void finish(std::size_t number, cli::HistoryStatus status) {
+        record(number, status);
+        callers_[number].in_flight = false;
         if (may_begin()) {
             begin(number);
         } else {
@@ -206,6 +277,12 @@ class Load {
         if (waits != waits_to_send_[connection]) {
             waits_to_send_[connection] = waits;
             watch(connection, EPOLL_CTL_MOD, waits ? EPOLLIN | EPOLLOUT : EPOLLIN);
+        }
+    }
+
+    void flush_all() {
+        for (std::size_t i = 0; i < connections_.size(); ++i) {
+            flush(i);
         }
     }
 
@@ -232,6 +309,9 @@ class Load {
     }
 
     const cli::BenchPlan plan_;
+    const bool lists_;
+    const std::size_t watchers_;
+    std::size_t watches_created_ = 0;
     cli::HistoryFile* const history_;
     const cli::KeyChooser chooser_;
     std::mt19937_64 random_;

@@ -12,7 +12,11 @@ namespace loyal::etcd_load {
 
 struct Target {
     std::vector<std::uint16_t> ports;  // of 127.0.0.1; connections are spread over them
-    std::size_t connections_max = 15;  // etcd is fastest with a few, each with many calls
+    std::size_t connections_max = 1;   // each one is a client, like an identity of `loyal bench`
+    bool lists = false;                // each read returns all keys of the workload
+    // The number of watches on the workload's prefix, each on a stream of its own. With watches, the plan must have one
+    // caller that only writes, and a write is complete when its response and all its events have arrived.
+    std::size_t watchers = 0;
 };
 
 // Runs the workload until its time is over or `stop` is set, and then waits up to plan.drain_ms for the operations in

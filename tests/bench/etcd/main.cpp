@@ -40,7 +40,8 @@ int main(int argc, char** argv) {
     app.add_option("--ports", target.ports, "Comma-separated client ports of the etcd nodes")
         ->delimiter(',')
         ->required();
-    app.add_option("--connections", target.connections_max, "Maximum number of connections")
+    app.add_option("--connections,--identities", target.connections_max,
+                   "Number of connections that the callers and watchers share; each is one client (default: 1)")
         ->check(CLI::Range(1, 1'000));
     app.add_option("--clients", plan.callers, "Number of concurrent callers, each with at most one operation in flight")
         ->check(CLI::Range(1, 50'000));
@@ -53,6 +54,10 @@ int main(int argc, char** argv) {
         "Reuse the keys that an earlier run stored under this prefix (default: a new random prefix under bench/)");
     app.add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes");
     app.add_option("--mix", mix, "Operations to run: write, read, or percentages of reads and writes such as 95/5");
+    app.add_flag("--list", target.lists, "Make each read return all keys, instead of one");
+    app.add_option("--watchers", target.watchers,
+                   "Watch all keys on this many streams; a write then lasts until every watcher has its event")
+        ->check(CLI::Range(1, 100'000));
     app.add_option("--zipf", plan.zipf,
                    "Choose keys from a Zipf distribution with this exponent (default: 0, uniform)");
     app.add_option("--rate", plan.rate_per_s, "Start this many operations per second (default: closed loop)")
@@ -68,6 +73,10 @@ int main(int argc, char** argv) {
         return 2;
     }
     plan.mix = *parsed;
+    if (target.watchers > 0 && (plan.callers != 1 || plan.mix.read_percent > 0)) {
+        fmt::print(stderr, "loyal-etcd-load: --watchers needs --clients 1 and --mix write\n");
+        return 2;
+    }
     crypto::initialize();
     plan.seed = crypto::random_u64();
     const bool keys_are_there = !plan.shape.prefix.empty();
