@@ -135,5 +135,5 @@ def test_another_build_is_not_reported_as_etcd():
     for other, headlines in ((OTHER_BUILD, 0), (ETCD, 1)):
         figures = Figures()
         for system in (LOYAL, other):
-            figures.add("writes a second", "64 clients", "/s", system, 1)
+            figures.add("writes a second", "64 callers in 1 client", "/s", system, 1)
         assert len(rows([PartReport("clients", "", Effort(1, 1), 1, figures)])) == headlines

@@ -8,18 +8,22 @@ import sys
 import tempfile
 import textwrap
 import time
+import traceback
 from dataclasses import replace
 from pathlib import Path
 
 from versus.headlines import table
 from versus.page import page
-from versus.parts.catalogue import PARTS, QUICK
+from versus.parts.catalogue import PARTS, PUBLISHED, QUICK
+from versus.parts.effort import Effort
 from versus.progress import say
+from versus.published import publish
 from versus.report import PartReport, Report, new_report, part_text
 from versus.systems import BUILT, TREE, Place
 from versus.wan.cases import CASES
 
 PROGRAMS = ("loyal", "loyald", "loyal-gateway", "loyal-sim")
+WORDS = (*PARTS, "quick", "published")  # the positional arguments
 # The parts that can compare two builds.
 COMPARING = [name for name, part in PARTS.items() if part.beside_etcd and not part.needs_etcd]
 
@@ -35,10 +39,12 @@ def arguments(words: list[str]) -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
         epilog=f"parts:\n{listed}\n  quick      short versions of {', '.join(QUICK)}; takes under three minutes\n"
-        "             (if you also name parts, runs short versions of those instead)\n\n"
+        "             (if you also name parts, runs short versions of those instead)\n"
+        "  published  the figures of README.md and docs/reference/performance.md; takes under twelve minutes\n"
+        f"             (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
         + textwrap.fill(f"cases of the part wan: {', '.join(CASES)}", 100, subsequent_indent="  "),
     )
-    parser.add_argument("part", nargs="*", choices=[*PARTS, "quick", []], metavar="PART", help="default: all parts")
+    parser.add_argument("part", nargs="*", choices=[*WORDS, []], metavar="PART", help="default: all parts")
     parser.add_argument("--rounds", type=int, help="number of times to measure each system")
     parser.add_argument("--seconds", type=float, help="duration of each measurement, in seconds")
     parser.add_argument(
@@ -48,6 +54,14 @@ def arguments(words: list[str]) -> argparse.Namespace:
         metavar="NAME",
         help="cases (parts state and wan), behaviors and the roles primary or backup (part traitors), or fast paths "
         "(part paths) to measure, separated by spaces or commas",
+    )
+    parser.add_argument(
+        "--shrink", type=int, default=1, metavar="N", help="divide the numbers of keys by N (parts keys and state)"
+    )
+    parser.add_argument(
+        "--write-docs",
+        action="store_true",
+        help="with `published`: replace the figures in README.md and docs/reference/performance.md",
     )
     parser.add_argument("--bin", type=directory, help="directory of the programs to measure (default: this tree's)")
     parser.add_argument(
@@ -74,7 +88,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--scratch", type=directory, help="directory for cluster data; use a real disk, not a tmpfs")
     chosen = parser.parse_args(words)
     listed_only = [name for word in chosen.only for name in word.split(",") if name]
-    chosen.part = [*chosen.part, *(name for name in listed_only if name in (*PARTS, "quick"))]  # may follow --only
+    chosen.part = [*chosen.part, *(name for name in listed_only if name in WORDS)]  # may follow --only
     chosen.only = [name for name in listed_only if name not in chosen.part]
     chosen.with_etcd = not (chosen.no_etcd or chosen.against)
     if (
@@ -84,6 +98,13 @@ def arguments(words: list[str]) -> argparse.Namespace:
         and not 0.1 <= chosen.seconds <= 3600
     ):
         parser.error("--rounds must be at least 1, and --seconds must be between 0.1 and 3600")
+    if not 1 <= chosen.shrink <= 1_000:
+        parser.error("--shrink must be between 1 and 1000")
+    chosen.published = "published" in chosen.part
+    if chosen.published and (not chosen.with_etcd or chosen.state_format or chosen.only or "quick" in chosen.part):
+        parser.error("`published` has fixed cases: remove quick, --only, --no-etcd, --against and --state-format")
+    if chosen.write_docs and not chosen.published:
+        parser.error("--write-docs needs the part `published`")
     return chosen
 
 
@@ -93,6 +114,8 @@ def obstacle(name: str, chosen: argparse.Namespace) -> str | None:
         return f"cannot compare two builds; --against works with {', '.join(COMPARING)}"
     if PARTS[name].needs_etcd and not chosen.with_etcd:
         return "cannot run with --no-etcd"
+    if chosen.published and name not in PUBLISHED:
+        return f"has no published figures; `published` works with {', '.join(PUBLISHED)}"
     missing = PARTS[name].missing()
     return f"needs {missing}" if missing else None
 
@@ -100,7 +123,8 @@ def obstacle(name: str, chosen: argparse.Namespace) -> str | None:
 def parts_to_run(chosen: argparse.Namespace) -> list[str]:
     """Exits if a part that was named cannot run. Skips any other such part."""
     named = [name for name in PARTS if name in chosen.part]
-    default = ["clients"] if chosen.against else list(QUICK if "quick" in chosen.part else PARTS)
+    selection = PUBLISHED if chosen.published else QUICK if "quick" in chosen.part else tuple(PARTS)
+    default = ["clients"] if chosen.against else list(selection)
     names = []
     for name in named or default:
         reason = obstacle(name, chosen)
@@ -141,11 +165,17 @@ def check_etcd(names: list[str]) -> None:
         )
 
 
-def run_part(name: str, place: Place, chosen: argparse.Namespace, quick: bool) -> PartReport:
+def effort_of(name: str, chosen: argparse.Namespace) -> Effort:
     part = PARTS[name]
-    effort = part.quick if quick else part.effort
+    effort = part.quick if "quick" in chosen.part else part.effort
+    if chosen.published and part.published:
+        effort = part.published
     effort = replace(effort, rounds=chosen.rounds or effort.rounds, seconds=chosen.seconds or effort.seconds)
-    effort = replace(effort, only=tuple(chosen.only))
+    return replace(effort, only=tuple(chosen.only) or effort.only, shrink=chosen.shrink)
+
+
+def run_part(name: str, place: Place, effort: Effort) -> PartReport:
+    part = PARTS[name]
     say(f"{name}: {part.what}")
     begin = time.monotonic()
     figures = part.run(place, effort)
@@ -161,11 +191,28 @@ def write(report: Report, folder: Path) -> None:
     (folder / "bench.html").write_text(page(report), encoding="utf-8")
 
 
+def run_parts(names: list[str], place: Place, chosen: argparse.Namespace, report: Report) -> list[str]:
+    """Saves and prints each part's results as soon as it is complete. Returns the parts that failed."""
+    failed = []
+    for name in names:
+        try:
+            part = run_part(name, place, effort_of(name, chosen))
+            report.parts.append(part)
+            write(report, chosen.out)
+            if chosen.published:
+                publish(report, part, chosen.out, TREE if chosen.write_docs else None)
+            else:
+                print(part_text(part), flush=True)
+        except Exception:  # The remaining parts are still worth measuring.
+            traceback.print_exc()
+            failed.append(name)
+    return failed
+
+
 def main() -> int:
     chosen = arguments(sys.argv[1:])
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # clusters are stopped on the way out
         signal.signal(number, lambda caught, _: sys.exit(128 + caught))
-    quick = "quick" in chosen.part
     names = parts_to_run(chosen)
     check_directories(names, chosen)
     if chosen.with_etcd:
@@ -179,13 +226,12 @@ def main() -> int:
             chosen.bin or BUILT, Path(scratch), chosen.tools or BUILT, chosen.out, chosen.against, chosen.with_etcd
         )
         place = replace(place, state_format=chosen.state_format)
-        for name in names:
-            report.parts.append(run_part(name, place, chosen, quick))
-            write(report, chosen.out)
-            print(part_text(report.parts[-1]), flush=True)
+        failed = run_parts(names, place, chosen, report)
     print(table(report.parts))
     print(f"{chosen.out / 'bench.json'}\n{chosen.out / 'bench.html'}")
-    return 0
+    if failed:
+        say(f"these parts failed, with the errors above: {' '.join(failed)}")
+    return 1 if failed else 0
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ class Figure:
     """Values of one round stand at the same place of each list. The first contender is compared with the second."""
 
     group: str  # a plot: "writes a second"
-    point: str  # a place on its axis: "64 clients"
+    point: str  # a place on its axis: "64 callers in 1 client"
     unit: str
     more_is_better: bool = True
     values: dict[str, list[float]] = field(default_factory=dict)
@@ -55,6 +55,7 @@ class Figures:
     def __init__(self) -> None:
         self.all: dict[tuple[str, str], Figure] = {}
         self.table = ""  # if set, the text report shows this instead of one table per group
+        self.notes: list[str] = []  # sentences about failures, which are shown with the figures
 
     def add(
         self, group: str, point: str, unit: str, contender: str, value: float, more_is_better: bool = True

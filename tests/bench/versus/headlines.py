@@ -5,6 +5,8 @@ from statistics import median
 
 from versus import words
 from versus.figures import Figure, Spread
+from versus.load import Load
+from versus.parts.state import SHAPES, point_of
 from versus.report import PartReport
 from versus.systems import ETCD
 
@@ -25,18 +27,16 @@ def ratio(what: str, part: str, group: str, points: Iterable[str], goal: float, 
 
 
 WRITES, READS = "writes a second", "reads a second"
-MANY = ("16 clients", "64 clients", "256 clients")
-KEY_COUNTS = ("10,000 keys", "100,000 keys", "1,000,000 keys")
-VALUE_SIZES = ("4 KiB values", "16 KiB values")
+LONE, BATCHED, INDEPENDENT, MANY = (load.who() for load in (Load(1), Load(64), Load(64, 64), Load(256)))
+KEY_COUNTS = [point_of("", SHAPES[case]).label for case in ("10k", "100k", "1m")]
+VALUE_SIZES = [point_of("", SHAPES[case]).label for case in ("4k", "16k")]
 HEADLINES = (
-    ratio("write throughput, 64 clients: LoyalKV (4 replicas) / etcd", "clients", WRITES, ["64 clients"], 2),
-    ratio("write throughput, 256 clients: LoyalKV (4 replicas) / etcd", "clients", WRITES, ["256 clients"], 3),
-    ratio(
-        "median write latency, 1 client: LoyalKV / etcd", "clients", "writes: median latency", ["1 client"], 1, False
-    ),
-    ratio("linearizable read throughput, worst of 16 to 256 clients: LoyalKV / etcd", "clients", READS, MANY, 3),
-    ratio("write throughput, 256 clients: crash fault model / etcd", "crash", WRITES, ["256 clients"], 4),
-    ratio("write throughput, 256 clients: 7 replicas / 4 replicas", "replicas", WRITES, ["256 clients"], 0.7),
+    ratio(f"write throughput, {BATCHED}: LoyalKV / etcd", "clients", WRITES, [BATCHED], 2.2),
+    ratio(f"write throughput, {INDEPENDENT}: LoyalKV / etcd", "clients", WRITES, [INDEPENDENT], 0.75),
+    ratio(f"write throughput, {LONE}: LoyalKV / etcd", "clients", WRITES, [LONE], 0.7),
+    ratio(f"linearizable read throughput, {INDEPENDENT}: LoyalKV / etcd", "clients", READS, [INDEPENDENT], 0.75),
+    ratio(f"write throughput, {MANY}: crash fault model / etcd", "crash", WRITES, [MANY], 4),
+    ratio(f"write throughput, {MANY}: 7 replicas / 4 replicas", "replicas", WRITES, [MANY], 0.7),
     ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.6),
     ratio("overwrites, worst of 10,000 to a million keys: LoyalKV / etcd", "state", WRITES, KEY_COUNTS, 2.5),
     ratio("overwrites, worst of 4 and 16 KiB values: LoyalKV / etcd", "state", WRITES, VALUE_SIZES, 1.3),
@@ -112,7 +112,7 @@ def rows(parts: list[PartReport]) -> list[Row]:
 
 
 def table(parts: list[PartReport]) -> str:
-    """Markdown, for docs/reference/performance.md."""
+    """Returns the summary as Markdown."""
     if not rows(parts):
         return ""
     lines = ["| Figure | Result | Goal |", "|---|---|---|"]

@@ -6,15 +6,27 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from versus.load import Load, Loader, Measured
+from versus.history import Answered, answered
+from versus.load import CLIENTS_MAX, Load, Loader, LoadFailed, Measured
 from versus.systems import Contender, Place
 
 START_S = 60
+
+
+@dataclass
+class Writes:
+    """The outcome of LoyalCluster.writing(), which is filled in when the load stops."""
+
+    operations: list[Answered] = field(default_factory=list)
+    errors: int = 0
+    end_ns: int = 0  # when the load was told to stop
 
 
 class LoyalCluster:
@@ -36,6 +48,25 @@ class LoyalCluster:
     def bench(self, load: Load) -> Measured:
         return self.loader.run(self.command("-w", "json", "bench"), load)
 
+    @contextmanager
+    def writing(self, load: Load) -> Iterator[Writes]:
+        """Runs a load in the background until the block is left. It has a client key that no other load of one client
+        uses, because the replicas give each key its own share of their queues."""
+        history = self.folder.parent / "history"
+        options = replace(load, seconds=86_400, history=str(history)).options()
+        command = self.command("--as", "bench1", "-w", "json", "bench", *options)
+        writes = Writes()
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
+            try:
+                yield writes
+            finally:
+                writes.end_ns = time.monotonic_ns()
+                client.terminate()
+            report = client.communicate()[0]
+        if client.returncode != 0 or not (operations := answered(history)):
+            raise LoadFailed(f"the load in the background had no response, and exited with code {client.returncode}")
+        writes.operations, writes.errors = operations, int(json.loads(report)["errors"])
+
     def status(self) -> dict[str, Any]:
         """Also of a cluster that is not well, of which the exit code speaks."""
         done = subprocess.run(
@@ -44,10 +75,14 @@ class LoyalCluster:
         document: dict[str, Any] = json.loads(done.stdout)
         return document
 
+    def settings(self, name: str) -> list[int]:
+        """Returns every value of a numeric setting in cluster.toml."""
+        text = (self.folder / "cluster.toml").read_text(encoding="utf-8")
+        return [int(value) for value in re.findall(rf"(?m)^{name} = (\d+)", text)]
+
     def http_ports(self) -> list[int]:
         """Returns the replicas' HTTP ports, in the order of their IDs."""
-        text = (self.folder / "cluster.toml").read_text(encoding="utf-8")
-        return [int(port) for port in re.findall(r"(?m)^http_port = (\d+)", text)]
+        return self.settings("http_port")
 
     def primary(self) -> int:
         return next(
@@ -81,7 +116,7 @@ def loyal_cluster(
         "0",
         *(["--experiments"] if experiments else []),
         *(["--state-format", str(place.state_format)] if place.state_format else []),
-        *(["--checkpoint-interval", str(place.checkpoint_interval)] if place.checkpoint_interval else []),
+        *(word for number in range(1, CLIENTS_MAX) for word in ("--client", f"bench{number}=read,write")),
     ]
     pids: list[int] = []
     try:

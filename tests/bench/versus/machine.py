@@ -1,6 +1,7 @@
 """Queries the kernel for this machine's hardware, load and free ports, and for the resource usage of processes."""
 import os
 import platform
+import resource
 import socket
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -25,6 +26,12 @@ def cpu_seconds(pids: Iterable[int]) -> float:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         ticks += int(fields[11]) + int(fields[12])
     return ticks / TICKS_A_SECOND
+
+
+def children_cpu_seconds() -> float:
+    """Returns the CPU time of all child processes that have exited and been waited for."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def warm_page_cache(pids: Iterable[int]) -> None:

@@ -46,6 +46,7 @@ class Report:
                     "rounds": part.effort.rounds,
                     "seconds": round(part.seconds, 1),
                     "figures": [figure.document() for figure in part.figures.all.values()],
+                    "notes": part.figures.notes,
                     **({"table": part.figures.table} if part.figures.table else {}),
                 }
                 for part in self.parts
@@ -78,9 +79,9 @@ def row_of(figure: Figure) -> list[str]:
 
 def part_text(part: PartReport) -> str:
     """One table a group: a row a point, a column a contender, and the ratio of the first two."""
-    lines = [f"{part.name}: {part.what}, {part.effort.words()}, {part.seconds:.0f} s"]
+    lines = [f"{part.name}: {part.what}, {part.effort.words()}, {part.seconds:.0f} s", *part.figures.notes]
     if part.figures.table:
-        return f"{lines[0]}\n\n{part.figures.table}"
+        return "\n".join([*lines, "", part.figures.table])
     for group, figures in part.figures.groups().items():
         names = list(figures[0].values)
         rows = [[f"{group} ({figures[0].unit})", *names, "ratio" if len(names) == 2 else ""], *map(row_of, figures)]

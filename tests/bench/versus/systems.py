@@ -23,7 +23,6 @@ class Place:
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True
     state_format: int | None = None  # None selects the default of the programs
-    checkpoint_interval: int | None = None
 
     def program(self, name: str) -> str:
         return str(self.programs / name)

@@ -1,4 +1,5 @@
 """Measures the systems alternately (A, B, A, B). Only the system that is being measured is running."""
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -7,33 +8,48 @@ from versus.load import Load, Measured
 from versus.progress import say
 from versus.systems import Contender
 
+# The endings of the names of a workload's groups, such as "writes a second".
+RATE, MEDIAN, TAIL = " a second", ": median latency", ": 99th percentile"
+BUSIEST_CPU, TOTAL_CPU = ": CPU time of the busiest server", ": CPU time of all processes"
+
 
 @dataclass(frozen=True)
 class Point:
     what: str  # "writes"
-    point: str  # "64 clients"
     load: Load
+    detail: str = ""  # what varies within a group, other than the callers and clients
+
+    @property
+    def label(self) -> str:
+        return f"{self.detail}, {self.load.who()}" if self.detail else self.load.who()
 
 
-def add_measured(figures: Figures, what: str, point: str, contender: str, measured: Measured) -> None:
-    figures.add(f"{what} a second", point, "/s", contender, measured.per_second)
-    figures.add(f"{what}: median latency", point, "ms", contender, measured.p50_ms, more_is_better=False)
-    figures.add(f"{what}: 99th percentile", point, "ms", contender, measured.p99_ms, more_is_better=False)
-    figures.add(f"{what}: servers' processor time", point, "µs", contender, measured.cpu_us, more_is_better=False)
+def add_measured(figures: Figures, point: Point, contender: str, measured: Measured) -> None:
+    figures.add(point.what + RATE, point.label, "/s", contender, measured.per_second)
+    for ending, unit, value in (
+        (MEDIAN, "ms", measured.p50_ms),
+        (TAIL, "ms", measured.p99_ms),
+        (BUSIEST_CPU, "µs", measured.busiest_cpu_us),
+        (TOTAL_CPU, "µs", measured.total_cpu_us),
+    ):
+        figures.add(point.what + ending, point.label, unit, contender, value, more_is_better=False)
     if measured.errors > 0:
-        say(f"    {measured.errors} errors")
+        figures.notes.append(f"{contender}, {point.what}, {point.label}: {measured.errors} operations failed.")
+    if measured.per_second == 0:
+        figures.notes.append(f"{contender}, {point.what}, {point.label}: no operation completed.")
 
 
 def in_turns(contenders: Sequence[Contender], points: Sequence[Point], rounds: int) -> Figures:
     figures = Figures()
     for number in range(1, rounds + 1):
         for contender in contenders:
+            os.sync()  # Deleting the previous cluster's data must not delay this cluster's syncs.
             with contender.start() as system:
                 for point in points:
                     measured = system.bench(point.load)
                     say(
-                        f"  {number}/{rounds}  {contender.name:24} {point.what:10} {point.point:12} "
-                        f"{measured.per_second:9,.0f}/s  {measured.p50_ms:8.2f} ms  {measured.cpu_us:7.0f} µs"
+                        f"  {number}/{rounds}  {contender.name:12} {point.what:26} {point.label:26} "
+                        f"{measured.per_second:9,.0f}/s  {measured.p50_ms:8.2f} ms  {measured.total_cpu_us:7.0f} µs"
                     )
-                    add_measured(figures, point.what, point.point, contender.name, measured)
+                    add_measured(figures, point, contender.name, measured)
     return figures

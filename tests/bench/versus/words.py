@@ -9,6 +9,10 @@ def number(value: float) -> str:
     return f"{value:.1f}" if value >= 10 else f"{value:.2f}"
 
 
+def counted(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
 def ratio(spread: Spread | None) -> str:
     """ "1.95 (1.88 to 2.01)": the median and the range over the rounds."""
     if spread is None:

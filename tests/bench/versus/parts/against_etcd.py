@@ -1,19 +1,17 @@
 """Runs the same workloads against LoyalKV and against etcd or another build."""
 from versus.etcd_cluster import etcd
 from versus.figures import Figures
-from versus.load import Load
+from versus.load import KIB_4, KIB_16, Load
 from versus.loyal_cluster import loyal
 from versus.parts.effort import Effort
 from versus.systems import ETCD, Contender, Place
 from versus.turns import Point, in_turns
 
-CLIENTS = (1, 16, 64, 256)
+CALLERS_IN_CLIENTS = ((1, 1), (16, 16), (64, 1), (64, 16), (64, 64))
+LARGE_VALUES = {"4 KiB": KIB_4, "16 KiB": KIB_16}
+LARGE_KEYS = 1_000  # the number of keys with large values
 YCSB_ZIPF = 0.99
-VALUES = {"16 B": 16, "256 B": 256, "1 KiB": 1024, "4 KiB": 4096, "16 KiB": 16384, "64 KiB": 65536}
-
-
-def clients_word(count: int) -> str:
-    return "1 client" if count == 1 else f"{count} clients"
+VALUES = {"16 B": 16, "256 B": 256, "1 KiB": 1024, **LARGE_VALUES, "64 KiB": 65536}
 
 
 def contenders(place: Place, replicas: int = 4, model: str = "byzantine") -> list[Contender]:
@@ -24,34 +22,43 @@ def contenders(place: Place, replicas: int = 4, model: str = "byzantine") -> lis
     ]
 
 
-def clients(place: Place, effort: Effort) -> Figures:
-    points = [
-        Point(f"{mix}s", clients_word(count), Load(clients=count, mix=mix, seconds=effort.seconds))
-        for mix in ("write", "read")
-        for count in CLIENTS
+def large_values(mix: str, clients: int, seconds: float) -> list[Point]:
+    return [
+        Point(f"{mix}s of {name}", Load(clients=clients, mix=mix, seconds=seconds, keys=LARGE_KEYS, value_bytes=size))
+        for name, size in LARGE_VALUES.items()
     ]
-    return in_turns(contenders(place), points, effort.rounds)
+
+
+def native_points(seconds: float) -> list[Point]:
+    """The large writes come last, so that the background work that they leave behind slows no other workload."""
+    points = []
+    for mix in ("read", "write"):
+        points += [Point(f"{mix}s", Load(callers, clients, mix, seconds)) for callers, clients in CALLERS_IN_CLIENTS]
+        points += large_values(mix, 1, seconds)
+    return points
+
+
+def clients(place: Place, effort: Effort) -> Figures:
+    return in_turns(contenders(place), native_points(effort.seconds), effort.rounds)
 
 
 def ycsb(place: Place, effort: Effort) -> Figures:
     points = [
-        Point(name, clients_word(count), Load(clients=count, mix=mix, seconds=effort.seconds, zipf=YCSB_ZIPF))
+        Point(name, Load(callers, mix=mix, seconds=effort.seconds, zipf=YCSB_ZIPF))
         for name, mix in (("YCSB A", "50/50"), ("YCSB B", "95/5"))
-        for count in (16, 64, 256)
+        for callers in (16, 64, 256)
     ]
     return in_turns(contenders(place), points, effort.rounds)
 
 
 def crash(place: Place, effort: Effort) -> Figures:
-    points = [
-        Point("writes", clients_word(count), Load(clients=count, seconds=effort.seconds)) for count in CLIENTS
-    ]
+    points = [Point("writes", Load(callers, seconds=effort.seconds)) for callers in (1, 16, 64, 256)]
     return in_turns(contenders(place, replicas=3, model="crash"), points, effort.rounds)
 
 
 def values(place: Place, effort: Effort) -> Figures:
     points = [
-        Point("writes", name, Load(clients=16, seconds=effort.seconds, keys=1_000, value_bytes=size))
+        Point("writes", Load(callers=16, seconds=effort.seconds, keys=LARGE_KEYS, value_bytes=size), name)
         for name, size in VALUES.items()
     ]
     return in_turns(contenders(place), points, effort.rounds)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from versus.figures import Figures
 from versus.parts.against_etcd import clients, crash, values, ycsb
 from versus.parts.effort import Effort
+from versus.parts.failover import failover
 from versus.parts.gateway import gateway
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
@@ -27,15 +28,28 @@ class Part:
     needs_etcd: bool = False  # it cannot run with --no-etcd or --against
     missing: Callable[[], str | None] = lambda: None  # returns what this machine lacks to run it
     tools: tuple[str, ...] = ()  # the programs of tests/bench that it needs even without etcd
+    published: Effort | None = None  # set if the README or the performance page shows its results
 
 
 PARTS = {
+    # This part is first, because it measures pauses, and the others delete gigabytes when they stop a cluster.
+    "keys": Part(
+        "10 million keys (quick and published: 1 million), compared with 100,000",
+        keys,
+        Effort(1, 60),
+        Effort(1, 5, True),
+        published=Effort(1, 5, True),
+    ),
+    "failover": Part(
+        "time to replace a killed or slow primary", failover, Effort(5, 3), Effort(1, 2, True), published=Effort(3, 1.5)
+    ),
     "clients": Part(
-        "writes and linearizable reads with 1 to 256 clients, compared with etcd",
+        "writes and linearizable reads by 1 to 64 callers in 1 to 64 clients, compared with etcd",
         clients,
         Effort(3, 5),
-        Effort(2, 2, True),
+        Effort(2, 1, True),
         beside_etcd=True,
+        published=Effort(3, 1.5),
     ),
     "ycsb": Part(
         "YCSB A and B with Zipfian keys, compared with etcd", ycsb, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
@@ -44,12 +58,13 @@ PARTS = {
         "3 crash-tolerant replicas, compared with etcd", crash, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
     ),
     "gateway": Part(
-        "requests through the gateway, compared with etcd",
+        "reads, writes, lists and watches through the gateway, compared with etcd",
         gateway,
-        Effort(3, 3),
+        Effort(3, 5),
         Effort(1, 2, True),
         beside_etcd=True,
         needs_etcd=True,
+        published=Effort(3, 1.5),
     ),
     "replicas": Part("7 replicas, compared with 4", replicas, Effort(3, 5), Effort(1, 2, True)),
     "values": Part(
@@ -58,11 +73,11 @@ PARTS = {
     "state": Part(
         "overwrites and reads of up to a million keys and of large values, compared with etcd",
         state,
-        Effort(1, 60),
+        Effort(1, 180),  # several checkpoint intervals
         Effort(1, 5, True),
         beside_etcd=True,
+        published=Effort(1, 10, only=("100k",)),
     ),
-    "keys": Part("10 million keys, compared with 100,000", keys, Effort(1, 60), Effort(1, 5, True)),
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part(
         "each Byzantine behavior, compared with that replica switched off", traitors, Effort(1, 120), Effort(1, 6, True)
@@ -75,6 +90,7 @@ PARTS = {
         beside_etcd=True,
         missing=missing_prerequisite,
         tools=("loyal-etcd-load", "loyal-wan-relay"),
+        published=Effort(1, 6, only=("world-64", "world-16k", "corner")),
     ),
     "pauses": Part(
         "recovery from a 5 s outage of the network, disks or primary", pauses, Effort(3, 5), Effort(1, 5, True)
@@ -97,4 +113,5 @@ PARTS = {
     ),
     "simulator": Part("simulator seeds per second", simulator, Effort(3, 1), Effort(1, 1, True)),
 }
+PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # under twelve minutes together
 QUICK = ("clients", "idle", "commands", "simulator")  # under three minutes together

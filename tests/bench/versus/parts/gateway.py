@@ -1,16 +1,18 @@
-"""Runs the etcd workload through the gateway, and compares the results with etcd and with LoyalKV's native client."""
+"""Sends the same gRPC load to LoyalKV's gateway and to etcd."""
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from versus.etcd_cluster import etcd
 from versus.figures import Figures
-from versus.load import Load, Loader, Measured
-from versus.loyal_cluster import LoyalCluster, loyal, loyal_cluster
-from versus.parts.against_etcd import CLIENTS, clients_word
+from versus.load import KIB_4, Load, Loader, Measured
+from versus.loyal_cluster import LoyalCluster, loyal_cluster
+from versus.parts.against_etcd import large_values
 from versus.parts.effort import Effort
-from versus.systems import Contender, Place
+from versus.systems import LOYAL, Contender, Place
 from versus.turns import Point, in_turns
+
+LISTS, WATCHED = "lists of 500 values of 4 KiB", "watched writes of 4 KiB"
 
 
 class Gateway:
@@ -25,15 +27,25 @@ class Gateway:
         return self.loader.run(self.command, load)
 
 
+def gateway_points(seconds: float) -> list[Point]:
+    # Creating the watches counts toward the CPU time, so they get a longer run. They get no warm-up, whose watches
+    # would still be closing during the run.
+    watched = Load(1, 16, seconds=2 * seconds, keys=1, value_bytes=KIB_4, warm=False, watchers=1_000)
+    return [
+        Point("reads", Load(64, 64, "read", seconds)),
+        *large_values("read", 64, seconds),
+        Point(LISTS, Load(1, 1, "read", seconds, keys=500, value_bytes=KIB_4, lists=True)),
+        Point("half reads and half writes", Load(16, 16, "50/50", seconds)),
+        Point("writes", Load(1, 1, "write", seconds)),
+        Point("writes", Load(64, 64, "write", seconds)),
+        Point(WATCHED, watched),
+    ]
+
+
 def gateway(place: Place, effort: Effort) -> Figures:
     @contextmanager
     def start() -> Iterator[Gateway]:
         with loyal_cluster(place) as cluster:
             yield Gateway(place, cluster)
 
-    points = [
-        Point(name, clients_word(count), Load(clients=count, mix=mix, seconds=effort.seconds))
-        for name, mix in (("writes", "write"), ("reads", "read"), ("half and half", "50/50"))
-        for count in CLIENTS
-    ]
-    return in_turns([Contender("gateway", start), etcd(place), loyal(place)], points, effort.rounds)
+    return in_turns([Contender(LOYAL, start), etcd(place)], gateway_points(effort.seconds), effort.rounds)

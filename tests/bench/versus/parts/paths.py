@@ -9,7 +9,6 @@ from functools import partial
 from versus.figures import Figures
 from versus.load import Load
 from versus.loyal_cluster import LoyalCluster, loyal, loyal_cluster
-from versus.parts.against_etcd import clients_word
 from versus.parts.effort import Effort
 from versus.systems import Contender, Place
 from versus.turns import Point, in_turns
@@ -38,9 +37,11 @@ def paths(place: Place, effort: Effort) -> Figures:
     figures = Figures()
     for name in effort.chosen(path_names(place.program("loyal"))):
         points = [
-            Point(f"{clients_word(count)}, writes", name, Load(clients=count, seconds=seconds, warm=False))
-            for count, seconds in ((1, max(0.1, effort.seconds / 3)), (256, effort.seconds))
+            Point("writes", Load(callers, seconds=seconds, warm=False), name)
+            for callers, seconds in ((1, max(0.1, effort.seconds / 3)), (256, effort.seconds))
         ]
         contenders = [loyal(place, "with it"), Contender("without it", partial(cluster_without, place, name))]
-        figures.all.update(in_turns(contenders, points, effort.rounds).all)
+        measured = in_turns(contenders, points, effort.rounds)
+        figures.all.update(measured.all)
+        figures.notes += measured.notes
     return figures

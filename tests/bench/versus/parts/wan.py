@@ -95,4 +95,10 @@ def wan(place: Place, effort: Effort) -> Figures:
             if row.key in trial.values:
                 value = trial.values[row.key]
                 figures.add(row.what, name, row.unit or "count", trial.system, value, row.more_is_better)
+    figures.notes = [
+        f"The case {name} failed for {trial.system}: {trial.failure}."
+        for name in names
+        for trial in done[name]
+        if trial.failure
+    ]
     return figures

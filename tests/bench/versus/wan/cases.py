@@ -7,7 +7,7 @@ from functools import partial
 from statistics import mean, median
 
 from versus.history import longest_silence_s, per_second
-from versus.load import Load
+from versus.load import KIB_16, Load
 from versus.systems import ETCD
 from versus.wan.clusters import Cluster, Outcome
 from versus.wan.network import OUTSIDE, Failed, Geography, geography, sleep, wait_until
@@ -38,10 +38,9 @@ WARM_UP_S = 3.0
 START_ROUND_TRIPS = 10  # for connecting, and for TCP's slow start
 RECOVERY_S = 240  # the longest wait for a member to catch up
 LAG_MAX = 8  # the blocks or revisions by which a member may lag under load once it has caught up
-KIB_16 = 16_384
 TENURE_MS = 30_000  # LoyalKV's default
-SMALL_WRITES = Load(clients=1_000, keys=1_000, timeout=TIMEOUT)  # for a target rate; most callers are idle
-LARGE_PUT = Load(clients=1, rate=1, seconds=0.5, keys=1, value_bytes=1_000_000, timeout=TIMEOUT)
+SMALL_WRITES = Load(callers=1_000, keys=1_000, timeout=TIMEOUT)  # for a target rate; most callers are idle
+LARGE_PUT = Load(callers=1, rate=1, seconds=0.5, keys=1, value_bytes=1_000_000, timeout=TIMEOUT)
 
 
 @dataclass(frozen=True)
@@ -103,7 +102,7 @@ def large(trial: Trial) -> None:
 def corner(trial: Trial) -> None:
     """At the default duration, this includes a planned rotation."""
     with trial.cluster(geography(lambda _: 300, mbit=10)) as cluster:
-        load = Load(clients=64, keys=1_000, timeout=TIMEOUT)
+        load = Load(callers=64, keys=1_000, timeout=TIMEOUT)
         outcome = large_put(trial, cluster, load, 4 * trial.effort.seconds)
         trial.values["rate"] = per_second(outcome.operations, outcome.begin_ns, outcome.end_ns)
         trial.values["errors"] = outcome.errors + ("put" not in trial.values)
@@ -117,7 +116,7 @@ def recover(trial: Trial, cluster: Cluster, site: int, begin: Callable[[], None]
     with cluster.net.without_limits():
         cluster.store(APPLICATION, keys, KIB_16)
         while cluster.position(0) < blocks_min:
-            cluster.load(APPLICATION, Load(clients=1, seconds=0.3, keys=1, timeout=TIMEOUT)).finish()
+            cluster.load(APPLICATION, Load(callers=1, seconds=0.3, keys=1, timeout=TIMEOUT)).finish()
     writes = cluster.load(APPLICATION, replace(SMALL_WRITES, rate=10, seconds=3_600))
     sleep(WARM_UP_S)
     stored = cluster.position(0)
@@ -154,8 +153,8 @@ def replace_member(trial: Trial) -> None:
 def reads(round_trip_ms: float, trial: Trial) -> None:
     """The members are close to each other, and only the reader is far away."""
     with trial.cluster(geography(lambda pair: round_trip_ms if OUTSIDE in pair else 2)) as cluster:
-        cluster.load(0, Load(clients=1, seconds=0.1, keys=1, timeout=TIMEOUT)).finish()
-        load = Load(clients=256, mix="read", seconds=trial.effort.seconds, keys=1)
+        cluster.load(0, Load(callers=1, seconds=0.1, keys=1, timeout=TIMEOUT)).finish()
+        load = Load(callers=256, mix="read", seconds=trial.effort.seconds, keys=1)
         start_s = START_ROUND_TRIPS * round_trip_ms / 1000
         trial.values["native"] = steady(trial, cluster, OUTSIDE, load, True, start_s).median_ms / round_trip_ms
         if not trial.is_etcd:
@@ -167,7 +166,7 @@ def client_bytes(trial: Trial) -> None:
     with trial.cluster(geography(lambda _: 160)) as cluster:
         cluster.serve(OUTSIDE)
         before = cluster.net.bytes_sent(OUTSIDE)
-        load = Load(clients=4, seconds=2 * trial.effort.seconds, keys=100, value_bytes=KIB_16, timeout=TIMEOUT)
+        load = Load(callers=4, seconds=2 * trial.effort.seconds, keys=100, value_bytes=KIB_16, timeout=TIMEOUT)
         outcome = cluster.load(OUTSIDE, load).finish()
         note_errors(trial, outcome)
         trial.values["sent"] = (cluster.net.bytes_sent(OUTSIDE) - before) / (len(outcome.operations) * KIB_16)
@@ -175,7 +174,7 @@ def client_bytes(trial: Trial) -> None:
 
 def world_64(trial: Trial) -> None:
     with trial.cluster(WORLD) as cluster:
-        lone = steady(trial, cluster, APPLICATION, Load(clients=1, seconds=max(1, trial.effort.seconds / 3)))
+        lone = steady(trial, cluster, APPLICATION, Load(callers=1, seconds=max(1, trial.effort.seconds / 3)))
         trial.values["lone"] = lone.median_ms
         view = cluster.view()
         trial.values["rate"] = steady(trial, cluster, APPLICATION, Load(seconds=trial.effort.seconds)).per_second
@@ -259,6 +258,8 @@ def changes_row(what: str) -> Row:
 
 
 LARGE, CORNER, FAR = "1 MB put at 80 ms, 20 Mbit/s", "300 ms, 10 Mbit/s", "One member 250 ms away"
+LONE_ROW = Row("lone", f"World, {Load(1).who()}: median write latency", "ms")
+SMALL_ROW, LARGE_ROW = rate_row(f"World, {Load().who()}"), rate_row(f"World, 16 KiB values, {Load().who()}", ETCD)
 CASES = {
     "large": Case(
         large,
@@ -276,16 +277,16 @@ CASES = {
     "world-64": Case(
         world_64,
         (
-            Row("lone", "World, 1 client: median write latency", "ms"),
-            rate_row("World, 64 clients"),
-            Row("share", "World, 64 clients: share of 64 / the latency of 1 client", "%", 95, more_is_better=True),
+            LONE_ROW,
+            SMALL_ROW,
+            Row("share", "World, 64 callers: share of 64 / the latency of 1 caller", "%", 95, more_is_better=True),
         ),
         alone=True,
     ),
-    "world-512": Case(partial(world, Load(clients=512)), (rate_row("World, 512 clients", ETCD),), alone=True),
+    "world-512": Case(partial(world, Load(512)), (rate_row(f"World, {Load(512).who()}", ETCD),), alone=True),
     "world-16k": Case(
         partial(world, Load(keys=100, value_bytes=KIB_16)),
-        (rate_row("World, 16 KiB values", ETCD), changes_row("World, 16 KiB values")),
+        (LARGE_ROW, changes_row("World, 16 KiB values")),
         alone=True,
     ),
     "far": Case(
@@ -302,7 +303,7 @@ CASES = {
         (
             changes_row(CORNER),
             Row("errors", f"{CORNER}: failed writes", "", 0),
-            rate_row(f"{CORNER}, 64 clients"),
+            rate_row(f"{CORNER}, {Load().who()}"),
             Row("put", f"{CORNER}: time of a 1 MB put", "s"),
         ),
     ),

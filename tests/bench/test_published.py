@@ -1,0 +1,198 @@
+"""Tests the calculations behind the published figures, and the way in which they reach the pages."""
+import shutil
+import sys
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+from versus import __main__ as command_line
+from versus import published
+from versus.figures import Figures
+from versus.headlines import rows
+from versus.history import Answered
+from versus.load import Load, Measured, measured_of, run_once
+from versus.parts import failover, size
+from versus.parts.against_etcd import native_points
+from versus.parts.catalogue import PARTS, PUBLISHED
+from versus.parts.effort import Effort
+from versus.parts.gateway import gateway_points
+from versus.parts.state import SHAPES, point_of
+from versus.published import BLOCKS, PERFORMANCE, README
+from versus.report import PartReport, Report
+from versus.systems import ETCD, LOYAL, TREE, Contender, Place
+from versus.turns import Point, add_measured, in_turns
+from versus.wan.cases import CASES
+
+MS = 10**6
+REPORT = {"ops": 1_000, "ops_per_s": 500, "p50_ms": 2, "p99_ms": 9, "errors": 0, "prefix": "p/"}
+
+
+def measured(per_second, errors=0):
+    return Measured(per_second, p50_ms=2, p99_ms=9, busiest_cpu_us=30, total_cpu_us=120, errors=errors, prefix="p/")
+
+
+def compared(points, loyal=(100,), etcd=(200,)):
+    figures = Figures()
+    for point in points:
+        for name, rates in ((LOYAL, loyal), (ETCD, etcd)):
+            for rate in rates:
+                add_measured(figures, point, name, measured(rate))
+    return figures
+
+
+def sample(name):
+    """Returns figures with the names that the part gives them."""
+    points = {"clients": native_points(1), "gateway": gateway_points(1), "state": [point_of("writes", SHAPES["100k"])]}
+    figures = compared(points.get(name, []))
+    if name == "keys":
+        for count, value in (("20 keys", 2), ("10 keys", 1)):
+            for what in ("reads", "writes"):
+                add_measured(figures, Point(what, Load()), count, measured(value))
+            for group in (size.PAUSE, size.MEMORY, size.RESTART):
+                figures.add(group, "then", "s", count, value)
+    if name == "failover":
+        for event in (failover.KILLED, failover.SLOW):
+            figures.add(event, "", "s", LOYAL, 1)
+    if name == "wan":
+        for case in PARTS["wan"].published.only:
+            for row in CASES[case].rows:
+                for system, value in ((LOYAL, 1), (ETCD, 2)):
+                    figures.add(row.what, case, row.unit or "count", system, value)
+    return figures
+
+
+def test_a_load_names_its_callers_and_clients_and_passes_both():
+    load = Load(callers=64, clients=16)
+    options = dict(zip(load.options()[::2], load.options()[1::2]))
+    assert (options["--clients"], options["--identities"]) == ("64", "16")
+    assert load.who() == "64 callers in 16 clients"
+    assert Load(1, 16, watchers=1_000).who() == "1 caller and 1,000 watchers in 16 clients"
+
+
+@pytest.mark.parametrize("callers, clients", [(1, 2), (256, 65), (1, 0)])
+def test_a_load_that_the_systems_would_run_differently_is_rejected(callers, clients):
+    with pytest.raises(ValueError):
+        Load(callers, clients)
+
+
+@pytest.mark.parametrize("points", [native_points(1), gateway_points(1)])
+def test_both_systems_get_the_same_loads_and_each_load_has_its_own_row(points, monkeypatch):
+    monkeypatch.setattr("os.sync", lambda: None)
+
+    class Recorder:
+        def __init__(self):
+            self.loads = []
+
+        def bench(self, load):
+            self.loads.append(load)
+            return measured(1)
+
+    systems = {LOYAL: Recorder(), ETCD: Recorder()}
+    contenders = [Contender(name, lambda each=system: nullcontext(each)) for name, system in systems.items()]
+    figures = in_turns(contenders, points, 1)
+    assert systems[LOYAL].loads == systems[ETCD].loads == [point.load for point in points]
+    assert [rate.point for _, rate in published.rates(figures)] == [point.load.who() for point in points]
+
+
+def test_the_load_generator_counts_toward_the_total_but_is_not_the_busiest_server():
+    result = measured_of(REPORT, [0.1, 0.4, 0.2], generator_cpu_s=0.5)
+    assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((400, 1_200))
+
+
+def test_only_the_cpu_time_during_the_run_counts(monkeypatch):
+    clocks = {1: iter([100.0, 100.1]), 2: iter([5.0, 5.3])}
+    monkeypatch.setattr("versus.load.cpu_seconds", lambda pids: next(clocks[pids[0]]))
+    monkeypatch.setattr("versus.load.children_cpu_seconds", iter([7.0, 7.2]).__next__)
+    generator = [sys.executable, "-c", f"import json; print(json.dumps({REPORT}))"]
+    result = run_once(generator, Load(), [1, 2], "")
+    assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((300, 600))
+
+
+def test_the_longest_pause_does_not_add_up_a_backlog():
+    # Writes are due every 50 ms, but take 200 ms, so the last of them ends 15 s after it was due.
+    probes = [Answered((1_000 + 200 * i) * MS, (1_200 + 200 * i) * MS) for i in range(100)]
+    assert size.longest_pause_s(probes, probes[-1].ended_ns) == 0.2
+    assert size.longest_pause_s(probes, probes[-1].ended_ns + 3_000 * MS) == 3
+
+
+def test_the_pause_is_measured_before_large_states_are_deleted(tmp_path, monkeypatch):
+    def measure_keys(_, count, effort, figures):
+        counts.append(count)
+        figures.add("writes", "", "/s", str(count), 1 / count)
+
+    counts = []
+    monkeypatch.setattr("os.sync", lambda: None)
+    monkeypatch.setattr(size, "loyal_cluster", nullcontext)
+    monkeypatch.setattr(size, "measure_keys", measure_keys)
+    figures = size.keys(Place(tmp_path, tmp_path), Effort(1, 1))
+    assert counts == [100_000, 10_000_000]
+    assert figures.all["writes", ""].ratio().median == pytest.approx(0.01)
+    assert command_line.parts_to_run(command_line.arguments(["state", "values", "keys"]))[0] == "keys"
+
+
+def test_a_comparison_shows_medians_and_the_ratios_of_each_round():
+    figures = compared([Point("writes", Load(64, 16))], loyal=(100, 400, 900), etcd=(200, 100, 300))
+    assert published.comparison(figures).splitlines()[2] == (
+        "| Writes, 64 callers in 16 clients | 400 / 200 | 3.00 (0.50 to 4.00) | 2.00 / 2.00 | 30.0 / 30.0 | 120 / 120 |"
+    )
+
+
+def test_the_readme_pairs_the_writes_and_reads_of_each_load():
+    writes, reads = (compared([p for p in native_points(1) if p.load.mix == mix], loyal=(rate,))
+                     for mix, rate in (("write", 100), ("read", 600)))
+    writes.all.update(reads.all)
+    lines = published.native_summary(writes).splitlines()
+    assert "| 64 callers in 64 clients, 256 bytes | 0.50 | 3.00 |" in lines
+    assert "| 64 callers in 1 client, 16 KiB | 0.50 | 3.00 |" in lines
+
+
+@pytest.mark.parametrize("result, note", [(measured(5, errors=3), "3 operations"), (measured(0), "no operation")])
+def test_failures_are_published_with_the_figures(result, note):
+    figures = Figures()
+    add_measured(figures, Point("writes", Load()), LOYAL, result)
+    text = published.block(PERFORMANCE, PartReport("clients", "", Effort(1, 1), 1, figures))
+    assert note in text and " / failed |" in text
+
+
+@pytest.mark.parametrize("name, goals", [("clients", 4), ("state", 1)])
+def test_the_goals_find_their_figures(name, goals):
+    assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
+
+
+def test_only_the_named_block_is_replaced():
+    page = "a\n<!-- bench: one -->\nold\n<!-- /bench -->\nb\n<!-- bench: two -->\n<!-- /bench -->\n"
+    once = published.with_block(page, "one", r"new \1")
+    assert once == page.replace("old\n", "\nnew \\1\n\n")
+    assert published.with_block(once, "one", r"new \1") == once
+    with pytest.raises(ValueError):
+        published.with_block(page, "three", "new")
+
+
+@pytest.mark.parametrize("name", PUBLISHED)
+def test_every_published_part_reaches_the_real_pages(name, tmp_path):
+    (tmp_path / PERFORMANCE).parent.mkdir(parents=True)
+    for page in BLOCKS:
+        shutil.copy(TREE / page, tmp_path / page)
+    part = PartReport(name, "", PARTS[name].published, 1, sample(name))
+    published.publish(Report("", "", "9.9.9"), part, tmp_path, tmp_path)
+    text = (tmp_path / PERFORMANCE).read_text()
+    assert (tmp_path / f"performance-{name}.md").read_text() in text and "etcd 9.9.9" in text
+    if name in BLOCKS[README]:
+        assert (tmp_path / f"README-{name}.md").read_text() in (tmp_path / README).read_text()
+
+
+def test_a_failed_part_loses_no_other(tmp_path, monkeypatch):
+    monkeypatch.setitem(PARTS, "clients", replace(PARTS["clients"], run=lambda *_: 1 / 0))
+    monkeypatch.setitem(PARTS, "gateway", replace(PARTS["gateway"], run=lambda *_: sample("gateway")))
+    chosen = command_line.arguments(["published", "--out", str(tmp_path)])
+    place, report = Place(tmp_path, tmp_path), Report("", "", "")
+    assert command_line.run_parts(["clients", "gateway"], place, chosen, report) == ["clients"]
+    assert sorted(path.name for path in tmp_path.glob("*.md")) == ["README-gateway.md", "performance-gateway.md"]
+
+
+@pytest.mark.parametrize(
+    "words", ["published --state-format 2", "published --no-etcd", "published --only 1m", "clients --write-docs"]
+)
+def test_published_figures_have_the_default_settings_and_cases(words):
+    with pytest.raises(SystemExit):
+        command_line.arguments(words.split())
