@@ -3,7 +3,8 @@
 // An erased record leaves a deletion marker (tombstone) in the in-memory write buffer until the buffer is flushed, and
 // scans have to step over these markers. Operations cannot be charged for that work, because each replica flushes at
 // its own pace, so the charges would differ between replicas. This cache limits the cost instead, because a long run of
-// markers is traversed only once rather than by every scan. The cache never changes the result of a scan. It is not
+// markers is traversed only once rather than by every scan. A second instance does the same for the buffered
+// tombstones of deleted keys (StateView::walk_keys). The cache never changes the result of a scan. It is not
 // thread-safe.
 #pragma once
 

@@ -51,6 +51,9 @@ class KeyLayout {
 
     // Returns the version that a record of the table `keys` stands for. It can be a tombstone.
     [[nodiscard]] virtual Result<KeyView> version_in(ByteView key_record) = 0;
+    // Returns true if a record of the table `keys` is a tombstone, and the format can skip tombstones without reading
+    // them (StateView::walk_keys).
+    [[nodiscard]] virtual bool is_skippable(ByteView /*key_record*/) const { return false; }
     // Returns a change together with the key's previous version. The result is valid until the next call. Fails with
     // Errc::corrupted if the history lacks the change.
     [[nodiscard]] virtual Result<ChangeView> change(const ChangeId& id) = 0;

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "base/limits.h"
+#include "consensus/messages.h"
 #include "kvstore/operation/selector.h"
 
 namespace loyal::kvstore {
@@ -95,8 +96,13 @@ Result<std::optional<KeyView>> KeyReader::find(ByteView key) {
     return found;
 }
 
+Result<void> KeyReader::walk_present(ByteView begin, ByteView end, bool reverse, const StateView::Visitor& visit) {
+    return rules_ >= consensus::execution_rules_live_scans ? view_.walk_keys(begin, end, reverse, visit)
+                                                           : view_.walk(StateTable::keys, begin, end, reverse, visit);
+}
+
 Result<void> KeyReader::walk(ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
-    return view_.walk(StateTable::keys, begin, end, reverse, [&](ByteView key, ByteView content) -> Result<bool> {
+    return walk_present(begin, end, reverse, [&](ByteView key, ByteView content) -> Result<bool> {
         const auto view = TRY(view_.layout().version_in(content));
         return view.deleted() || visit(key, view);
     });
@@ -274,17 +280,19 @@ Result<void> KeyReader::count(const Range& range, std::optional<Revision> at, Pa
 
 Result<void> KeyReader::walk_at(const Range& range, std::optional<Revision> at, Page& page, const Visitor& visit) {
     const bool is_present = !at || *at >= meta_.revision;
-    return view_.walk(StateTable::keys, range.begin, *range.end, range.reverse,
-                      [&](ByteView key, ByteView content) -> Result<bool> {
-                          std::optional<KeyView> view = TRY(view_.layout().version_in(content));
-                          if (!is_present) {
-                              view = TRY(version_at(*view, *at));
-                          }
-                          if (range.count_only) {
-                              page.last_examined.assign(key.begin(), key.end());
-                          }
-                          return !view || view->deleted() || visit(key, *view);
-                      });
+    const auto examine = [&](ByteView key, ByteView content) -> Result<bool> {
+        std::optional<KeyView> view = TRY(view_.layout().version_in(content));
+        if (!is_present) {
+            view = TRY(version_at(*view, *at));
+        }
+        if (range.count_only) {
+            page.last_examined.assign(key.begin(), key.end());
+        }
+        return !view || view->deleted() || visit(key, *view);
+    };
+    // A key that is deleted now may have existed at a past revision.
+    return is_present ? walk_present(range.begin, *range.end, range.reverse, examine)
+                      : view_.walk(StateTable::keys, range.begin, *range.end, range.reverse, examine);
 }
 
 Result<void> KeyReader::single(const Range& range, std::optional<Revision> at, Page& page) {

@@ -21,8 +21,9 @@ inline constexpr std::uint64_t block_scan_max = 4 * range_count_max;
 
 class KeyReader {
  public:
-    // Both arguments must outlive the reader. `meta` must be the metadata of the state that `view` reads.
-    KeyReader(StateView& view, const StateMeta& meta) : view_(view), meta_(meta) {}
+    // `view` and `meta` must outlive the reader. `meta` must be the metadata of the state that `view` reads. `rules` is
+    // the cluster feature version: from version 7 on, scans of the current state skip deleted keys in state format 3.
+    KeyReader(StateView& view, const StateMeta& meta, std::uint8_t rules) : view_(view), meta_(meta), rules_(rules) {}
 
     // Returns the key's current version, or nullopt if the key does not exist. The returned value is valid until the
     // key changes or the StateView is destroyed.
@@ -67,6 +68,9 @@ class KeyReader {
 
  private:
     struct Page;
+    // Visits the records that a scan of the current state has to read. They can include tombstones.
+    [[nodiscard]] Result<void> walk_present(ByteView begin, ByteView end, bool reverse,
+                                            const StateView::Visitor& visit);
     // Returns the version that a key had at revision `at`, by following the history backwards from the key's current
     // version, `newest`. Returns nullopt if the key did not exist at that revision.
     [[nodiscard]] Result<std::optional<KeyView>> version_at(const KeyView& newest, Revision at);
@@ -90,6 +94,7 @@ class KeyReader {
 
     StateView& view_;
     const StateMeta& meta_;
+    std::uint8_t rules_;
 };
 
 }  // namespace loyal::kvstore

@@ -23,6 +23,9 @@ void Overlay::put(StateTable table, ByteView key, Bytes content) {
     active_.bytes -= entry.content ? entry.content->size() : 0;
     entry.content = std::move(content);
     empty_spans(table).split_at(key);
+    if (table == StateTable::keys) {
+        keyless_spans_.split_at(key);
+    }
 }
 
 void Overlay::erase(StateTable table, ByteView key) {
@@ -125,6 +128,7 @@ void Overlay::drop_frozen() {
     for (EmptySpans& spans : empty_spans_) {
         spans.clear();  // most of their markers are gone now
     }
+    keyless_spans_.clear();
 }
 
 }  // namespace loyal::kvstore

@@ -159,14 +159,16 @@ Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKe
         [](ExecutedWindow&& session) -> Pointer { return std::make_shared<const ExecutedWindow>(std::move(session)); });
 }
 
-// The markers of erased records that a walk has passed since its last record. A long run becomes an empty span.
+// The markers of erased records, and the skipped tombstones, that a walk has passed in the overlay since its last
+// record. A long run becomes an empty span.
 class StateView::MarkerRun {
  public:
-    explicit MarkerRun(EmptySpans& spans) : spans_(spans) {}
+    // The first `stepped` markers of a run are passed one by one, even inside a known span.
+    MarkerRun(EmptySpans& spans, std::size_t stepped) : spans_(spans), stepped_(stepped) {}
 
-    // Returns the known span that contains the marker, or null.
+    // Returns the known span that the walk should skip, which contains the marker, or null.
     const EmptySpans::Span* pass(ByteView key) {
-        const EmptySpans::Span* known = spans_.containing(key);
+        const EmptySpans::Span* known = length_ < stepped_ ? nullptr : spans_.containing(key);
         const ByteView begin = known != nullptr ? ByteView(known->first) : key;
         Bytes end = known != nullptr ? known->second : successor_of(key);
         if (length_ == 0 || key_less(begin, begin_)) {
@@ -179,7 +181,7 @@ class StateView::MarkerRun {
         return known;
     }
     void close() {
-        if (std::exchange(length_, 0) >= length_min) {
+        if (std::exchange(length_, 0) >= std::max(length_min, stepped_)) {
             spans_.add(begin_, end_);
         }
     }
@@ -188,41 +190,56 @@ class StateView::MarkerRun {
     static constexpr std::size_t length_min = 4;  // skipping a shorter run costs more than passing it
 
     EmptySpans& spans_;
+    std::size_t stepped_;
     Bytes begin_;
     Bytes end_;
     std::size_t length_ = 0;
 };
 
 Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
+    return walk_all({table, reverse, false}, begin, end, visit);
+}
+
+Result<void> StateView::walk_keys(ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
+    return walk_all({StateTable::keys, reverse, true}, begin, end, visit);
+}
+
+Result<void> StateView::walk_all(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit) {
+    // Skipping a span descends the tree again, which costs about as much as passing this many tombstones. Many short
+    // runs between existing keys therefore cause no descents, and a long run causes one.
+    constexpr std::size_t tombstones_per_descent = 32;
     const auto is_empty = [&] { return !end.empty() && !key_less(begin, end); };
     if (is_empty()) {
         return {};
     }
     TRY(meter_.check());
     count_read(price::seek, 0);
-    MarkerRun markers(overlay_.empty_spans(table));
+    MarkerRun markers = walk.skips_tombstones ? MarkerRun(overlay_.keyless_spans(), tombstones_per_descent)
+                                              : MarkerRun(overlay_.empty_spans(walk.table), 0);
     std::optional<Bytes> bound;
     while (!is_empty()) {
-        bound = TRY(walk_part(table, begin, end, reverse, visit, markers));
+        bound = TRY(walk_part(walk, begin, end, visit, markers));
         if (!bound) {
             break;
         }
-        (reverse ? end : begin) = *bound;
+        (walk.reverse ? end : begin) = *bound;
     }
     markers.close();
     return {};
 }
 
-Result<std::optional<Bytes>> StateView::walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
-                                                  const Visitor& visit, MarkerRun& markers) {
+Result<std::optional<Bytes>> StateView::walk_part(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit,
+                                                  MarkerRun& markers) {
+    const auto [table, reverse, skips_tombstones] = walk;
     GenerationSource active(&overlay_.active(), table, begin, end, reverse);
     GenerationSource frozen(overlay_.frozen(), table, begin, end, reverse);
-    auto cursor = TRY(stored().scan(table, reverse ? end : begin, reverse));
+    const ByteView from = reverse ? end : begin;
+    auto cursor = TRY(skips_tombstones ? stored().scan_keys(from, reverse) : stored().scan(table, from, reverse));
     StoreSource flushed(std::move(cursor), reverse ? begin : end, reverse);
     const std::array<Source*, 3> sources{&active, &frozen, &flushed};
     while (Source* best = next_of(sources, reverse)) {
         const ByteView key = best->key();
-        if (const auto content = best->content()) {
+        if (const auto content = best->content(); content && !(skips_tombstones && layout().is_skippable(*content))) {
             markers.close();
             TRY(meter_.check());
             count_read(price::row + long_key_units(key), content->size());

@@ -41,6 +41,10 @@ class StateView {
     // is valid only during its visit.
     using Visitor = std::function<Result<bool>(ByteView key, ByteView content)>;
     [[nodiscard]] Result<void> walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit);
+    // Like walk() of the table `keys`, but in state format 3 it neither visits nor charges the tombstones of deleted
+    // keys. Passing a run of them takes one descent of the tree. Tombstones that are still in the overlay are passed
+    // one by one, but a long run only once (empty_spans.h).
+    [[nodiscard]] Result<void> walk_keys(ByteView begin, ByteView end, bool reverse, const Visitor& visit);
     // Returns the number of records that this view's scans have visited. Before cluster feature version 6, this count
     // limits reads and so affects their outcomes. It must therefore be the same on every replica, whether a record is
     // still buffered in memory or already on disk.
@@ -54,11 +58,17 @@ class StateView {
 
  private:
     class MarkerRun;
+    struct Walk {
+        StateTable table = StateTable::keys;
+        bool reverse = false;
+        bool skips_tombstones = false;
+    };
 
     [[nodiscard]] Result<std::optional<ByteView>> look_up(StateTable table, ByteView key);
-    // Scans like walk(), but stops on reaching a key range that is known to be empty, so that the caller can skip that
-    // range. Returns the key at which the caller should resume the scan, or nullopt if the scan is complete.
-    [[nodiscard]] Result<std::optional<Bytes>> walk_part(StateTable table, ByteView begin, ByteView end, bool reverse,
+    [[nodiscard]] Result<void> walk_all(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit);
+    // Scans like walk_all(), but stops on reaching a key range that is known to be empty, so that the caller can skip
+    // that range. Returns the key at which the caller should resume the scan, or nullopt if the scan is complete.
+    [[nodiscard]] Result<std::optional<Bytes>> walk_part(const Walk& walk, ByteView begin, ByteView end,
                                                          const Visitor& visit, MarkerRun& markers);
 
     const Overlay& overlay_;

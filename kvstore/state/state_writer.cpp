@@ -18,7 +18,7 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       leases_(live.leases),
       clients_(live.clients),
       ledger_(live.ledger),
-      reader_(view, live.meta),
+      reader_(view, live.meta, rules),
       recorder_(view.layout().recorder(overlay, live.meta, rules)),
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}

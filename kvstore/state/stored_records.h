@@ -34,6 +34,10 @@ class StoredRecords {
     // Returns a forward cursor at the first key >= `from`, or a reverse cursor at the last key < `from`. A reverse
     // cursor starts at the table's last key if `from` is empty.
     [[nodiscard]] virtual Result<std::unique_ptr<RecordCursor>> scan(StateTable table, ByteView from, bool reverse) = 0;
+    // Like scan() of the table `keys`, but leaves out the records for which KeyLayout::is_skippable() is true.
+    [[nodiscard]] virtual Result<std::unique_ptr<RecordCursor>> scan_keys(ByteView from, bool reverse) {
+        return scan(StateTable::keys, from, reverse);
+    }
 };
 
 }  // namespace loyal::kvstore

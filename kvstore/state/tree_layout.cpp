@@ -65,6 +65,11 @@ class TreeLayout final : public KeyLayout {
         return read(entry.version.id).map([](const Version& version) { return version.now; });
     }
 
+    [[nodiscard]] bool is_skippable(ByteView key_record) const override {
+        const auto entry = decode_key_entry(key_record);
+        return entry && !entry->exists;  // version_in() reports a malformed record.
+    }
+
     Result<ChangeView> change(const ChangeId& id) override {
         TRY(view_.meter().check());
         view_.count_scanned(1);

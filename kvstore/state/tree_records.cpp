@@ -13,8 +13,8 @@ Bytes tree_bound(StateTable table, ByteView end) {
 
 class TreeRecordCursor final : public RecordCursor {
  public:
-    TreeRecordCursor(const ReadTxn& txn, const NodeRef& root, StateTable table, bool reverse)
-        : cursor_(txn, root, reverse), table_(static_cast<std::uint8_t>(table)) {}
+    TreeRecordCursor(const ReadTxn& txn, const NodeRef& root, StateTable table, bool reverse, TreeCursor::Visits visits)
+        : cursor_(txn, root, reverse, visits), table_(static_cast<std::uint8_t>(table)) {}
 
     Result<void> start(ByteView from) { return cursor_.start(from); }
     [[nodiscard]] ByteView key() const override {
@@ -59,8 +59,17 @@ Result<std::optional<ByteView>> TreeRecords::find(StateTable table, ByteView key
 }
 
 Result<std::unique_ptr<RecordCursor>> TreeRecords::scan(StateTable table, ByteView from, bool reverse) {
+    return open_cursor(table, from, reverse, TreeCursor::Visits::all_records);
+}
+
+Result<std::unique_ptr<RecordCursor>> TreeRecords::scan_keys(ByteView from, bool reverse) {
+    return open_cursor(StateTable::keys, from, reverse, TreeCursor::Visits::existing_keys);
+}
+
+Result<std::unique_ptr<RecordCursor>> TreeRecords::open_cursor(StateTable table, ByteView from, bool reverse,
+                                                               TreeCursor::Visits visits) {
     TRY(open());
-    auto cursor = std::make_unique<TreeRecordCursor>(*txn_, root_.node, table, reverse);
+    auto cursor = std::make_unique<TreeRecordCursor>(*txn_, root_.node, table, reverse, visits);
     TRY(cursor->start(reverse ? tree_bound(table, from) : tree_key(table, from)));
     return cursor;
 }

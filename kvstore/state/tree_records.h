@@ -18,6 +18,7 @@ class TreeRecords final : public StoredRecords {
     [[nodiscard]] Result<std::optional<StateMeta>> meta() override;
     [[nodiscard]] Result<std::optional<ByteView>> find(StateTable table, ByteView key) override;
     [[nodiscard]] Result<std::unique_ptr<RecordCursor>> scan(StateTable table, ByteView from, bool reverse) override;
+    [[nodiscard]] Result<std::unique_ptr<RecordCursor>> scan_keys(ByteView from, bool reverse) override;
 
     [[nodiscard]] Result<ByteView> encoded_version(const ChangeId& id);
     // Returns the height of the last block whose changes this object sees.
@@ -27,6 +28,8 @@ class TreeRecords final : public StoredRecords {
 
  private:
     [[nodiscard]] Result<void> open();
+    [[nodiscard]] Result<std::unique_ptr<RecordCursor>> open_cursor(StateTable table, ByteView from, bool reverse,
+                                                                    TreeCursor::Visits visits);
 
     Store& store_;
     InnerNodeCache& cache_;

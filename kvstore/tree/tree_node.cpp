@@ -143,11 +143,18 @@ std::size_t NodeView::lower_bound(ByteView key) const {
     return low;
 }
 
+std::uint64_t NodeView::keys_at(std::size_t index) const {
+    if (!is_leaf()) {
+        return child(index).keys;
+    }
+    // is_existing_key() needs only the first byte of the key.
+    return is_existing_key(prefix_.empty() ? suffix(index) : prefix_, content(index)) ? 1 : 0;
+}
+
 std::uint64_t NodeView::keys_before(std::size_t count) const {
     std::uint64_t keys = 0;
     for (std::size_t i = 0; i < count; ++i) {
-        // is_existing_key() needs only the first byte of the key.
-        keys += !is_leaf() ? child(i).keys : is_existing_key(prefix_.empty() ? suffix(i) : prefix_, content(i)) ? 1 : 0;
+        keys += keys_at(i);
     }
     return keys;
 }

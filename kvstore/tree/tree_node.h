@@ -49,6 +49,8 @@ class NodeView {
     [[nodiscard]] NodeRef child(std::size_t index) const;
     // Returns the position of the first entry whose key is not less than `key`, or size() if there is none.
     [[nodiscard]] std::size_t lower_bound(ByteView key) const;
+    // Returns the number of existing user keys in or below one entry.
+    [[nodiscard]] std::uint64_t keys_at(std::size_t index) const;
     // Returns the number of existing user keys in or below the first `count` entries.
     [[nodiscard]] std::uint64_t keys_before(std::size_t count) const;
     // Returns the number of records in or below the first `count` entries.

@@ -62,8 +62,7 @@ Result<void> TreeCursor::start(ByteView from) {
         path_.push_back({node, index});
         if (node.is_leaf()) {
             // The cursor is at the first key >= `from`, or at the tree's last key if there is none.
-            node.copy_key(index, key_);
-            return (found == index) == reverse_ ? advance() : Result<void>();
+            return (found == index) == reverse_ ? advance() : settle();
         }
         ref = node.child(index);
     }
@@ -71,18 +70,32 @@ Result<void> TreeCursor::start(ByteView from) {
 }
 
 Result<void> TreeCursor::advance() {
+    step();
+    return settle();
+}
+
+void TreeCursor::step() {
     while (!path_.empty() && path_.back().index == (reverse_ ? 0 : path_.back().node.size() - 1)) {
         path_.pop_back();
     }
-    if (path_.empty()) {
-        return {};
+    if (!path_.empty()) {
+        path_.back().index = reverse_ ? path_.back().index - 1 : path_.back().index + 1;
     }
-    path_.back().index = reverse_ ? path_.back().index - 1 : path_.back().index + 1;
-    while (!path_.back().node.is_leaf()) {
-        const NodeView node = TRY(read_tree_node(txn_, path_.back().node.child(path_.back().index)));
-        path_.push_back({node, reverse_ ? node.size() - 1 : 0});
+}
+
+Result<void> TreeCursor::settle() {
+    while (!path_.empty()) {
+        const Step& last = path_.back();
+        if (visits_ == Visits::existing_keys && last.node.keys_at(last.index) == 0) {
+            step();
+        } else if (last.node.is_leaf()) {
+            last.node.copy_key(last.index, key_);
+            break;
+        } else {
+            const NodeView node = TRY(read_tree_node(txn_, last.node.child(last.index)));
+            path_.push_back({node, reverse_ ? node.size() - 1 : 0});
+        }
     }
-    path_.back().node.copy_key(path_.back().index, key_);
     return {};
 }
 

@@ -37,8 +37,16 @@ class InnerNodeCache {
 
 class TreeCursor {
  public:
+    enum class Visits : std::uint8_t {
+        all_records,
+        // Only user keys that exist. The cursor does not enter a subtree that has none, so advance() reads at most one
+        // node per level, however many tombstones it passes.
+        existing_keys,
+    };
+
     // `txn` must outlive the cursor.
-    TreeCursor(const ReadTxn& txn, const NodeRef& root, bool reverse) : txn_(txn), root_(root), reverse_(reverse) {}
+    TreeCursor(const ReadTxn& txn, const NodeRef& root, bool reverse, Visits visits = Visits::all_records)
+        : txn_(txn), root_(root), reverse_(reverse), visits_(visits) {}
 
     // Positions a forward cursor at the first key >= `from`, and a reverse cursor at the last key < `from`.
     [[nodiscard]] Result<void> start(ByteView from);
@@ -54,9 +62,15 @@ class TreeCursor {
         std::size_t index = 0;
     };
 
+    // Moves to the next entry of the lowest node in the path that has one.
+    void step();
+    // Moves from the current entry to the nearest record in or behind it that the cursor visits.
+    [[nodiscard]] Result<void> settle();
+
     const ReadTxn& txn_;
     NodeRef root_;
     bool reverse_;
+    Visits visits_;
     std::vector<Step> path_;  // From the root to a leaf.
     Bytes key_;
 };
