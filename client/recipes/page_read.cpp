@@ -1,5 +1,8 @@
 #include "client/recipes/page_read.h"
 
+#include <algorithm>
+#include <bit>
+
 #include "base/limits.h"
 #include "client/recipes/range_pages.h"
 
@@ -7,12 +10,39 @@ namespace loyal::client {
 
 namespace {
 
-// A count finds a key that the page did not reach only if the state changed between the two reads.
+// A scanning count finds a key that the page did not reach only if the state changed between the two reads.
 constexpr int futile_counts_max = 3;
 // In a stale read, one Byzantine replica can claim that a gap never ends. A real gap is limited by the history, because
 // each key or version that a read skips is a change in it. A change takes more than 32 bytes there and costs less than
 // 128 work units to skip, and each count-only read spends 400,000 units (kvstore::WorkLimits::operation).
 constexpr std::uint64_t skips_max = limits::history_bytes_max / 32 * 128 / 400'000;
+// A page that fails costs a replica far more than a count from the tree. A bisection therefore tries the page after
+// this many counts, and again whenever their number has doubled.
+constexpr std::uint64_t bisections_before_page = 16;
+
+// Returns a key that halves the keys between `low` and `high`, or nullopt if there is none. An empty `high` means no
+// upper bound. Repeated halving fixes one byte in about nine steps, so it ends whatever the replicas respond.
+std::optional<Bytes> key_between(const Bytes& low, const Bytes& high) {
+    if (!high.empty() && !kvstore::key_less(low, high)) {
+        return std::nullopt;
+    }
+    Bytes middle(low.begin(), std::mismatch(low.begin(), low.end(), high.begin(), high.end()).first);
+    for (bool is_bounded = !high.empty(); middle.size() < limits::tree_key_bytes_max; is_bounded = false) {
+        const std::size_t at = middle.size();
+        const int below = at < low.size() ? low[at] : -1;
+        const int above = is_bounded ? high[at] : UINT8_MAX + 1;
+        const int highest = is_bounded && high.size() > at + 1 ? above : above - 1;  // A prefix of `high` is below it.
+        if (below < highest) {
+            middle.push_back(static_cast<std::uint8_t>((below + 1 + highest) / 2));
+            return middle;
+        }
+        if (below < 0) {
+            break;  // `high` directly follows `low`.
+        }
+        middle.push_back(low[at]);
+    }
+    return std::nullopt;
+}
 
 void drive_page_read(Client& client, PageRead read, Client::OnRead done, const CallOptions& call) {
     const kvstore::Range request = read.request();
@@ -39,6 +69,9 @@ void drive_page_read(Client& client, PageRead read, Client::OnRead done, const C
 kvstore::Range PageRead::request() const {
     kvstore::Range request = range_;
     request.count_only = range_.count_only || counting_;
+    if (counting_ && middle_) {
+        (range_.reverse ? request.begin : *request.end) = *middle_;
+    }
     return request;
 }
 
@@ -54,7 +87,7 @@ bool PageRead::take(ReadResult& result) {
 bool PageRead::take_page(const ReadResult& page) {
     const bool is_plain_range = range_.end && !range_.count_only && !range_.selection;
     counting_ = page.status == kvstore::Status::too_large && is_plain_range && futile_counts_ < futile_counts_max &&
-                skips_ < skips_max;
+                skips_ < skips_max && (!far_ || middle_);
     in_order_ = !range_.revision && !pinned_;  // only an ordered read has an agreed revision and time
     return !counting_;
 }
@@ -71,16 +104,39 @@ bool PageRead::take_count(const ReadResult& count) {
         }
     }
     counting_ = in_order_ = false;
-    if (count.range.count == 0 && !count.range.more) {
-        return true;  // the rest of the range is empty, and this result equals an empty page
-    }
-    if (count.range.count == 0 && !count.range.items.empty()) {
-        continue_behind(range_, count.range.items.back().key);
+    const kvstore::RangeResult& counted = count.range;
+    if (!counted.more) {
+        if (counted.count == 0 && !far_) {
+            return true;  // the rest of the range is empty, and this result equals an empty page
+        }
+        bisect(counted.count > 0);
+    } else if (counted.count == 0 && !counted.items.empty()) {
+        continue_behind(range_, counted.items.back().key);
         ++skips_;
+        choose_middle();
     } else {
         ++futile_counts_;
     }
     return false;
+}
+
+void PageRead::bisect(bool has_keys) {
+    if (!far_) {
+        far_ = range_.reverse ? range_.begin : *range_.end;
+    } else if (has_keys) {
+        far_ = middle_;
+    } else {
+        (range_.reverse ? *range_.end : range_.begin) = *middle_;
+    }
+    choose_middle();
+    ++bisections_;
+    counting_ = middle_ && (bisections_ < bisections_before_page || !std::has_single_bit(bisections_));
+}
+
+void PageRead::choose_middle() {
+    if (far_) {
+        middle_ = range_.reverse ? key_between(*far_, *range_.end) : key_between(range_.begin, *far_);
+    }
 }
 
 void read_page(Client& client, kvstore::Range range, Client::OnRead done, const CallOptions& call) {

@@ -1,9 +1,13 @@
 // Reads one page of a range, even if the range starts with a very long run of deleted keys.
 //
-// Until deleted keys are compacted, a read has to scan past them. A long run of them can exceed the work limit of one
-// read (docs/reference/limits.md, "Work limits"), and a normal read then fails with too_large. A count-only read does
-// not fail, but returns the last key that it examined. This code therefore skips the run with count-only reads and then
-// reads the page that follows. All of these reads use the same revision.
+// Until deleted keys are compacted, a read has to scan past them, unless it reads the current state in state format 3
+// under cluster feature version 7 or later. A long run of them can exceed the work limit of one read
+// (docs/reference/limits.md, "Work limits"), which fails with too_large. This code then skips the run with count-only
+// reads, and reads the page that follows. All of these reads use the same revision.
+//
+// - A count that scans the range returns the last key that it examined, and the page is read again from there.
+// - In state format 3, a count usually comes from the tree and names no key. The range is then bisected: counts of its
+//   halves show which half holds the first key.
 #pragma once
 
 #include <optional>
@@ -37,6 +41,9 @@ class PageRead {
 
     [[nodiscard]] bool take_page(const ReadResult& page);
     [[nodiscard]] bool take_count(const ReadResult& count);
+    // Narrows the bisection after a complete count.
+    void bisect(bool has_keys);
+    void choose_middle();
 
     kvstore::Range range_;
     bool in_order_;
@@ -45,6 +52,10 @@ class PageRead {
     // Number of reads so far that found only deleted keys and had to stop before the end of the range.
     std::uint64_t skips_ = 0;
     std::optional<Moment> pinned_;
+    // During a bisection, the page's first key lies between the start of `range_` and `far_`. The next count covers
+    // the part from that start to `middle_`, which is absent once no key lies between the two.
+    std::optional<Bytes> far_, middle_;
+    std::uint64_t bisections_ = 0;
 };
 
 // Like Client::read and Client::read_sync, but they also skip runs of deleted keys that are too long for one read to

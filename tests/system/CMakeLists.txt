@@ -3,7 +3,7 @@ loyal_waits_more_than_it_computes()
 # These tests run the real loyal and loyald programs. Each test has its own cluster, ports and directory, so the tests
 # can run in parallel.
 loyal_test(system_test
-    SOURCES auth_test.cpp backup_test.cpp bad_input_test.cpp cluster.cpp crash_test.cpp data_test.cpp evidence_test.cpp experiments_test.cpp files_test.cpp garbage_test.cpp health_test.cpp
+    SOURCES auth_test.cpp backup_test.cpp bad_input_test.cpp cluster.cpp crash_test.cpp data_test.cpp deleted_keys_test.cpp evidence_test.cpp experiments_test.cpp files_test.cpp garbage_test.cpp health_test.cpp
         history.cpp history_test.cpp lab_test.cpp model_test.cpp network_faults_test.cpp price_test.cpp
         process.cpp proof_test.cpp resume_test.cpp scratch.cpp scratch_test.cpp shell_test.cpp state_transfer_test.cpp status_test.cpp terminal.cpp traitor_test.cpp watch_test.cpp
     LINK nlohmann_json::nlohmann_json fmt::fmt
