@@ -60,7 +60,10 @@ struct Watcher::Inbox {
 Answer<Watcher> Watcher::open(Client& client, WatchOptions watched, const CallOptions& call) {
     const ReadResult now = client.read_sync(kvstore::Range{watched.begin, watched.end, 1, false, true},
                                             {.timeout_ms = call.timeout_ms, .stop = call.stop, .exact_revision = true});
-    TRY(answer_to(now));
+    // The read only checks the permission and gets the revision, so deleted keys that it cannot pass do not matter.
+    if (now.status != kvstore::Status::too_large) {
+        TRY(answer_to(now));
+    }
     const kvstore::Revision after = watched.from ? watched.from->minus(1) : now.revision;
     return Watcher(client, std::move(watched), after);
 }
