@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from rig import ROOT, Cluster, Running, run, soon
-from test_upgrade import from_each_release, programs_of
+from test_upgrade import long, programs_of
 
 
 def contents(cluster: Cluster) -> list[Any]:
@@ -92,7 +92,8 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
     assert answers[0][0] and answers[0] == answers[1]
 
 
-@from_each_release
+@long
+@pytest.mark.parametrize("old_version", ["0.1.0", "0.2.0"])
 def test_a_released_client_is_told_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
     programs = programs_of(old_version)
     cluster = Cluster(tmp_path / "cluster", at_end)

@@ -28,6 +28,17 @@ def programs_of(version: str) -> Path:
     return Path(built.stdout.strip())
 
 
+def unpack(archive: str, into: Path) -> Path:
+    """Returns the directory of a stored cluster, which gets free ports."""
+    into.mkdir(exist_ok=True)
+    subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{archive}.tar.zst", "-C", into], check=True)
+    [file] = into.rglob("cluster.toml")
+    ports = iter(rig.free_ports(12))
+    file.write_text(re.sub(r"(?m)^((?:peer|client|http)_port = )\d+", lambda found: f"{found[1]}{next(ports)}",
+                           file.read_text()))
+    return file.parent
+
+
 class Machines:
     """Each replica runs whichever release it is told to. `new` and `old` are the cluster as these clients see it."""
 
@@ -39,9 +50,12 @@ class Machines:
     def data(self, number):
         return self.folder / "data" / f"replica-{number}"
 
+    def command(self, number):
+        return f"loyald --config {self.folder} --id {number}"
+
     def start(self, number, release, options=""):
         self.starts += 1
-        self.running[number] = rig.Running(f"loyald --config {self.folder} --id {number} {options}",
+        self.running[number] = rig.Running(f"{self.command(number)} {options}",
                                            self.folder.parent / f"start-{self.starts}-of-{number}.log", self.at_end,
                                            release.programs)
         return self.running[number]
@@ -66,6 +80,20 @@ class Machines:
 
     def await_switch(self):
         return self.await_all("the new rules", lambda row: row["execution_rules_in_force"] == row["execution_rules"])
+
+
+class GovernedMachines(Machines):
+    """The governed cluster that a release stored. Its clients act as the admin of org-a."""
+
+    def __init__(self, folder, at_end, version):
+        super().__init__(unpack(f"governed/{COMMITS[version]}", folder), at_end, programs_of(version))
+        self.environment = f"env LOYAL_PASSPHRASE_FILE={folder}/passphrase"
+        self.old.command = self.new.command = f"{self.environment} {self.new.command} --as org-a-admin"
+
+    def command(self, number):
+        name = "abcd"[number]
+        return (f"{self.environment} loyald --config {self.folder}/cluster.toml --key {self.folder}/org-{name}.key "
+                f"--data {self.folder}/data-{name}")
 
 
 def assert_lost_nothing(replica):
@@ -200,8 +228,69 @@ def test_the_state_travels_between_releases(tmp_path, at_end, old_version):
     assert len({row["executed"] for row in machines.await_health().values()}) == 1, "so their digests were compared"
 
 
-def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
+def test_a_governed_cluster_is_upgraded_with_a_step_back(tmp_path, at_end):
+    machines = GovernedMachines(tmp_path / "cluster", at_end, PREVIOUS)
+    new, old = machines.new, machines.old
+
+    def write_and_read(value):
+        for writer, reader in ((old, new), (new, old)):
+            writer.loyal(f"put a/written {value} --timeout 90s")
+            assert reader.loyal("get a/written --timeout 90s").strip() == value
+            assert reader.loyal("get b/prices/7").strip() == "7", "by an approved grant"
+            reader.loyal("put b/prices/7 8", 5)
+            value += "-again"
+
+    for number in range(4):
+        machines.start(number, old)
+    machines.await_health()
+    for step, (number, release) in enumerate([(0, new), (1, new), (2, new), (1, old), (1, new), (3, new)]):
+        assert all(row["can_go_back"] for row in new.status().values() if row["version"] != PREVIOUS)
+        machines.stop(number)
+        replica = machines.start(number, release)
+        machines.await_health()
+        write_and_read(f"step-{step}")
+        assert_lost_nothing(replica)
+    assert not any(row["can_go_back"] for row in machines.await_switch().values())
+    write_and_read("upgraded")
+    machines.stop(2)
+    assert machines.start(2, old).wait() == 66
+
+
+def test_a_cluster_that_is_upgraded_before_its_first_write_keeps_its_feature_version(tmp_path, at_end):
+    """Replica 3 is down and reports no version. Version 0 would be too old for state format 3."""
     machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    new, old = machines.new, machines.old
+    for number in range(4):
+        machines.start(number, old)
+    version = machines.await_health()[0]["execution_rules"]
+    for number in range(4):
+        machines.stop(number)
+    del machines.running[3]
+    for number in range(3):
+        machines.start(number, new)
+    machines.await_health()
+    new.loyal("put a 1 --timeout 90s")
+    rows = machines.await_all("the first block", lambda row: row["executed"] > 0)
+    assert [rows[number]["execution_rules_in_force"] for number in range(3)] == [version] * 3
+
+    machines.start(3, old)
+    machines.await_health()
+    machines.stop(3)
+    machines.start(3, new)
+    machines.await_switch()
+
+
+def test_the_previous_release_refuses_the_directories_of_a_new_cluster(tmp_path, at_end):
+    rig.Cluster(tmp_path / "cluster", at_end, up=False)
+    machines = Machines(tmp_path / "cluster", at_end, programs_of(PREVIOUS))
+    replica = machines.start(0, machines.old)
+    assert replica.wait() == 66
+    replica.says("was written by a later release")
+
+
+@long
+def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
+    machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
@@ -224,6 +313,7 @@ def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp
     machines.await_all("epoch 2", lambda row: (row["epoch"], row["timers"]["progress_min_ms"]) == (2, 800))
 
 
+@long
 def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     """It would run the cluster in state format 2."""
     rig.Cluster(tmp_path / "cluster", at_end, up=False)
@@ -252,13 +342,7 @@ def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: c
 
 
 def left_by_the_first_release(tmp_path: Path, at_end: contextlib.ExitStack, old: Path = rig.PROGRAMS) -> Machines:
-    """Its stored cluster, on free ports."""
-    subprocess.run(["tar", "--zstd", "-xSf", RELEASED / f"{COMMITS[FIRST]}.tar.zst", "-C", tmp_path], check=True)
-    file = tmp_path / "cluster" / "cluster.toml"
-    ports = iter(rig.free_ports(12))
-    file.write_text(re.sub(r"(?m)^((?:peer|client|http)_port = )\d+", lambda found: f"{found[1]}{next(ports)}",
-                           file.read_text()))
-    return Machines(file.parent, at_end, old)
+    return Machines(unpack(COMMITS[FIRST], tmp_path), at_end, old)
 
 
 def test_a_replica_that_is_gone_is_waited_for_until_the_others_give_it_up(tmp_path, at_end):
