@@ -38,5 +38,6 @@ loyal_library(loyal_state_transfer
     SOURCES format2/fetch_answers.cpp format2/fetch_requests.cpp format2/linked_fetch.cpp format2/linked_parts.cpp
         format2/old_state.cpp format2/state_fetch.cpp format2/target_tree.cpp
         transfer/fetch_peers.cpp transfer/log_release.cpp transfer/serve_queue.cpp transfer/serve_state.cpp
-        transfer/state_fetcher.cpp transfer/tree_builder.cpp transfer/tree_fetch.cpp transfer/tree_parts.cpp transfer/tree_sweep.cpp
+        transfer/state_fetcher.cpp transfer/tree_builder.cpp transfer/tree_fetch.cpp transfer/tree_parts.cpp
+        transfer/tree_repair.cpp transfer/tree_sweep.cpp
     PUBLIC loyal_consensus loyal_kvstore)

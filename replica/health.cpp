@@ -58,11 +58,25 @@ void no_member(const Report& report, Reasons& reasons) {
     }
 }
 
+std::string recovery_remedy(const TransferStatus& transfer) {
+    if (transfer.missing_bytes > 0) {
+        return "free that much space on this replica's disk, or enlarge the disk or its quota; the transfer then "
+               "continues without a restart";
+    }
+    if (transfer.has_no_source) {
+        return "start the replicas that are down, and free disk space on those that have evicted their checkpoints; "
+               "the "
+               "transfer continues when a peer serves this checkpoint or a newer one";
+    }
+    return transfer.error.empty() ? "the replica rejoins automatically"
+                                  : "the replica retries; if the error persists, remove its cause";
+}
+
 void state_lost(const Report& report, Reasons& reasons) {
     if (!report.core.state_lost.empty()) {
         reasons.push_back({"state", Hinders::part,
                            "recovering the state: " + report.core.state_lost + "; " + progress_text(report.state),
-                           "the replica rejoins automatically"});
+                           recovery_remedy(report.state)});
     }
 }
 
@@ -84,7 +98,7 @@ void far_behind(const Report& report, Reasons& reasons) {
 }
 
 void not_executing(const Report& report, Reasons& reasons) {
-    if (!report.executes) {
+    if (!report.executes && report.core.state_lost.empty()) {
         reasons.push_back({"execution", Hinders::part, "committed blocks are not being executed",
                            "check this replica's log output, then restart it"});
     }
@@ -270,8 +284,8 @@ constexpr KnownAlarm known_alarms[] = {
     {"state_quota", Hinders::writes, ""},
 };
 
-// When the log cannot be written, deletes cannot commit either, so the space must be freed externally.
-Reason log_waits(const std::string& text) {
+// A replica that cannot write its log or has lost its state executes no deletes, so the space must be freed externally.
+Reason needs_outside_space(const std::string& text) {
     return {"disk_full", Hinders::part, text,
             "free disk space, raise the disk quota of the user that runs this replica, or move it to a larger disk"};
 }
@@ -298,7 +312,8 @@ std::string_view name_of(Hinders hinders) noexcept {
 std::vector<Reason> reasons_of(const Report& report) {
     Reasons reasons;
     for (const auto& [name, text] : report.alarms) {
-        reasons.push_back(report.log_waits && name == "disk_full" ? log_waits(text) : reason_of(name, text));
+        const bool cannot_delete = report.log_waits || !report.core.state_lost.empty();
+        reasons.push_back(cannot_delete && name == "disk_full" ? needs_outside_space(text) : reason_of(name, text));
     }
     for (const auto& check : checks) {  // Some checks depend on the reasons found before them.
         check(report, reasons);

@@ -239,6 +239,9 @@ void add_state(Page& page, const Report& report) {
                state.progress.records_local);
     page.gauge("loyal_transfer_bytes", "Bytes that the latest state transfer fetched from peers.",
                state.progress.bytes);
+    page.gauge("loyal_transfer_missing_bytes",
+               "Estimated disk space that must be freed before the running state transfer can finish; 0 if it fits.",
+               state.missing_bytes);
     page.counter("loyal_transfer_peers_dropped_total", "Peers dropped from a state transfer for sending invalid data.",
                  state.peers_dropped);
     page.counter("loyal_state_parts_served_total",

@@ -108,7 +108,9 @@ Json transfer_json(const Report& report) {
             {"records_fetched", progress.records_fetched},
             {"records_local", progress.records_local},
             {"bytes", progress.bytes},
-            {"peers_dropped", progress.peers_dropped}};
+            {"peers_dropped", progress.peers_dropped},
+            {"in_place", report.state.in_place},
+            {"missing_bytes", report.state.missing_bytes}};
 }
 
 // Several recent heights are reported, because two replicas are rarely at the same height when they are queried.
@@ -248,10 +250,19 @@ std::string progress_text(const KeeperStatus& state) {
     const std::string target = " the state at height " + std::to_string(state.target.value);
     const std::size_t percent =
         100 * state.progress.buckets_done / std::max<std::size_t>(1, state.progress.buckets_total);
+    if (state.missing_bytes > 0) {
+        constexpr std::uint64_t mebibyte = 1U << 20U;
+        return "the transfer of" + target + " needs about " +
+               std::to_string((state.missing_bytes + mebibyte - 1) / mebibyte) + " MiB more disk space";
+    }
+    if (state.has_no_source) {
+        return "no connected peer has" + target;
+    }
     switch (state.phase) {
         case TransferPhase::fetching: return "fetching" + target + ", " + std::to_string(percent) + " %";
         case TransferPhase::executing: return "replaying the log on" + target;
-        case TransferPhase::waiting: return "waiting to retry the transfer of" + target;
+        case TransferPhase::waiting:
+            return "waiting to retry the transfer of" + target + (state.error.empty() ? "" : " (" + state.error + ")");
         default: return phase_name(state.phase) + target;
     }
 }

@@ -90,6 +90,11 @@ void StorageManager::poll() {
     const consensus::CoreState now = node_.stance();
     if (!now.state_lost.empty() && !std::exchange(loss_told_, true)) {
         spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
+        // A repair in place writes to the active store. The executor's last results are still delivered.
+        if (workers_.executor) {
+            workers_.executor->abandon();
+            workers_.executor.reset();
+        }
         workers_.background.submit(LoseState{now.state_loss});
     }
     if (!now.state_lost.empty() && !loss_recorded_) {
@@ -168,7 +173,11 @@ void StorageManager::disk_measured(const DiskUse& use) {
     measured_ = use;
     check_disk_space();
     check_log(use);
-    const auto round = workers_.background.state().erasing;
+    const KeeperStatus keeper = workers_.background.state();
+    alarms_.raise("checkpoint_evicted", keeper.is_checkpoint_evicted,
+                  "the stable checkpoint was evicted to free disk space, so this replica cannot serve a state transfer "
+                  "until the next one; `loyal compact 1 --erase` makes the cluster take one");
+    const auto round = keeper.erasing;
     is_erasing_ = round.has_value();
     if (round) {
         data_.log->erase_up_to(round->height);

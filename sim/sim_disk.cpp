@@ -110,12 +110,16 @@ Result<void> SimReplica::remove(std::uint64_t generation) {
 
 // A crash or a failing disk can end the process here, after the log has recorded the new state's block.
 Result<void> SimReplica::activate(std::uint64_t generation) {
-    LOYAL_ASSERT(generation == active_generation_ + 1 && next_store_, "only a generation that was built is activated");
+    const bool in_place = generation == active_generation_;
+    LOYAL_ASSERT(in_place ? state_mark_.has_value() : generation == active_generation_ + 1 && next_store_,
+                 "only a generation that was built, or repaired under a mark, is activated");
     if (!alive_for_call() || (log_store_.faults().any() && random_.one_in(3))) {
         return fail(Errc::io, "simulated disk: a rename failed");
     }
-    active_generation_ = generation;
-    kv_store_ = std::move(next_store_);
+    if (!in_place) {
+        active_generation_ = generation;
+        kv_store_ = std::move(next_store_);
+    }
     return {};
 }
 
@@ -128,6 +132,24 @@ Result<void> SimReplica::mark_lost(std::uint64_t generation, const consensus::St
 void SimReplica::remove_obsolete(std::uint64_t active) {
     LOYAL_ASSERT(active == active_generation_, "the loss marker is removed only once the next generation is active");
     state_mark_.reset();
+}
+
+// Half of the replicas have no space for a second copy, so they repair their states in place where that is possible.
+// The simulated disk has no size, so a copy that is unavoidable still succeeds.
+std::int64_t SimReplica::spare_bytes() {
+    return (context_.scenario.seed + id_.value) % 2 == 0 ? 1 : std::int64_t{1} << 40U;
+}
+
+std::uint64_t SimReplica::stored_bytes(std::uint64_t generation) {
+    const SimStore* store = generation == active_generation_ ? kv_store_.get() : next_store_.get();
+    return store != nullptr ? store->used_bytes() : 0;
+}
+
+Result<void> SimReplica::prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) {
+    LOYAL_ASSERT(generation == active_generation_ && !state_.machine, "only a state that is not in use is repaired");
+    context_.trace.event("repair-in-place", id_.value, generation);
+    state_mark_ = state_mark_.value_or(loss);
+    return {};
 }
 
 // ---- Errors

@@ -199,6 +199,9 @@ class SimReplica final : private replica::NodePort,
     Result<void> activate(std::uint64_t generation) override;
     Result<void> mark_lost(std::uint64_t generation, const consensus::StateLost& loss) override;
     void remove_obsolete(std::uint64_t active) override;
+    std::int64_t spare_bytes() override;
+    std::uint64_t stored_bytes(std::uint64_t generation) override;
+    Result<void> prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) override;
 
     // Methods of the RecoveryListener interface, through which state recovery requests data from peers and reports its
     // progress. They are implemented in sim_recovery.cpp.

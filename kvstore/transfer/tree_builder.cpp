@@ -4,6 +4,7 @@
 
 #include "base/big_endian.h"
 #include "crypto/canonical.h"
+#include "crypto/checksum.h"
 #include "kvstore/transfer/tree_sweep.h"
 #include "kvstore/tree/tree_tables.h"
 
@@ -60,6 +61,27 @@ Result<std::unique_ptr<TreeBuilder>> TreeBuilder::begin(Store& store, Store* old
     return builder;
 }
 
+std::unique_ptr<TreeBuilder> TreeBuilder::begin_in_place(Store& store, const StateRoot& target,
+                                                         const TreeBuilderLimits& limits) {
+    std::unique_ptr<TreeBuilder> builder(new TreeBuilder(store, &store, limits));
+    builder->in_place_ = true;
+    builder->old_index_.is_complete = true;  // The old nodes are the store's own.
+    builder->target_ = target;
+    return builder;
+}
+
+Result<bool> TreeBuilder::can_repair_in_place(Store& store) {
+    const auto txn = TRY(store.begin_read());
+    for (TableIndex table = 0; table < tree_nodes.index; ++table) {
+        const auto first = TRY(txn->seek(table, {}));
+        if (first) {
+            return false;
+        }
+    }
+    const auto node = TRY(txn->seek(tree_nodes.index, {}));
+    return node.has_value();
+}
+
 Result<void> TreeBuilder::check_has_no_tree(Store& store) {
     const auto txn = TRY(store.begin_read());
     const auto roots = TRY(txn->seek(tree_roots.index, {}));
@@ -89,7 +111,9 @@ Result<bool> TreeBuilder::work() {
     }
     switch (phase_) {
         case Phase::indexing:
-            if (NodeIndex& index = own_index_.is_complete ? old_index_ : own_index_; !index.is_complete) {
+            if (in_place_ && !own_index_.is_complete) {
+                TRY(index_intact_nodes());
+            } else if (NodeIndex& index = own_index_.is_complete ? old_index_ : own_index_; !index.is_complete) {
                 index.read_more(4 * limits_.parts_per_step);
             } else {
                 start_nodes();
@@ -127,16 +151,23 @@ bool TreeBuilder::may_request(const TreePartName& name) const {
 
 Result<void> TreeBuilder::finish() {
     TRY(flush());
-    return complete_transferred_tree(store_, {target_.height, {}, next_node_, root_}, limits_.version_batch);
+    const TreeRoot root{target_.height, {}, next_node_, root_};
+    return in_place_ ? complete_repaired_tree(store_, root, limits_.version_batch, limits_.transaction_bytes)
+                     : complete_transferred_tree(store_, root, limits_.version_batch);
 }
 
 TreeBuildProgress TreeBuilder::progress() const {
     const auto share = [](std::uint64_t done, std::uint64_t left) {
         return done == 0 ? 0 : static_cast<double>(done) / static_cast<double>(done + left);
     };
+    const auto extrapolate = [](std::uint64_t bytes, double done) {
+        return done == 0 ? 0 : static_cast<std::uint64_t>(static_cast<double>(bytes) * (1 - done) / done);
+    };
     TreeBuildProgress progress = counts_;
     if (phase_ == Phase::nodes) {
-        progress.fraction = nodes_fraction * share(records_done_, root_.records - records_done_);
+        const double nodes = share(records_done_, root_.records - records_done_);
+        progress.fraction = nodes_fraction * nodes;
+        progress.bytes_left = extrapolate(node_bytes_, nodes);
     } else if (phase_ != Phase::indexing) {
         // The number of versions is known only in the last batch. Until then, the number of records stands in for it.
         const std::uint64_t in_batch = batch_.size() - batch_opened_ + window_.size();
@@ -144,24 +175,54 @@ TreeBuildProgress TreeBuilder::progress() const {
         const bool is_last = phase_ != Phase::selecting && !has_more_batches_;
         const double versions = share(versions_done_, is_last ? in_batch : std::max(in_batch, beyond));
         progress.fraction = is_complete() ? 1 : nodes_fraction + (1 - nodes_fraction) * versions;
+        progress.bytes_left = extrapolate(version_bytes_, versions);
     }
     return progress;
 }
 
 // ---- Nodes
 
+// Unlike NodeIndex::read_more(), this must see every intact node, or a new node could overwrite one. The number of a
+// corrupt node cannot be trusted, so its replacement gets a new one.
+Result<void> TreeBuilder::index_intact_nodes() {
+    const auto txn = TRY(store_.begin_read());
+    Bytes& last_key = own_index_.last_key;
+    for (std::size_t step = 0; step < 4 * limits_.parts_per_step; ++step) {
+        const auto entry = TRY(txn->seek(tree_nodes.index, last_key, !last_key.empty()));
+        if (!entry) {
+            own_index_.is_complete = true;
+            first_own_node_ = next_node_;
+            break;
+        }
+        if (!key_less(last_key, entry->key)) {
+            return fail(Errc::corrupted, "the keys in table tree_nodes are out of order");
+        }
+        last_key.assign(entry->key.begin(), entry->key.end());
+        const auto content = crypto::verify_checksum(tree_nodes.name, entry->key, entry->value);
+        if (content && entry->key.size() == sizeof(std::uint64_t)) {
+            const auto number = read_big_endian<std::uint64_t>(entry->key);
+            own_index_.numbers[crypto::CanonicalReader(*content).digest()] = number;
+            next_node_ = number + 1;
+        }
+    }
+    return {};
+}
+
 void TreeBuilder::start_nodes() {
     root_ = {number_for(target_.root), target_.root};
     is_wanted_.clear();
     unopened_inner_ = 0;
     add_pending({root_, root_level, 0});
-    records_done_ = 0;
+    records_done_ = node_bytes_ = 0;
     phase_ = Phase::nodes;
 }
 
 void TreeBuilder::add_pending(const PendingNode& node) {
-    is_wanted_.resize(std::max<std::size_t>(is_wanted_.size(), node.ref.number + 1));
-    is_wanted_[node.ref.number] = true;
+    if (node.ref.number >= first_own_node_) {
+        const std::size_t index = node.ref.number - first_own_node_;
+        is_wanted_.resize(std::max(is_wanted_.size(), index + 1));
+        is_wanted_[index] = true;
+    }
     unopened_inner_ += node.level > 0 ? 1 : 0;
     pending_.push_back(node);
 }
@@ -173,7 +234,8 @@ void TreeBuilder::drop_outdated_nodes() {
         return;
     }
     std::erase_if(own_index_.numbers, [this](const auto& entry) {
-        const bool is_outdated = entry.second >= is_wanted_.size() || !is_wanted_[entry.second];
+        const std::size_t index = entry.second - first_own_node_;
+        const bool is_outdated = entry.second >= first_own_node_ && (index >= is_wanted_.size() || !is_wanted_[index]);
         if (is_outdated) {
             outdated_nodes_.push_back(entry.second);
         }
@@ -200,9 +262,9 @@ Result<bool> TreeBuilder::open_nodes() {
         const PendingNode pending = pending_.front();
         pending_.pop_front();
         const auto stored = TRY(own->get(tree_nodes.index, node_key(pending.ref.number)));
-        if (const auto kept = stored ? read_tree_node(*own, pending.ref) : fail(Errc::not_found, "")) {
-            ++counts_.parts_kept;
-            open_children(pending, *kept, {});
+        const auto kept = stored ? read_tree_node(*own, pending.ref) : fail(Errc::not_found, "");
+        if (kept && (!in_place_ || kept->compute_digest() == pending.ref.digest)) {
+            keep_node(*own, pending, *kept);
         } else if (const auto body = old_body(old.get(), pending.ref.digest)) {
             ++counts_.parts_local;
             TRY(add_node(pending, *body));
@@ -211,6 +273,23 @@ Result<bool> TreeBuilder::open_nodes() {
         }
     }
     return !pending_.empty() || missing_.empty();
+}
+
+// In a repair in place, a node can name a child that is corrupt or has been freed. It is then stored again with the
+// number of the replacement, which changes neither its own number nor its digest.
+void TreeBuilder::keep_node(const ReadTxn& own, const PendingNode& pending, const NodeView& node) {
+    ++counts_.parts_kept;
+    std::vector<std::uint64_t> numbers;
+    bool has_changed = false;
+    for (std::size_t i = 0; in_place_ && !node.is_leaf() && i < node.size(); ++i) {
+        const NodeRef child = node.child(i);
+        numbers.push_back(read_tree_node(own, child) ? child.number : number_for(child.digest));
+        has_changed = has_changed || numbers.back() != child.number;
+    }
+    if (has_changed) {
+        store_node(pending.ref, node.body(), numbers);
+    }
+    open_children(pending, node, numbers);
 }
 
 std::optional<ByteView> TreeBuilder::old_body(const ReadTxn* old, const crypto::Digest& digest) const {
@@ -229,10 +308,15 @@ Result<void> TreeBuilder::add_node(const PendingNode& pending, ByteView body) {
     for (std::size_t i = 0; !node.is_leaf() && i < node.size(); ++i) {
         numbers.push_back(number_for(node.child(i).digest));
     }
-    unwritten_nodes_.emplace_back(pending.ref.number, stored_tree_node(pending.ref, body, numbers));
-    unwritten_bytes_ += unwritten_nodes_.back().second.size();
+    store_node(pending.ref, body, numbers);
     open_children(pending, node, numbers);
     return {};
+}
+
+void TreeBuilder::store_node(const NodeRef& ref, ByteView body, const std::vector<std::uint64_t>& numbers) {
+    unwritten_nodes_.emplace_back(ref.number, stored_tree_node(ref, body, numbers));
+    unwritten_bytes_ += unwritten_nodes_.back().second.size();
+    node_bytes_ += unwritten_nodes_.back().second.size();
 }
 
 // If `numbers` is empty, the node has its children's numbers already.
@@ -314,8 +398,14 @@ bool TreeBuilder::append_first(const ReadTxn* old) {
         return false;
     }
     last_version_ = slot.version.id;
-    unwritten_versions_.add_encoded(last_version_, *content);
-    unwritten_bytes_ += content->size();
+    if (!in_place_) {
+        unwritten_versions_.add_encoded(last_version_, *content);
+    } else if (slot.content) {
+        uninserted_versions_.emplace(last_version_, *slot.content);
+    }
+    const std::size_t added_bytes = !in_place_ || slot.content ? content->size() : 0;
+    unwritten_bytes_ += added_bytes;
+    version_bytes_ += added_bytes;
     window_bytes_ -= slot.content ? content->size() : 0;
     ++versions_done_;
     window_.pop_front();
@@ -334,8 +424,11 @@ std::unique_ptr<ReadTxn> TreeBuilder::read_old() const {
 }
 
 Result<void> TreeBuilder::flush() {
+    TRY(insert_versions(store_, std::exchange(uninserted_versions_, {}), limits_.transaction_bytes));
     const auto txn = TRY(store_.begin_write());
-    TRY(write_tree_roots(*txn, {{target_.height, {}, next_node_, {}}, {}, TreePhase::transferring}));
+    if (!in_place_) {
+        TRY(write_tree_roots(*txn, {{target_.height, {}, next_node_, {}}, {}, TreePhase::transferring}));
+    }
     std::sort(unwritten_nodes_.begin(), unwritten_nodes_.end());
     for (const auto& [number, stored] : unwritten_nodes_) {
         TRY(txn->put(tree_nodes.index, node_key(number), stored));

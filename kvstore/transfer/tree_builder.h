@@ -8,6 +8,9 @@
 // replica's old state. A transfer can therefore be resumed, and a corrupt record costs the transfer of that record.
 // Until finish() succeeds, StateMachine::open rejects the store.
 //
+// A builder can also repair a state in its own store. It then verifies the parts where they are, and writes only those
+// that it fetches. Until finish(), the store keeps its checkpoints and every intact part of them.
+//
 // The class is not thread-safe. Methods fail with Errc::corrupted or with the errors of the destination store, after
 // which the object must be discarded.
 #pragma once
@@ -18,6 +21,7 @@
 #include <optional>
 
 #include "kvstore/transfer/tree_parts.h"
+#include "kvstore/transfer/tree_repair.h"
 #include "kvstore/tree/segments.h"
 #include "kvstore/tree/version_scan.h"
 
@@ -35,6 +39,7 @@ struct TreeBuilderLimits {
 struct TreeBuildProgress {
     double fraction = 0;  // An estimate, from 0 to 1.
     std::uint64_t parts_fetched = 0, parts_local = 0, parts_kept = 0;
+    std::uint64_t bytes_left = 0;  // An estimate of what the current phase has yet to write.
 };
 
 class TreeBuilder {
@@ -43,6 +48,12 @@ class TreeBuilder {
     // Errc::conflict. `old` may be null, and may be corrupt. Both stores must outlive the builder.
     [[nodiscard]] static Result<std::unique_ptr<TreeBuilder>> begin(Store& store, Store* old, const StateRoot& target,
                                                                     const TreeBuilderLimits& limits = {});
+    // Repairs the state in `store`, or replaces it with an older or newer one. The caller must have checked the store
+    // with can_repair_in_place(), and must meet the conditions of tree_repair.h.
+    [[nodiscard]] static std::unique_ptr<TreeBuilder> begin_in_place(Store& store, const StateRoot& target,
+                                                                     const TreeBuilderLimits& limits = {});
+    // Returns true if the store holds nodes of a tree, and nothing of format 2.
+    [[nodiscard]] static Result<bool> can_repair_in_place(Store& store);
     // Fails with Errc::conflict if the store holds any part of a tree, so that a state of format 2 cannot be built in
     // it.
     [[nodiscard]] static Result<void> check_has_no_tree(Store& store);
@@ -88,13 +99,16 @@ class TreeBuilder {
     TreeBuilder(Store& store, Store* old, const TreeBuilderLimits& limits)
         : store_(store), limits_(limits), own_index_{&store}, old_index_{old} {}
 
+    [[nodiscard]] Result<void> index_intact_nodes();
     void start_nodes();
     void add_pending(const PendingNode& node);
     void drop_outdated_nodes();
     [[nodiscard]] Result<bool> open_nodes();
+    void keep_node(const ReadTxn& own, const PendingNode& pending, const NodeView& node);
     [[nodiscard]] std::optional<ByteView> old_body(const ReadTxn* old, const crypto::Digest& digest) const;
     [[nodiscard]] std::uint64_t number_for(const crypto::Digest& digest);
     [[nodiscard]] Result<void> add_node(const PendingNode& pending, ByteView body);
+    void store_node(const NodeRef& ref, ByteView body, const std::vector<std::uint64_t>& numbers);
     void open_children(const PendingNode& parent, const NodeView& node, const std::vector<std::uint64_t>& numbers);
 
     [[nodiscard]] Result<bool> select_versions();
@@ -107,6 +121,9 @@ class TreeBuilder {
     Store& store_;
     const TreeBuilderLimits limits_;
     NodeIndex own_index_, old_index_;
+    bool in_place_ = false;  // If true, the old store is `store_` itself.
+    // Nodes with lower numbers were in the store before a repair in place began, and stay until finish().
+    std::uint64_t first_own_node_ = 0;
     Phase phase_ = Phase::indexing;
     StateRoot target_;
     NodeRef root_;
@@ -115,7 +132,7 @@ class TreeBuilder {
     std::vector<TreePart> newly_missing_;
 
     std::deque<PendingNode> pending_;  // The nodes whose parent is known, and that have not been looked for yet.
-    std::vector<bool> is_wanted_;      // By number: whether the node is known to belong to the target.
+    std::vector<bool> is_wanted_;      // By number from `first_own_node_` on: whether the node belongs to the target.
     std::size_t unopened_inner_ = 0;   // If it is 0, all nodes of the target are known.
     std::uint64_t records_done_ = 0;
 
@@ -132,7 +149,9 @@ class TreeBuilder {
     std::vector<std::pair<std::uint64_t, Bytes>> unwritten_nodes_;
     std::vector<std::uint64_t> outdated_nodes_;
     VersionBuffer unwritten_versions_;
+    EncodedVersions uninserted_versions_;  // Used instead of `unwritten_versions_` by a repair in place.
     std::size_t unwritten_bytes_ = 0;
+    std::uint64_t node_bytes_ = 0, version_bytes_ = 0;  // What has been added for `records_done_` and `versions_done_`.
     TreeBuildProgress counts_;
 };
 

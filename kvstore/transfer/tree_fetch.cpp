@@ -61,6 +61,7 @@ FetchProgress TreeFetch::progress() const {
     result.records_fetched = built.parts_fetched;
     result.records_local = built.parts_local;
     result.records_kept = built.parts_kept;
+    result.bytes_left = built.bytes_left;
     return result;
 }
 

@@ -99,16 +99,20 @@ Result<std::vector<ChangeId>> unneeded_versions(const ReadTxn& txn, const NodeRe
 
 }  // namespace
 
-Result<void> complete_transferred_tree(Store& store, TreeRoot root, std::size_t version_batch) {
-    const auto txn = TRY(store.begin_write());
+Result<Revision> read_assembled_revision(const ReadTxn& txn, const TreeRoot& root) {
     InnerNodeCache cache;
-    const auto content = TRY(find_in_tree(*txn, root.node, tree_key(StateTable::meta, view_of(meta_key)), cache));
+    const auto content = TRY(find_in_tree(txn, root.node, tree_key(StateTable::meta, view_of(meta_key)), cache));
     const StateMeta meta = TRY(decode_meta(content.value_or(ByteView())));
     if (meta.height != root.height) {
         return incomplete_tree("is at height " + std::to_string(meta.height.value) + " instead of " +
                                std::to_string(root.height.value));
     }
-    root.revision = meta.revision;
+    return meta.revision;
+}
+
+Result<void> complete_transferred_tree(Store& store, TreeRoot root, std::size_t version_batch) {
+    const auto txn = TRY(store.begin_write());
+    root.revision = TRY(read_assembled_revision(*txn, root));
     Garbage garbage;
     garbage.nodes = TRY(unneeded_nodes(*txn, root));
     garbage.versions = TRY(unneeded_versions(*txn, root.node, version_batch));

@@ -1,6 +1,7 @@
 #include "replica/disk/state_folder.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
+#include <mutex>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -16,6 +18,9 @@
 #include "config/data_directory.h"
 #include "crypto/identity.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/store/store_check.h"
+#include "replica/disk/disk_reserve.h"
+#include "replica/disk/disk_watch.h"
 
 namespace loyal::replica {
 namespace {
@@ -28,6 +33,12 @@ constexpr std::size_t lost_mark_bytes_max = 1024;
 // Part of the format of state.lost.
 constexpr const char* diverged_keyword = "diverged";
 constexpr const char* damaged_keyword = "damaged";
+
+// The event loop and the background thread can both write the mark.
+std::mutex& lost_mark_mutex() {
+    static std::mutex mutex;
+    return mutex;
+}
 
 std::optional<std::uint64_t> number_in(std::string_view text) {
     std::uint64_t number = 0;
@@ -146,7 +157,9 @@ Result<std::optional<consensus::StateLost>> lost_mark(const fs::path& data, std:
 
 void forget_lost_mark(const fs::path& data) {
     std::error_code ignored;
-    fs::remove(data / lost_mark_name, ignored);
+    if (fs::remove(data / lost_mark_name, ignored)) {
+        (void)sync_folder(data);  // If the mark comes back after a power failure, the state is only repaired again.
+    }
 }
 
 void remove_other_generations(const fs::path& data, std::uint64_t in_force) {
@@ -173,6 +186,11 @@ Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup,
     return std::unique_ptr<kvstore::Store>(std::move(store));
 }
 
+// The reserve file holds most of the disk reserve, and a state that fits on the peers must fit on a disk of their size.
+std::uint64_t transfer_margin_bytes(const fs::path& data) {
+    return disk_reserve_of(total_bytes(data)) / 8;
+}
+
 Result<std::shared_ptr<kvstore::Store>> StateFolder::open(std::uint64_t generation) {
     return open_generation(setup_, generation);
 }
@@ -186,12 +204,36 @@ Result<void> StateFolder::activate(std::uint64_t generation) {
 }
 
 Result<void> StateFolder::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
+    const std::lock_guard lock(lost_mark_mutex());
     return replica::mark_lost(setup_.data, generation, loss);
 }
 
 void StateFolder::remove_obsolete(std::uint64_t active) {
     forget_lost_mark(setup_.data);
     remove_other_generations(setup_.data, active);
+}
+
+std::int64_t StateFolder::spare_bytes() {
+    const std::uint64_t free = std::min<std::uint64_t>(free_bytes(setup_.data), INT64_MAX / 2);
+    return static_cast<std::int64_t>(free) - static_cast<std::int64_t>(transfer_margin_bytes(setup_.data));
+}
+
+std::uint64_t StateFolder::stored_bytes(std::uint64_t generation) {
+    struct stat status {};
+    const bool exists = ::stat((generation_path(setup_.data, generation) / "data.mdb").c_str(), &status) == 0;
+    return exists ? static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE : 0;
+}
+
+// LMDB trusts its pages, so writing to a store with a corrupt one could destroy intact records.
+Result<void> StateFolder::prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) {
+    const auto tables = kvstore::StateMachine::state_tables(kvstore::StateFormat::tree);
+    const auto damage = TRY(kvstore::check_store_here({generation_path(setup_.data, generation), tables, {}, true}));
+    if (damage) {
+        return fail(Errc::corrupted, "the state store has corrupt pages: " + *damage);
+    }
+    const std::lock_guard lock(lost_mark_mutex());
+    const auto mark = TRY(lost_mark(setup_.data, generation));
+    return mark ? sync_folder(setup_.data) : replica::mark_lost(setup_.data, generation, loss);
 }
 
 }  // namespace loyal::replica

@@ -3,7 +3,8 @@
 // DATA/state holds the number of the active one.
 //
 // A state transfer or repair builds the next generation beside the active one, and activates it by atomically replacing
-// that file. A partly built store is kept, so that an interrupted transfer can resume.
+// that file. A partly built store is kept, so that an interrupted transfer can resume. A repair in place keeps the
+// generation, and takes effect when the mark DATA/state.lost is removed.
 #pragma once
 
 #include <filesystem>
@@ -37,7 +38,8 @@ struct StateSetup : StateOptions {
 // Makes the state store with this generation number the active one. The change is durable on return.
 [[nodiscard]] Result<void> put_in_force(const std::filesystem::path& data, std::uint64_t generation);
 // Records on disk that the state store with this generation number must not be used, because it is corrupt or differs
-// from the state that a quorum certified. The mark is durable on return, and applies until a newer store is activated.
+// from the state that a quorum certified. The mark is durable on return, and applies until it is removed or a newer
+// store is activated.
 [[nodiscard]] Result<void> mark_lost(const std::filesystem::path& data, std::uint64_t generation,
                                      const consensus::StateLost& loss);
 // Returns the reason why the active state store was marked as unusable, or nullopt if it may be used. `in_force` is
@@ -53,6 +55,9 @@ void remove_other_generations(const std::filesystem::path& data, std::uint64_t i
 [[nodiscard]] Result<std::unique_ptr<kvstore::Store>> open_generation(const StateSetup& setup,
                                                                       std::uint64_t generation);
 
+// Returns the disk space that a state transfer leaves free on the file system of `data`.
+[[nodiscard]] std::uint64_t transfer_margin_bytes(const std::filesystem::path& data);
+
 // Implements the StateStorage interface for StateRecovery, using the free functions of this header.
 class StateFolder final : public StateStorage {
  public:
@@ -63,6 +68,9 @@ class StateFolder final : public StateStorage {
     [[nodiscard]] Result<void> activate(std::uint64_t generation) override;
     [[nodiscard]] Result<void> mark_lost(std::uint64_t generation, const consensus::StateLost& loss) override;
     void remove_obsolete(std::uint64_t active) override;
+    [[nodiscard]] std::int64_t spare_bytes() override;
+    [[nodiscard]] std::uint64_t stored_bytes(std::uint64_t generation) override;
+    [[nodiscard]] Result<void> prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) override;
 
  private:
     StateSetup setup_;

@@ -1,5 +1,6 @@
 #include "replica/node/state_recovery.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kvstore/transfer/tree_fetch.h"
@@ -9,6 +10,7 @@ namespace {
 
 constexpr std::uint64_t replayed_blocks_per_step = 64;
 constexpr std::uint64_t fetch_poll_ms = 5;
+constexpr unsigned full_disk_doublings_max = 3;
 
 auto explained_as(const char* what) {
     return [what](const Error& error) { return Error{error.code, std::string(what) + ": " + error.message}; };
@@ -27,14 +29,19 @@ void StateRecovery::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Sto
     generation_ = generation;
     checkpoints_ = std::move(checkpoints);
     store_ = std::move(store);
-    lost_ = diverged_ = false;
+    lost_ = diverged_ = is_released_ = is_paused_ = false;
+    repairs_left_ = repair_attempts;
+    full_disk_failures_ = 0;
+    status_.in_place = false;
+    status_.missing_bytes = 0;
+    status_.error.clear();
     target_.reset();
     newer_.reset();
     status_.phase = TransferPhase::none;
 }
 
 void StateRecovery::lose(consensus::StateLoss kind) {
-    lost_ = true;
+    lost_ = is_released_ = true;
     diverged_ = diverged_ || kind == consensus::StateLoss::diverged;
 }
 
@@ -102,7 +109,12 @@ Result<StateRecovery::Delay> StateRecovery::step(std::uint64_t now_ms, const std
         case TransferPhase::handed_over: return Delay();
         case TransferPhase::fetching: return fetch_step(has_time);
         case TransferPhase::opening: check_header(); break;
-        case TransferPhase::executing: TRY(replay_step()); break;
+        case TransferPhase::executing:
+            if (!has_space()) {
+                return wait_for_space();
+            }
+            TRY(replay_step());
+            break;
         case TransferPhase::waiting:
             if (!retry_at_ms_ || now_ms < *retry_at_ms_) {
                 return retry_at_ms_ ? Delay(*retry_at_ms_ - now_ms) : Delay();
@@ -119,6 +131,7 @@ TransferStatus StateRecovery::status() const {
     now.target = target_ ? target_->checkpoint.height : consensus::Height(0);
     if (fetch_) {
         now.progress = fetch_->progress();
+        now.has_no_source = fetch_->stale();
     }
     return now;
 }
@@ -133,20 +146,29 @@ void StateRecovery::begin() {
         target_ = std::exchange(newer_, std::nullopt);
     }
     close_next();
-    next_.generation = generation_ + 1;
-    const kvstore::StateRoot wanted = root_of(*target_);
-    report("transfer_begin", " generation=" + std::to_string(next_.generation));
-    const bool empty = wanted.root.is_zero();  // nothing to fetch: the whole log is replayed
-    if (empty) {
-        if (const auto removed = storage_.remove(next_.generation); !removed) {
-            return retry_later(removed.error(), Leftover::keep);
+    status_.in_place = status_.in_place && format_of(*target_) == kvstore::StateFormat::tree;
+    const bool lacks_space = is_paused_ || full_disk_failures_ > 0 ||
+                             static_cast<std::int64_t>(estimate_bytes_left()) > storage_.spare_bytes();
+    if (lacks_space && may_switch_to_repair()) {
+        if (!is_released_) {
+            status_.phase = TransferPhase::waiting;
+            retry_at_ms_ = now_ms_ + fetch_poll_ms;
+            return;
+        }
+        if (const auto switched = switch_to_repair(); !switched) {
+            return retry_later(switched.error(), Leftover::keep);
         }
     }
-    auto store = storage_.open(next_.generation);
-    if (!store) {
-        return retry_later(store.error(), store.error().code == Errc::corrupted ? Leftover::remove : Leftover::keep);
+    is_paused_ = false;
+    status_.error.clear();
+    next_.generation = status_.in_place ? generation_ : generation_ + 1;
+    const kvstore::StateRoot wanted = root_of(*target_);
+    report("transfer_begin",
+           " generation=" + std::to_string(next_.generation) + (status_.in_place ? " in_place=true" : ""));
+    const bool empty = wanted.root.is_zero();  // nothing to fetch: the whole log is replayed
+    if (const auto opened = open_next(empty); !opened) {
+        return retry_later(opened.error(), opened.error().code == Errc::corrupted ? Leftover::remove : Leftover::keep);
     }
-    next_.store = std::move(*store);
     if (empty) {
         status_.phase = TransferPhase::opening;
         return;
@@ -162,6 +184,60 @@ void StateRecovery::begin() {
     ++status_.transfers;
 }
 
+// The switch discards the partial copy, so it is not made if the old state is too small to make up for the shortage.
+bool StateRecovery::may_switch_to_repair() {
+    if (status_.in_place || repairs_left_ == 0 || !store_ || format_of(*target_) != kvstore::StateFormat::tree) {
+        return false;
+    }
+    return storage_.stored_bytes(generation_) >=
+           std::min(storage_.stored_bytes(generation_ + 1), status_.missing_bytes);
+}
+
+// Succeeds without a switch if the active store cannot be repaired. A state that only fell behind has no mark yet, and
+// needs one: the repair puts it ahead of the log, and a crash can leave it half swept.
+Result<void> StateRecovery::switch_to_repair() {
+    const consensus::StateLost loss{"the replica stopped while it was repairing its state in place",
+                                    diverged_ ? consensus::StateLoss::diverged : consensus::StateLoss::damaged};
+    const auto prepared = [&]() -> Result<bool> {
+        const bool is_possible = TRY(kvstore::TreeBuilder::can_repair_in_place(*store_));
+        if (is_possible) {
+            const Result<void> marked = storage_.prepare_repair(generation_, loss);
+            if (marked || marked.error().code == Errc::disk_full) {  // The mark may need the partial copy's space.
+                TRY(storage_.remove(generation_ + 1));
+            }
+            TRY(Result<void>(marked));
+        }
+        return is_possible;
+    }();
+    if (!prepared && prepared.error().code != Errc::corrupted) {
+        return tl::unexpected(prepared.error());
+    }
+    if (!prepared) {
+        report("transfer_needs_copy", " why=\"" + prepared.error().message + "\"", true);
+    }
+    status_.in_place = prepared.value_or(false);
+    if (status_.in_place) {
+        full_disk_failures_ = 0;
+    } else {
+        repairs_left_ = 0;
+    }
+    return {};
+}
+
+Result<void> StateRecovery::open_next(bool is_empty) {
+    if (status_.in_place) {
+        next_.store = store_;
+        const kvstore::TreeBuilderLimits& limits = options_.tree_limits;
+        return is_empty ? kvstore::complete_repaired_tree(*store_, {}, limits.version_batch, limits.transaction_bytes)
+                        : Result<void>();
+    }
+    if (is_empty) {
+        TRY(storage_.remove(next_.generation));
+    }
+    next_.store = TRY(storage_.open(next_.generation));
+    return {};
+}
+
 Result<void> StateRecovery::start_fetcher(const kvstore::StateRoot& wanted) {
     kvstore::FetchOptions options;
     options.self = options_.self;
@@ -170,7 +246,12 @@ Result<void> StateRecovery::start_fetcher(const kvstore::StateRoot& wanted) {
     options.peers = options_.peers;
     options.salt = options_.state.checkpoints.salt;
     if (format_of(*target_) == kvstore::StateFormat::tree) {
-        auto builder = TRY(kvstore::TreeBuilder::begin(*next_.store, store_.get(), wanted, options_.tree_limits));
+        std::unique_ptr<kvstore::TreeBuilder> builder;
+        if (status_.in_place) {
+            builder = kvstore::TreeBuilder::begin_in_place(*next_.store, wanted, options_.tree_limits);
+        } else {
+            builder = TRY(kvstore::TreeBuilder::begin(*next_.store, store_.get(), wanted, options_.tree_limits));
+        }
         fetch_ = std::make_unique<kvstore::TreeFetch>(options, wanted, std::move(builder));
         return {};
     }
@@ -186,9 +267,19 @@ Result<StateRecovery::Delay> StateRecovery::fetch_step(const std::function<bool(
     fetch_->tick(now_ms_);
     bool more = true;
     while (more && has_time()) {
+        if (!has_space()) {
+            return wait_for_space();
+        }
         more = fetch_->work();
     }
     follow_fetcher();
+    // A copy that will not fit is reported before it has used up the space.
+    const auto bytes_left = static_cast<std::int64_t>(status_.in_place ? 0 : estimate_bytes_left());
+    if (bytes_left > std::max<std::int64_t>(storage_.spare_bytes(), 0)) {
+        note_shortage();
+    } else if (!is_paused_) {
+        status_.missing_bytes = 0;
+    }
     if (const std::optional<Error> failed = fetch_->failed()) {  // a copy: it outlives the fetcher
         TRY(build_failed(*failed));
         return Delay(options_.retry_ms);
@@ -197,6 +288,7 @@ Result<StateRecovery::Delay> StateRecovery::fetch_step(const std::function<bool(
         return Delay(more ? 0 : fetch_poll_ms);
     }
     end_fetch();
+    status_.missing_bytes = 0;
     const kvstore::FetchProgress& total = status_.progress;
     report("transfer_whole",
            " fetched=" + std::to_string(total.records_fetched) + " local=" + std::to_string(total.records_local) +
@@ -224,6 +316,59 @@ void StateRecovery::follow_fetcher() {
         report("transfer_stale", R"( why="no peer has this checkpoint; waiting for a newer one")", true);
     }
 }
+
+// ---- Disk space
+
+// Peers do not state the size of a checkpoint. A copy is assumed to be at least as large as the old state.
+std::uint64_t StateRecovery::estimate_bytes_left() {
+    const kvstore::FetchProgress progress = fetch_ ? fetch_->progress() : kvstore::FetchProgress();
+    if (status_.in_place) {
+        return progress.bytes_left;
+    }
+    const std::uint64_t old = storage_.stored_bytes(generation_), built = storage_.stored_bytes(generation_ + 1);
+    std::uint64_t left = progress.bytes_left;
+    if (format_of(*target_) != kvstore::StateFormat::tree && progress.buckets_done > 0) {
+        left = progress.bytes * (progress.buckets_total - progress.buckets_done) / progress.buckets_done;
+    }
+    return std::max(left, old - std::min(old, built));
+}
+
+// A repair in place may use the margin if it fetches less than one transaction. Its replay reuses the pages it freed.
+bool StateRecovery::has_space() {
+    const bool is_small =
+        status_.in_place && (!fetch_ || fetch_->progress().bytes < options_.tree_limits.transaction_bytes);
+    if (!is_small && storage_.spare_bytes() <= 0) {
+        return false;
+    }
+    if (std::exchange(is_paused_, false)) {
+        status_.missing_bytes = 0;
+        report("transfer_has_space", "");
+    }
+    return true;
+}
+
+StateRecovery::Delay StateRecovery::wait_for_space() {
+    note_shortage();
+    const bool was_paused = std::exchange(is_paused_, true);
+    if (may_switch_to_repair()) {
+        begin();
+        return 0;
+    }
+    if (!was_paused) {
+        report("transfer_needs_space", " missing_bytes=" + std::to_string(status_.missing_bytes), true);
+    }
+    return options_.retry_ms;
+}
+
+// Under a disk quota, writes fail although the file system has free space. All that is left is missing then.
+void StateRecovery::note_shortage() {
+    const auto needed = static_cast<std::int64_t>(
+        std::max<std::uint64_t>(estimate_bytes_left(), options_.tree_limits.transaction_bytes));
+    const std::int64_t spare = storage_.spare_bytes();
+    status_.missing_bytes = static_cast<std::uint64_t>(spare < needed ? needed - spare : needed);
+}
+
+// ---- The fetched state
 
 // The certificate covers the root, not the header that came with it. The state holds the id of its block, which does.
 void StateRecovery::check_header() {
@@ -272,12 +417,24 @@ void StateRecovery::close_next() {
 
 void StateRecovery::retry_later(const Error& error, Leftover leftover) {
     listener_.retrying(error);
+    status_.error = error.message;
+    status_.missing_bytes = 0;
+    std::uint64_t delay_ms = options_.retry_ms;
+    if (error.code == Errc::disk_full) {
+        if (next_.store) {
+            (void)next_.store->give_back_room();  // The failed transaction has left its pages allocated.
+        }
+        note_shortage();
+        delay_ms <<= std::min(full_disk_failures_++, full_disk_doublings_max);
+    }
     close_next();
-    if (leftover == Leftover::remove) {
+    if (leftover == Leftover::remove && std::exchange(status_.in_place, false)) {
+        --repairs_left_;  // The next attempt checks the pages again.
+    } else if (leftover == Leftover::remove) {
         (void)storage_.remove(generation_ + 1);  // if that fails, so does the next attempt, which removes it again
     }
     status_.phase = TransferPhase::waiting;
-    retry_at_ms_ = now_ms_ + options_.retry_ms;
+    retry_at_ms_ = now_ms_ + delay_ms;
 }
 
 // On a full disk the next attempt resumes; after any other error what was built cannot be trusted.
@@ -305,7 +462,7 @@ Result<void> StateRecovery::record_loss(StateStorage& storage, std::uint64_t gen
 // The order matters:
 // 1. The log records the checkpoint's block, so that no active state is ever ahead of the log. After a crash here the
 //    replica restarts on the old state and fetches again.
-// 2. The new generation is activated.
+// 2. The new generation is activated. After a repair in place, it is the active one already.
 // 3. Only then are the old generation and its mark deleted: without the mark, a restart would trust the old state.
 Result<consensus::Recovered> StateRecovery::install(StateRebuilt rebuilt, OpenState& active, kvstore::ConsensusLog& log,
                                                     StateStorage& storage, ExecutionWitness* witness) {

@@ -1,6 +1,11 @@
 // StateRecovery performs state transfer: it replaces a lost or outdated state with a certified checkpoint (protocol
 // rule S6). It builds a new state store, called a generation, next to the active one. Records of the old state are
 // reused if they verify, and the rest are fetched from peers. It then replays the log on the new state and installs it.
+//
+// A copy leaves the old state untouched and depends on none of its pages, so it is preferred. If the disk has no space
+// for one, a state of format 3 is repaired in place instead, and keeps its generation. If that is not possible either,
+// the transfer pauses before the disk is full, and continues when there is space.
+//
 // The class does no I/O and has no threads or clock: both loyald and the simulator drive it, through StateStorage and
 // RecoveryListener. Its phases are:
 //
@@ -26,7 +31,7 @@
 namespace loyal::replica {
 
 // Interface to the state stores on disk. Each store is identified by a generation number, which increases with every
-// state transfer.
+// copy.
 class StateStorage {
  public:
     virtual ~StateStorage() = default;
@@ -43,6 +48,15 @@ class StateStorage {
     // Deletes the state stores that are older than the active one, whose generation number is `active`. Also deletes
     // the marker that recorded an old store as lost. Failures are harmless, because a restart ignores these leftovers.
     virtual void remove_obsolete(std::uint64_t active) = 0;
+
+    // Returns the free disk space beyond the margin that a transfer must leave. It is negative if the margin is in use.
+    [[nodiscard]] virtual std::int64_t spare_bytes() = 0;
+    // Returns the disk space that the state store with this generation number occupies, or 0 if it does not exist.
+    [[nodiscard]] virtual std::uint64_t stored_bytes(std::uint64_t generation) = 0;
+    // Prepares the active state store for a repair in place: checks that its pages can be written safely, and durably
+    // marks it with `loss` unless it has a mark. Fails with Errc::corrupted if a page is corrupt. The store must not be
+    // written during the call.
+    [[nodiscard]] virtual Result<void> prepare_repair(std::uint64_t generation, const consensus::StateLost& loss) = 0;
 };
 
 // The result of a state transfer: a complete, verified state that has not been installed yet.
@@ -59,7 +73,8 @@ class RecoveryListener {
     virtual void request_part(consensus::ReplicaId peer, consensus::StateRequest request) = 0;
     // Reports that a peer sent data that failed verification. The peer is not used again in this transfer.
     virtual void peer_dropped(const kvstore::DroppedPeer& dropped) = 0;
-    // Reports that the transfer attempt failed. The next attempt starts after RecoveryOptions::retry_ms.
+    // Reports that the transfer attempt failed. The next attempt starts after RecoveryOptions::retry_ms, or after up to
+    // eight times as long if the disk keeps being full.
     virtual void retrying(const Error& error) = 0;
     // Delivers the newly built state, which the caller must pass to StateRecovery::install(). By the time of this call,
     // StateRecovery has stopped reading the state that is being replaced.
@@ -92,6 +107,11 @@ struct TransferStatus {
     kvstore::FetchProgress progress;  // Progress of the current transfer, or of the last one if none is running.
     std::uint64_t transfers = 0;
     std::uint64_t peers_dropped = 0;
+    bool in_place = false;  // True if the transfer repairs the active store instead of building a copy.
+    // An estimate of the disk space that must be freed before the transfer can finish, or 0 if it seems to fit.
+    std::uint64_t missing_bytes = 0;
+    bool has_no_source = false;  // True if no connected peer has the checkpoint.
+    std::string error;           // Why the last attempt failed, while the next one has not begun.
 };
 
 class StateRecovery {
@@ -105,6 +125,7 @@ class StateRecovery {
     // install(). `store` and `checkpoints` are null if they cannot be opened.
     void adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
                std::unique_ptr<kvstore::Checkpoints> checkpoints);
+    // Reports that the state is lost. From this call until adopt(), the caller must not write to the active store.
     void lose(consensus::StateLoss kind);
     [[nodiscard]] bool lost() const { return lost_; }
     // Returns the active state's checkpoints for maintenance (creating, deleting and scrubbing them), or null once the
@@ -150,7 +171,14 @@ class StateRecovery {
         return options_.state.checkpoints.formats.at(target.checkpoint.height);
     }
     void begin();
+    [[nodiscard]] bool may_switch_to_repair();
+    [[nodiscard]] Result<void> switch_to_repair();
+    [[nodiscard]] Result<void> open_next(bool is_empty);
     [[nodiscard]] Result<void> start_fetcher(const kvstore::StateRoot& wanted);
+    [[nodiscard]] std::uint64_t estimate_bytes_left();
+    [[nodiscard]] bool has_space();
+    [[nodiscard]] Delay wait_for_space();
+    void note_shortage();
     [[nodiscard]] Result<Delay> fetch_step(const std::function<bool()>& has_time);
     void follow_fetcher();
     void check_header();
@@ -172,6 +200,12 @@ class StateRecovery {
     std::unique_ptr<kvstore::Checkpoints> checkpoints_;
     bool lost_ = false;
     bool diverged_ = false;
+    bool is_released_ = false;  // True once lose() has been called, so that nothing else writes to `store_`.
+    // A repair in place is given up after it has run into corruption this many times.
+    static constexpr unsigned repair_attempts = 3;
+    unsigned repairs_left_ = repair_attempts;
+    unsigned full_disk_failures_ = 0;  // The number of attempts that have failed with Errc::disk_full.
+    bool is_paused_ = false;           // True while the transfer waits for disk space.
 
     TransferStatus status_;
     std::optional<consensus::FetchState> target_;

@@ -16,6 +16,7 @@ using std::chrono::milliseconds;
 // Bounds of one step.
 constexpr std::size_t records_per_step = 512;
 constexpr milliseconds transfer_step{20};
+constexpr std::size_t transfer_transaction_bytes_min = std::size_t{256} << 10U;
 // The pause after a step of a defragmentation or an erasure, in which the executor can write to the store.
 constexpr milliseconds reclaim_pause{30};
 // Maximum time between two steps.
@@ -27,7 +28,12 @@ std::uint64_t milliseconds_of(StateKeeper::Clock::time_point at) {
 
 RecoveryOptions recovery_options(const KeeperOptions& keeper) {
     const StateOptions& state = keeper.setup;
-    return {state, keeper.context, keeper.self, keeper.replicas, keeper.is_linked};
+    RecoveryOptions options{state, keeper.context, keeper.self, keeper.replicas, keeper.is_linked};
+    // The free space is checked between transactions, so one transaction must fit into the margin.
+    std::size_t& transaction_bytes = options.tree_limits.transaction_bytes;
+    transaction_bytes = std::clamp<std::size_t>(transfer_margin_bytes(keeper.setup.data) / 2,
+                                                transfer_transaction_bytes_min, transaction_bytes);
+    return options;
 }
 
 }  // namespace
@@ -74,11 +80,16 @@ void StateKeeper::stable(consensus::Height height) {
     }
 }
 
-bool StateKeeper::give_back_room() {
-    if (recovery_.maintained() == nullptr) {
+bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
+    kvstore::Checkpoints* checkpoints = recovery_.maintained();
+    if (checkpoints == nullptr) {
         return false;
     }
-    const auto given = recovery_.maintained()->give_back_room();
+    const auto given = checkpoints->give_back_room();  // First, so that old snapshots do not count as checkpoints.
+    if (const auto evicted = worth_evicting ? checkpoints->evict_for_compaction(*worth_evicting) : Result<void>();
+        !evicted) {
+        step_failed(evicted.error());
+    }
     if (!given && given.error().code == Errc::io) {
         fatal(fatal_code_of(given.error().code), "cannot write the state store: " + given.error().message);
     }
@@ -90,22 +101,23 @@ void StateKeeper::serve(consensus::ReplicaId to, const consensus::StateRequest& 
 }
 
 void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
-                               const std::optional<consensus::StateRequest>& request) {
+                               const std::optional<consensus::StateRequest>& request, bool knows_extra_checkpoints) {
     if (request) {
         if (recovery_.maintained() != nullptr) {
-            (void)recovery_.maintained()->snapshot();  // Only a backup keeps the snapshot from being discarded.
+            recovery_.maintained()->note_backup(request->checkpoint);
         }
         tell_(AnswerClient{link, nonce, part_of(*request)});
     } else {
-        tell_(AnswerClient{link, nonce, newest_proof()});
+        tell_(AnswerClient{link, nonce, newest_proof(knows_extra_checkpoints)});
     }
 }
 
 void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from) {
     SnapshotNews news;
-    const kvstore::Checkpoints* checkpoints = recovery_.maintained();
+    kvstore::Checkpoints* checkpoints = recovery_.maintained();
     const auto snapshot = checkpoints != nullptr && !damage_told_ ? checkpoints->snapshot() : std::nullopt;
     if (snapshot && snapshot->state.height >= from) {
+        checkpoints->note_backup(snapshot->state.height);
         news.looked_at = snapshot->looked_at;
         const auto block = log_.committed_block(snapshot->state.height);
         if (snapshot->whole && block && *block) {
@@ -116,12 +128,16 @@ void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consens
 }
 
 // Returns the proof of the newest stable checkpoint whose state this replica still has.
-std::optional<consensus::CheckpointProof> StateKeeper::newest_proof() const {
+std::optional<consensus::CheckpointProof> StateKeeper::newest_proof(bool may_be_extra) const {
     if (recovery_.servable() == nullptr) {
         return std::nullopt;
     }
     const std::vector<kvstore::StateRoot> roots = recovery_.servable()->roots();
     for (auto root = roots.rbegin(); root != roots.rend() && root->height.value > 0; ++root) {
+        if (recovery_.servable()->is_evicted(root->height) ||
+            (!may_be_extra && !options_.setup.checkpoints.grid.has(root->height))) {
+            continue;
+        }
         if (auto proof = log_.checkpoint_proof(root->height); proof && *proof) {
             return std::move(*proof);
         }
@@ -133,14 +149,16 @@ void StateKeeper::prove(std::uint64_t link, const ProofTask& task) {
     tell_(AnswerClient{link, task.ask.nonce, proof_of(task)});
 }
 
-// Returns a state proof that has only its root.
+// Returns a state proof that has only its root. It never uses an extra checkpoint, so every release can verify it.
 Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
-    const auto checkpoint = newest_proof();
+    const auto checkpoint = newest_proof(false);
     if (!checkpoint) {
-        return fail(Errc::unavailable, "this replica has no stable checkpoint yet: a checkpoint is taken every " +
-                                           std::to_string(options_.setup.checkpoints.grid.interval()) +
-                                           " blocks, and becomes stable after the same number of further blocks (see "
-                                           "`loyal cluster init --checkpoint-interval`)");
+        return fail(Errc::unavailable,
+                    "this replica has no stable checkpoint yet, or has discarded it for an erasure or for disk space: "
+                    "a checkpoint is taken every " +
+                        std::to_string(options_.setup.checkpoints.grid.interval()) +
+                        " blocks, and becomes stable after the same number of further blocks (see "
+                        "`loyal cluster init --checkpoint-interval`)");
     }
     const std::size_t epoch = checkpoint->commit ? consensus::epoch_of(checkpoint->commit->view).value : 0;
     const std::vector<std::size_t>& earlier = options_.earlier_quorums;
@@ -159,10 +177,24 @@ Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
     return proof;
 }
 
+Result<kvstore::StateProof> StateKeeper::newest_snapshot_root() const {
+    const kvstore::Checkpoints* checkpoints = recovery_.maintained();
+    const bool has_tree = options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree;
+    const auto snapshot = checkpoints != nullptr && !damage_told_ && has_tree ? checkpoints->snapshot() : std::nullopt;
+    if (!snapshot || checkpoints->format_at(snapshot->state.height) != kvstore::StateFormat::tree) {
+        return fail(Errc::unavailable, "this replica has no snapshot of state format 3");
+    }
+    kvstore::StateProof proof;
+    proof.vouched = kvstore::SignedRoot{snapshot->state, options_.self, {}};
+    return proof;
+}
+
 Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
     const kvstore::CheckpointOptions& settings = options_.setup.checkpoints;
     const bool names_checkpoint = task.ask.checkpoint != consensus::Height(0);
-    auto root = names_checkpoint ? kvstore::StateProof() : newest_certified_root();
+    auto root = names_checkpoint         ? kvstore::StateProof()
+                : task.ask.from_snapshot ? newest_snapshot_root()
+                                         : newest_certified_root();
     const auto height =
         !root ? std::nullopt : std::optional(names_checkpoint ? task.ask.checkpoint : root->root().height);
     TRY(check_proof_request(task.ask, settings, height));
@@ -284,7 +316,12 @@ StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now
         step_failed(worked.error());
         return now + wake_every;
     }
-    for (const kvstore::StateRoot& root : checkpoints->roots()) {
+    const std::vector<kvstore::StateRoot> roots = checkpoints->roots();
+    {
+        const std::lock_guard lock(mutex_);
+        status_.is_checkpoint_evicted = !roots.empty() && checkpoints->is_evicted(roots.front().height);
+    }
+    for (const kvstore::StateRoot& root : roots) {
         if (root.height > told_) {
             told_ = root.height;
             {

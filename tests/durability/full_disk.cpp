@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <fstream>
 #include <future>
 #include <thread>
 
@@ -48,11 +49,11 @@ class Ballast {
         ::close(file);
     }
     // Until drop(): a replica whose log is cut meanwhile gives back files.
-    void keep_nearly_full() {
-        fill(nearly_full_bytes);
-        keeper_ = std::jthread([this](const std::stop_token& stop) {
+    void keep_nearly_full(std::uint64_t leave_bytes = nearly_full_bytes) {
+        fill(leave_bytes);
+        keeper_ = std::jthread([this, leave_bytes](const std::stop_token& stop) {
             for (; !stop.stop_requested(); std::this_thread::sleep_for(2ms)) {
-                fill(nearly_full_bytes);
+                fill(leave_bytes);
             }
         });
     }
@@ -98,6 +99,7 @@ class FullDisks {
         refused_writes();
         all_full();
         way_out();
+        no_space_for_a_copy();
         fleet_.reset();
         for (std::uint16_t id = 0; id < options.replicas; ++id) {
             (void)unmount(folder / fmt::format("disk-{}", id));
@@ -298,6 +300,70 @@ class FullDisks {
         for (Ballast& each : ballast_) {
             each.drop();
         }
+    }
+
+    [[nodiscard]] fs::path state_file(std::uint16_t id) const {
+        std::string generation;
+        std::ifstream(fleet_->data(id) / "state") >> generation;
+        return fleet_->data(id) / ("state." + generation) / "data.mdb";
+    }
+
+    // Stale pages can hold copies of a value, so every occurrence is changed.
+    static void corrupt_value(const fs::path& path, const std::string& value) {
+        std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+        const std::string content{std::istreambuf_iterator<char>(file), {}};
+        for (std::size_t at = content.find(value); at != std::string::npos; at = content.find(value, at + 1)) {
+            file.seekp(static_cast<std::streamoff>(at)).put(static_cast<char>(value.front() ^ 1));
+        }
+    }
+
+    // Replica 3 has a state of more than 12 MiB, and 6 MiB of free space.
+    void no_space_for_a_copy() {
+        constexpr std::uint16_t id = 3;
+        const std::string needle = "the value that gets corrupted";
+        const std::uint16_t port = fleet_->cluster().replicas[id].http_port;
+        const auto client = fleet_->open_client("default", 10'000);
+        (void)client->write_sync(kvstore::Put{bytes_of("needle"), bytes_of(needle)});
+        for (int i = 0; i < 48; ++i) {
+            (void)client->write_sync(kvstore::Put{bytes_of(fmt::format("hay/{:02}", i)), Bytes(256U << 10U, 'h')});
+        }
+        const auto tick = [&] { (void)client->write_sync(kvstore::Put{bytes_of("after"), {}}); };
+        for (std::uint64_t i = 0; i < 3 * fleet_->cluster().checkpoint_interval; ++i) {
+            tick();
+        }
+        const auto is_repaired = [&] { return metric(port, "loyal_state_repairs_total") >= 1.0; };
+        const auto restart = [&](const std::function<void(const fs::path&)>& damage) {
+            report_.check(fleet_->settle().empty() && fleet_->stop(id), "a replica stops, to have its state corrupted");
+            damage(state_file(id));
+            ballast_[id].keep_nearly_full(6U << 20U);
+            fleet_->start(id, switches_[id]->environment());
+        };
+        if (Fleet::state_format == consensus::StateFormat::tree) {
+            const fs::path before = state_file(id);
+            restart([&](const fs::path& path) { corrupt_value(path, needle); });
+            kvstore::CompareAndSet compare;  // Every replica reads the value to execute it.
+            compare.key = bytes_of("needle");
+            compare.expect = bytes_of("another value");
+            compare.value = Bytes();
+            (void)client->write_sync(compare);
+            const bool repaired = system_test::eventually(is_repaired, 60s);
+            report_.check(repaired && fleet_->settle().empty() && state_file(id) == before,
+                          "a flipped bit is repaired in place if the disk has no space for a copy " +
+                              (repaired ? "" : fleet_->last_words(id)));
+            ballast_[id].drop();
+        }
+        restart([](const fs::path& path) {
+            std::fstream(path, std::ios::in | std::ios::out | std::ios::binary) << std::string(64U << 10U, 'x');
+        });
+        const bool alarm = system_test::eventually([&] {
+            return has_alarm(id, "MiB more disk space") && metric(port, "loyal_transfer_missing_bytes") > 0.0 &&
+                   !has_alarm(id, "rejoins automatically");
+        });
+        report_.check(alarm && !is_repaired(), "corrupt pages need a copy, and the alarm names the missing space");
+        ballast_[id].drop();
+        const bool resumed = system_test::eventually(is_repaired, 60s);
+        report_.check(resumed && fleet_->settle().empty(),
+                      "the copy continues when there is space " + (resumed ? "" : fleet_->last_words(id)));
     }
 
     void puts_are_refused() {

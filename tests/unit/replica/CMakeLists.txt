@@ -11,6 +11,10 @@ loyal_test(state_recovery_test
     SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
     LINK loyal_node
     LABELS unit memory)
+loyal_test(state_repair_test
+    SOURCES node/state_repair_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
+    LINK loyal_node
+    LABELS unit memory)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.
 loyal_test(replica_test
     SOURCES clock_test.cpp health_test.cpp disk/data_folder_test.cpp disk/disk_reserve_test.cpp disk/disk_watch_test.cpp links/http_test.cpp report_test.cpp
@@ -23,3 +27,8 @@ loyal_test(replica_test
     LABELS unit memory)
 # Tests of the audit log entries that a block produces.
 loyal_test(audit_test SOURCES audit_test.cpp LINK loyal_replica nlohmann_json::nlohmann_json LABELS unit memory)
+
+# These tests of code that both state formats share also run on format 2.
+include(../both_formats.cmake)
+loyal_test_on_format_2(state_recovery_test unit)
+loyal_test_on_format_2(replica_test unit ExecutorTest.* DataFolderTest.* StartPlanTest.*)

@@ -66,6 +66,26 @@ const std::vector<Case>& cases() {
          }},
         {"state", Hinders::part, "a record does not match its seal; waiting for a checkpoint", "rejoins automatically",
          [](Report& report) { report.core.state_lost = "a record does not match its seal"; }},
+        {"state", Hinders::part, "at height 64 needs about 3 MiB more disk space", "free that much space",
+         [](Report& report) {
+             report.core.state_lost = "corrupt";
+             report.executes = false;
+             report.state.transferring = true;
+             report.state.target = consensus::Height(64);
+             report.state.missing_bytes = (2U << 20U) + 1;
+         }},
+        {"state", Hinders::part, "no connected peer has the state", "start the replicas that are down",
+         [](Report& report) {
+             report.core.state_lost = "corrupt";
+             report.state.transferring = report.state.has_no_source = true;
+         }},
+        {"state", Hinders::part, "(permission denied)", "remove its cause",
+         [](Report& report) {
+             report.core.state_lost = "corrupt";
+             report.state.transferring = true;
+             report.state.phase = TransferPhase::waiting;
+             report.state.error = "permission denied";
+         }},
         {"votes", Hinders::part, "may have lost votes", "view changes",
          [](Report& report) { report.core.amnesiac = true; }},
         {"behind", Hinders::part, "990 blocks behind", "catches up",

@@ -24,6 +24,7 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
  protected:
     StateRecoveryTest() {
         options_.machine.checkpoints = options_.checkpoints.grid = consensus::CheckpointGrid(4);
+        options_.machine.formats = options_.checkpoints.formats = consensus::StateFormats::always(tested_format());
         source_.store = new_store();
         must(open_machine(options_, source_));
         for (const consensus::BlockPtr& block : chain_) {
@@ -94,6 +95,12 @@ class StateRecoveryTest : public ::testing::Test, public StateStorage, public Re
         return {};
     }
     void remove_obsolete(std::uint64_t active) override { calls_.push_back("remove below " + std::to_string(active)); }
+    std::int64_t spare_bytes() override { return std::int64_t{1} << 40U; }
+    std::uint64_t stored_bytes(std::uint64_t /*generation*/) override { return 0; }
+    Result<void> prepare_repair(std::uint64_t /*generation*/, const consensus::StateLost& /*loss*/) override {
+        ADD_FAILURE() << "the disk has space for a copy";
+        return {};
+    }
 
     void request_part(ReplicaId peer, consensus::StateRequest request) override {
         requests_.emplace_back(peer, std::move(request));
@@ -187,6 +194,7 @@ TEST_F(StateRecoveryTest, a_retry_uses_the_last_target) {
 
 TEST_F(StateRecoveryTest, a_full_disk_is_waited_for) {
     open_error_ = Error{Errc::disk_full, "no space"};
+    recovery_->lose(StateLoss::fell_behind);
     recovery_->fetch(checkpoint(8), now_ms_);
     EXPECT_EQ(must(recovery_->step(now_ms_, [] { return true; })), RecoveryOptions().retry_ms);
     open_error_.reset();
@@ -201,7 +209,11 @@ TEST_F(StateRecoveryTest, the_kind_of_a_loss_decides_whether_it_is_marked_and_wh
     must(StateRecovery::record_loss(*this, first_generation, {"wrong", StateLoss::diverged}));
     EXPECT_THAT(calls_, ElementsAre("mark corrupt", "mark wrong"));
 
-    const consensus::StateRequest request{Height(8), consensus::StatePart::subtree, 0, {}};
+    consensus::StateRequest request{Height(8), consensus::StatePart::subtree, 0, {}};
+    if (source_.machine->format() == consensus::StateFormat::tree) {
+        request.part = consensus::StatePart::records;
+        request.names = {kvstore::name_of_node(kvstore::root_level, 0)};
+    }
     recovery_->adopt(first_generation, source_.store, std::move(source_.checkpoints));
     recovery_->lose(StateLoss::damaged);
     EXPECT_EQ(recovery_->maintained(), nullptr);
