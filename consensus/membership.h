@@ -41,7 +41,7 @@ struct Membership {
     // The certificates that prove each membership change so far. Entry i proves the change from epoch i to epoch i+1.
     std::vector<std::shared_ptr<const Handover>> handovers = {};
     std::vector<crypto::PublicKey> leavers = {};  // Public keys of the members removed in the last epoch change.
-    StateFormat first_state_format = StateFormat::linked_tables;  // The format of the state at genesis.
+    StateFormat first_state_format = StateFormat::tree;  // The format of the state at genesis.
 
     [[nodiscard]] Quorum quorum() const { return Quorum::of(fault_model, replicas.size()); }
     [[nodiscard]] Epoch epoch() const { return context.changes; }

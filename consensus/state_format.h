@@ -14,7 +14,7 @@ enum class StateFormat : std::uint8_t { linked_tables = 2, tree = 3 };
 // The format of a cluster's state at each height.
 struct StateFormats {
     // The first height whose state has format 3, or nullopt if the cluster has only ever had format 2.
-    std::optional<Height> tree_from;
+    std::optional<Height> tree_from = Height(0);
 
     [[nodiscard]] static StateFormats always(StateFormat format) {
         return {format == StateFormat::tree ? std::optional(Height(0)) : std::nullopt};

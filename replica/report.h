@@ -54,7 +54,7 @@ struct Report {
     // The cluster settings of the current epoch: the maximum number of blocks in progress, the number of blocks between
     // checkpoints, and the number of revisions of history that are kept.
     std::uint64_t window = 0, checkpoint_interval = 0, history_revisions = 0;
-    consensus::StateFormat state_format = consensus::StateFormat::linked_tables;
+    consensus::StateFormat state_format = consensus::StateFormat::tree;
     consensus::Timers timers;
     bool timers_agreed = false;   // True if the timers come from a membership change, and not from cluster.toml.
     std::size_t old_clients = 0;  // Number of client connections from releases that cannot follow a membership change.

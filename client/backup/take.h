@@ -89,7 +89,7 @@ struct TakeReport {
     std::uint64_t fetched_bytes = 0;
     std::uint64_t file_bytes = 0;
     std::vector<std::string> notes;
-    consensus::StateFormat format = consensus::StateFormat::linked_tables;
+    consensus::StateFormat format = consensus::StateFormat::tree;
 };
 
 // Takes a backup. The file is durable when this returns. Errors:

@@ -136,6 +136,7 @@ Result<Section> Verification::next_section() {
 Result<void> Verification::read_state() {
     Section first = TRY(reader_->next());
     if (first.kind != SectionKind::tree_records) {
+        facts_.format = consensus::StateFormat::linked_tables;
         return read_linked_state(std::move(first));
     }
     facts_.format = consensus::StateFormat::tree;

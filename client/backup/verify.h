@@ -31,7 +31,7 @@ struct BackupFacts {
     std::uint64_t sessions = 0;
     std::uint64_t value_bytes = 0;
     std::uint64_t file_bytes = 0;
-    consensus::StateFormat format = consensus::StateFormat::linked_tables;  // Known from the first record on.
+    consensus::StateFormat format = consensus::StateFormat::tree;  // Known from the first record on.
     std::vector<crypto::PublicKey> recipients;  // The keys to which the file is encrypted, if any.
     [[nodiscard]] kvstore::StateRoot root() const { return snapshot ? snapshot->state() : proof.root(); }
     [[nodiscard]] std::size_t signatures() const {

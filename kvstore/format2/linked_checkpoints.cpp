@@ -32,6 +32,7 @@ class StoredCheckpoints final : public Checkpoints {
     [[nodiscard]] Result<void> load() { return taker_.load(); }
 
     Result<bool> work(std::size_t records_max) override;
+    StateFormat format_at(Height) const override { return StateFormat::linked_tables; }
     std::optional<Snapshot> snapshot() const override {
         snapshots_.note_served();  // whoever asks waits for other replicas, and reads it then
         return snapshots_.snapshot();

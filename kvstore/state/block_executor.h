@@ -49,7 +49,7 @@ class BlockExecutor {
         std::uint64_t history_revisions = 0;
         Changes changes = Changes::listed;
         WorkLimits work_limits = {};
-        consensus::StateFormat format = consensus::StateFormat::linked_tables;
+        consensus::StateFormat format = consensus::StateFormat::tree;
     };
     BlockExecutor(const Context& context, const consensus::Block& block);
 

@@ -188,8 +188,10 @@ StartResult<void> open_state(const StateSetup& setup, OpenedData& data) {
     if (!data.recovered.state_lost.empty() && !there) {
         return {};
     }
-    const auto damage = TRY(find_corruption(generation_path(data.path, data.state.generation),
-                                            kvstore::StateMachine::state_tables(), StoreAccess::repair));
+    // A store of any format has the tables of format 2. It lacks the others until a conversion has begun.
+    const auto required = kvstore::StateMachine::state_tables(kvstore::StateFormat::linked_tables);
+    const auto damage =
+        TRY(find_corruption(generation_path(data.path, data.state.generation), required, StoreAccess::repair));
     if (!damage.empty()) {
         data.recovered.state_lost =
             "the state store has corrupt pages: " + damage;  // Unusable even for a state transfer.
