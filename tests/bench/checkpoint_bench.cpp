@@ -1,4 +1,4 @@
-// What links and checkpoints cost: single records of a linked table, a checkpoint over many changed keys, and a state
+// The costs of state format 2: single records of a linked table, a checkpoint over many changed keys, and a state
 // that is put together from another one's. Items are records.
 #include <benchmark/benchmark.h>
 
@@ -27,6 +27,8 @@ constexpr std::size_t generation_keys = 20'000;
 constexpr std::size_t step_records = 4096;
 
 const Salt salt = salt_of(crypto::digest_of("bench", {}));
+const CheckpointOptions linked_options{
+    .salt = salt, .grid = interval, .formats = StateFormats::always(StateFormat::linked_tables)};
 
 template <class T>
 T must(Result<T> result) {
@@ -40,7 +42,8 @@ class Folder {
  public:
     Folder() : path_(std::filesystem::temp_directory_path() / ("loyal-bench-" + std::to_string(crypto::random_u64()))) {
         std::filesystem::create_directories(path_);
-        store = must(LmdbStore::open({.path = path_ / "kv", .tables = StateMachine::state_tables(), .lazy = true}));
+        store = must(LmdbStore::open(
+            {.path = path_ / "kv", .tables = StateMachine::state_tables(StateFormat::linked_tables), .lazy = true}));
     }
     ~Folder() {
         store.reset();
@@ -83,7 +86,7 @@ void write_keys(LmdbStore& store, std::size_t first, std::size_t count, std::uin
         generation.meta.height = consensus::Height(last ? height : from + 1);
         generation.meta.digests.emplace_back(generation.meta.height, crypto::Digest{});
         const auto txn = must(store.begin_write());
-        must(write_generation(*txn, generation, consensus::Height(done == 0 ? from : from + 1), {salt, interval}));
+        must(write_generation(*txn, generation, consensus::Height(done == 0 ? from : from + 1), linked_options));
         must(txn->commit(Durability::lazy));
     }
 }
@@ -94,7 +97,7 @@ LmdbStore& full_store() {
     static bool filled = false;
     if (!std::exchange(filled, true)) {
         write_keys(*folder.store, 0, keys_stored, interval, 0, 1);
-        const auto checkpoints = must(Checkpoints::open(*folder.store, {salt, interval}));
+        const auto checkpoints = must(Checkpoints::open(*folder.store, linked_options));
         while (must(checkpoints->work(step_records))) {
         }
     }
@@ -147,7 +150,7 @@ BENCHMARK(linked_insert)->Iterations(100);
 // A hundred thousand of the million keys changed.
 void take_checkpoint(benchmark::State& state) {
     LmdbStore& store = full_store();
-    const auto checkpoints = must(Checkpoints::open(store, {salt, interval}));
+    const auto checkpoints = must(Checkpoints::open(store, linked_options));
     std::uint64_t height = must(read_meta(*must(store.begin_read())))->height.value;
     for (auto _ : state) {
         state.PauseTiming();
@@ -189,12 +192,12 @@ BENCHMARK(write_back)->Arg(0)->Arg(1)->Iterations(5)->Unit(benchmark::kMilliseco
 // The whole state, read from one store's checkpoint and put into another, finish() included.
 void build_state(benchmark::State& state) {
     LmdbStore& source = full_store();
-    const auto from = must(Checkpoints::open(source, {salt, interval}));
+    const auto from = must(Checkpoints::open(source, linked_options));
     const StateRoot target = from->roots().back();
     std::int64_t records = 0;
     for (auto _ : state) {
         Folder folder;
-        const auto builder = must(StateBuilder::begin(*folder.store, {salt, interval}, target));
+        const auto builder = must(StateBuilder::begin(*folder.store, linked_options, target));
         for (Bucket bucket = 0; bucket < buckets; ++bucket) {
             const auto leaves = must(from->leaves(target.height, bucket));
             std::vector<LeafName> names;
@@ -214,7 +217,7 @@ BENCHMARK(build_state)->Iterations(1)->Unit(benchmark::kMillisecond);
 void open_checkpoints(benchmark::State& state) {
     LmdbStore& store = full_store();
     for (auto _ : state) {
-        benchmark::DoNotOptimize(must(Checkpoints::open(store, {salt, interval})));
+        benchmark::DoNotOptimize(must(Checkpoints::open(store, linked_options)));
     }
 }
 BENCHMARK(open_checkpoints)->Iterations(3)->Unit(benchmark::kMillisecond);

@@ -60,7 +60,7 @@ consensus::BlockPtr Fixture::next_block(std::size_t envelopes, std::size_t opera
     for (std::size_t i = 0; i < envelopes; ++i) {
         encoded.push_back(next_envelope(operations, keys));
     }
-    return block_of(std::move(encoded), 0);
+    return block_of(std::move(encoded), consensus::execution_rules_newest);
 }
 
 consensus::BlockPtr Fixture::next_block(const std::vector<kvstore::Operation>& puts) {

@@ -21,8 +21,9 @@ void require(bool truth) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-    static const mutations::ProofWorld byzantine(consensus::FaultModel::byzantine);
-    static const mutations::ProofWorld crash(consensus::FaultModel::crash);
+    static const mutations::ProofWorld byzantine(consensus::FaultModel::byzantine,
+                                                 consensus::StateFormat::linked_tables);
+    static const mutations::ProofWorld crash(consensus::FaultModel::crash, consensus::StateFormat::linked_tables);
     static const mutations::ProofWorld tree_byzantine(consensus::FaultModel::byzantine, consensus::StateFormat::tree);
     static const mutations::ProofWorld tree_crash(consensus::FaultModel::crash, consensus::StateFormat::tree);
     if (size == 0) {

@@ -19,7 +19,7 @@ namespace loyal::mutations {
 class ProofWorld {
  public:
     explicit ProofWorld(consensus::FaultModel model = consensus::FaultModel::byzantine,
-                        consensus::StateFormat format = consensus::StateFormat::linked_tables);
+                        consensus::StateFormat format = consensus::StateFormat::tree);
     ~ProofWorld();
     ProofWorld(const ProofWorld&) = delete;
     ProofWorld& operator=(const ProofWorld&) = delete;

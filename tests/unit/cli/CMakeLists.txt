@@ -5,3 +5,7 @@ loyal_test(cli_test
     SOURCES ${sources}
     LINK loyal_cli_lab CLI11::CLI11 fmt::fmt rapidcheck rapidcheck_gtest
     LABELS unit)
+
+# These tests of code that both state formats share also run on format 2.
+include(../both_formats.cmake)
+loyal_test_on_format_2(cli_test unit InspectTest.*)

@@ -19,6 +19,8 @@
 #include "kvstore/store/data_lock.h"
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/tables/state_digest.h"
+#include "kvstore/tree/tree_tables.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::cli {
 namespace {
@@ -39,8 +41,9 @@ class InspectTest : public ::testing::Test {
         folder_ = ::mkdtemp(pattern.data());
         ::unsetenv("LOYAL_CLUSTER");
         ::unsetenv("LOYAL_KEY");
-        EXPECT_EQ(said({"cluster", "init", (folder_ / "c").string(), "--base-port", "0", "--state-format", "2"}).exit,
-                  0);
+        const std::string format = std::to_string(static_cast<int>(tested_format()));
+        EXPECT_EQ(
+            said({"cluster", "init", (folder_ / "c").string(), "--base-port", "0", "--state-format", format}).exit, 0);
         cluster_ = *config::load_cluster(folder_ / "c");
         data_ = cluster_.data_path(0);
     }
@@ -85,17 +88,19 @@ class InspectTest : public ::testing::Test {
     }
     void serve_with(const std::unique_ptr<kvstore::ConsensusLog>& log) {
         const auto state_store =
-            *kvstore::LmdbStore::open({data_ / "state.1", kvstore::StateMachine::state_tables(), true});
+            *kvstore::LmdbStore::open({data_ / "state.1", kvstore::StateMachine::state_tables(tested_format()), true});
         kvstore::StateMachineOptions options;
         options.checkpoints = cluster_.checkpoint_interval;
         options.history_revisions = cluster_.history_revisions;
         options.salt = kvstore::salt_of(cluster_.salt_id());
+        options.formats = cluster_.membership().state_formats();
         const auto machine = *kvstore::StateMachine::open(*state_store, options);
         consensus::BlockRef parent = consensus::genesis_block(cluster_.membership().context);
         for (std::uint64_t height = 1; height <= 3; ++height) {
             consensus::Header header;
             header.height = consensus::Height(height);
             header.parent = parent.id;
+            header.execution_rules = consensus::execution_rules_newest;
             header.hlc = consensus::Hlc(1'700'000'000'000 + height, std::uint16_t{0});
             header.flags = consensus::flag_empty;
             const auto body = std::make_shared<const Bytes>(consensus::make_body({}));
@@ -169,7 +174,7 @@ void InspectTest::expect_clean(const fs::path& log_file) const {
     EXPECT_EQ(document["log"]["voting"]["prepared"]["block"]["height"], 3);
     EXPECT_EQ(document["log"]["voting"]["amnesiac"], false);
     EXPECT_GE(document["state"]["records"].get<int>(), 1);
-    EXPECT_EQ(document["state"]["state_format"], 2);
+    EXPECT_EQ(document["state"]["state_format"], static_cast<int>(tested_format()));
     EXPECT_THAT(inspect("simple").out, HasSubstr("clean"));
     EXPECT_THAT(inspect("table").out, HasSubstr("committed"));
     EXPECT_EQ(fs::file_size(log_file), size);
@@ -213,10 +218,16 @@ TEST_F(InspectTest, votes_that_cannot_be_trusted_are_named_and_left_as_they_are)
 TEST_F(InspectTest, a_damaged_record_of_the_state_is_named) {
     serve();
     {
-        const auto store = kvstore::LmdbStore::open({data_ / "state.1", kvstore::StateMachine::state_tables(), true});
-        rot(**store, 2, bytes_of("state"), 1);
+        const auto store =
+            kvstore::LmdbStore::open({data_ / "state.1", kvstore::StateMachine::state_tables(tested_format()), true});
+        if (tests_format_2()) {
+            rot(**store, kvstore::meta_table, bytes_of("state"), 1);
+        } else {
+            const kvstore::TableIndex nodes = kvstore::tree_nodes.index;
+            rot(**store, nodes, bytes_of(text_of((*store)->begin_read().value()->seek(nodes, {}).value()->key)), 1);
+        }
     }
-    (void)expect_damage("\"state\"");
+    (void)expect_damage(tests_format_2() ? "\"state\"" : "node");
     EXPECT_THAT(inspect("simple").out, HasSubstr("damage: state: "));
 }
 

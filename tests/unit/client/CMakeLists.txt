@@ -16,7 +16,7 @@ loyal_test(client_test
     LABELS unit memory
     LONG SessionLiars.up_to_f_of_them_change_nothing)
 
-loyal_test(page_read_test SOURCES page_read_test.cpp
+loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LINK client_test_support loyal_client loyal_kvstore
     LABELS unit memory)
 
@@ -34,3 +34,8 @@ loyal_test(proof_test
 loyal_test(value_encryption_test SOURCES value_encryption_test.cpp ../kvstore/state/operation_generator.cpp
     LINK loyal_client loyal_reference_model rapidcheck
     LABELS unit memory)
+
+# These tests of code that both state formats share also run on format 2.
+include(../both_formats.cmake)
+loyal_test_on_format_2(page_read_test unit)
+loyal_test_on_format_2(backup_test unit AnyEpoch.*)

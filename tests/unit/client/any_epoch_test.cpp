@@ -10,6 +10,7 @@
 #include "consensus/receipt.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/client/backup_world.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::backup {
 namespace {
@@ -71,6 +72,9 @@ Membership next_epoch(Membership members, std::uint64_t last_height, bool approv
 
 class AnyEpoch : public testing::Test {
  protected:
+    explicit AnyEpoch(consensus::StateFormat format = tested_format())
+        : cluster(test::sample_cluster(consensus::FaultModel::byzantine, format)) {}
+
     [[nodiscard]] Result<Membership> carried(const Membership& known, ByteView handovers) const {
         return consensus::carried_epoch(known, signatures, handovers);
     }
@@ -94,7 +98,7 @@ class AnyEpoch : public testing::Test {
     }
 
     const crypto::Ed25519Verifier signatures{};
-    const config::Cluster cluster = test::sample_cluster();
+    const config::Cluster cluster;
     const Membership first = cluster.membership(), second = next_epoch(first, 100), third = next_epoch(second, 200);
 };
 
@@ -230,6 +234,8 @@ TEST_F(AnyEpoch, a_backup_of_format_3_goes_on_with_the_next_members) {
 // The client learns of the conversion during the fetch.
 class ConvertingBackup : public AnyEpoch {
  protected:
+    ConvertingBackup() : AnyEpoch(consensus::StateFormat::linked_tables) {}
+
     BackupFacts take() {
         const auto taken = take_backup(options_for(cluster, folder / "backup"), source);
         EXPECT_TRUE(taken) << taken.error().message;

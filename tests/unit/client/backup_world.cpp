@@ -77,6 +77,7 @@ Snapshot::Snapshot(const config::Cluster& cluster, std::uint64_t height, const s
     consensus::Header block;
     block.view = consensus::View(1);
     block.height = Height(height);
+    block.execution_rules = consensus::execution_rules_newest;
     block.hlc = consensus::Hlc(wall_ms + revision, 0);
     kvstore::StateMeta meta;
     meta.height = block.height;
@@ -149,6 +150,7 @@ void Snapshot::prove(const config::Cluster& cluster, const consensus::Header& bl
     consensus::Header carrier;
     carrier.view = consensus::View(1);
     carrier.height = block.height.plus(interval);
+    carrier.execution_rules = block.execution_rules;
     carrier.checkpoint = block.height;
     carrier.checkpoint_root = root_;
     proof_.block = block;
@@ -184,6 +186,9 @@ class SnapshotCheckpoints final : public kvstore::Checkpoints {
     [[nodiscard]] Result<bool> work(std::size_t) override { return false; }
     [[nodiscard]] std::vector<kvstore::StateRoot> roots() const override { return {snapshot_.proof_.root()}; }
     void release_below(Height) override {}
+    [[nodiscard]] consensus::StateFormat format_at(Height) const override {
+        return consensus::StateFormat::linked_tables;
+    }
     [[nodiscard]] Result<std::vector<crypto::Digest>> subtree(Height at, std::uint32_t index) const override {
         if (at != snapshot_.proof_.root().height) {
             return fail(Errc::not_found, "no such checkpoint");

@@ -26,7 +26,7 @@ inline constexpr std::uint64_t interval = 64;
 
 // Four replicas with the keys of seeds 1 to 4.
 [[nodiscard]] config::Cluster sample_cluster(consensus::FaultModel model = consensus::FaultModel::byzantine,
-                                             StateFormat format = StateFormat::linked_tables);
+                                             StateFormat format = StateFormat::tree);
 
 // The state after the block of `height`, with its certificate. It has the cluster's state format at that height.
 class Snapshot {

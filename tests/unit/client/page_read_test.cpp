@@ -32,9 +32,13 @@ class Gaps : public testing::Test {
                 ASSERT_EQ(machine.one(store::del(key(number))).status, kvstore::Status::ok);
             }
         }
-        cluster.serve_ranges([this](const kvstore::Range& range) {
+        cluster.serve_ranges([this](kvstore::Range range) {
             if (range.revision && deletes_once_pinned.exchange(false)) {
                 (void)machine.one(store::del(key(300)));
+                (void)machine.one(store::del(key(601)));
+            }
+            if (deletes_once_pinned && !tests_format_2()) {
+                range.limit = 1;  // Format 3 would return both keys at once, so that no read is pinned.
             }
             return std::pair(machine.ask(range), machine->revision());
         });
@@ -56,7 +60,8 @@ class Gaps : public testing::Test {
 };
 
 TEST_F(Gaps, pages_cross_them_in_both_directions) {
-    ASSERT_EQ(client->read_sync(all).status, kvstore::Status::too_large);
+    // Format 3 skips deleted keys.
+    ASSERT_EQ(client->read_sync(all).status, tests_format_2() ? kvstore::Status::too_large : kvstore::Status::ok);
     EXPECT_EQ(paged(all), (Keys{key(300), key(601)}));
     EXPECT_EQ(paged(all, StaleSource{}), (Keys{key(300), key(601)}));
     EXPECT_EQ(paged(store::between(key(0), key(300))), Keys{});

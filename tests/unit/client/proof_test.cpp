@@ -1,4 +1,5 @@
 // Proofs as a third party gets them: files, and what they prove. Valid ones come from tests/mutations/proof_world.h.
+// The state proofs here are those of format 2; tree_proof_test.cpp tests those of format 3.
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -17,11 +18,11 @@ namespace {
 using mutations::ProofWorld;
 
 const ProofWorld& byzantine() {
-    static const ProofWorld world(consensus::FaultModel::byzantine);
+    static const ProofWorld world(consensus::FaultModel::byzantine, consensus::StateFormat::linked_tables);
     return world;
 }
 const ProofWorld& crash() {
-    static const ProofWorld world(consensus::FaultModel::crash);
+    static const ProofWorld world(consensus::FaultModel::crash, consensus::StateFormat::linked_tables);
     return world;
 }
 
@@ -57,7 +58,7 @@ TEST(ProofFile, what_is_no_proof_and_what_is_damaged_are_told_apart) {
     EXPECT_EQ(decode_proof({}).error().code, Errc::invalid_argument);
     EXPECT_EQ(decode_proof(view_of("hello, world")).error().code, Errc::invalid_argument);
     Bytes newer = good;
-    newer[8] = 5;
+    newer[8] = 7;
     EXPECT_EQ(decode_proof(newer).error().code, Errc::invalid_argument);
     EXPECT_EQ(decode_proof(ByteView(good).first(good.size() - 1)).error().code, Errc::corrupted);
     EXPECT_EQ(decode_proof(ByteView(good).first(9)).error().code, Errc::corrupted);

@@ -18,7 +18,8 @@ using Change = std::function<void(Cluster&, ProtocolRules&)>;
 // A hash is forever: signatures and data folders carry it. This one must not change between releases that claim the
 // same protocol version.
 TEST(ClusterId, is_stable) {
-    EXPECT_EQ(sample_cluster().cluster_id.hex(), "e2fcc6f1dbd60f1ef4bd700303dd34a42fac10a7cb48f55cb12a4350d0aafa99");
+    EXPECT_EQ(sample_cluster(4, consensus::StateFormat::linked_tables).cluster_id.hex(),
+              "e2fcc6f1dbd60f1ef4bd700303dd34a42fac10a7cb48f55cb12a4350d0aafa99");
 }
 
 TEST(ClusterId, changes_with_each_field_it_covers) {

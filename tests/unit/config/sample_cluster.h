@@ -5,6 +5,7 @@
 
 #include "config/cluster.h"
 #include "crypto/identity.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::config::test {
 
@@ -15,9 +16,9 @@ inline crypto::PublicKey key_of(std::uint8_t number) {
 }
 
 // Four replicas with the keys 1 to 4, two clients with the keys 101 and 102.
-inline Cluster sample_cluster(std::size_t n = 4) {
+inline Cluster sample_cluster(std::size_t n = 4, consensus::StateFormat format = tested_format()) {
     Cluster cluster;
-    cluster.instance = "00112233445566778899aabbccddeeff";
+    cluster.instance = instance_with(format, "00112233445566778899aabbccddeeff");
     for (std::size_t i = 0; i < n; ++i) {
         ReplicaEntry replica;
         replica.id = static_cast<std::uint16_t>(i);

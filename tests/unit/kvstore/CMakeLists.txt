@@ -45,7 +45,7 @@ loyal_test(differential_test
 loyal_test(tree_test
     SOURCES tree/tree_test.cpp tree/tree_state_test.cpp tree/conversion_test.cpp tree/tree_checkpoints_test.cpp
             tree/tree_transfer_test.cpp state/block_generator.cpp state/operation_generator.cpp
-            state/compacted_changes_test.cpp state/long_keys_test.cpp
+            state/compacted_changes_test.cpp state/long_keys_test.cpp state/live_scans_test.cpp
     LINK loyal_state_transfer rapidcheck
     LABELS unit memory)
 
@@ -54,3 +54,8 @@ loyal_test(erasure_test
     SOURCES tree/erasure_test.cpp log/log_erasure_test.cpp store/unused_space_test.cpp
     LINK loyal_kvstore
     LABELS unit memory)
+
+# These tests of code that both state formats share also run on format 2.
+include(../both_formats.cmake)
+loyal_test_on_format_2(kvstore_test unit)
+loyal_test_on_format_2(differential_test unit)

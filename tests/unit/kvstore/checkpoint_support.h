@@ -1,5 +1,5 @@
-// Replicas with checkpoints for tests: a chain of blocks with random operations, a state machine and its checkpoints
-// over a store in memory, and what the state must be, computed without any of that machinery's digests.
+// Replicas with checkpoints in state format 2: a chain of blocks with random operations, a state machine and its
+// checkpoints over a store in memory, and what the state must be, computed without any of that machinery's digests.
 #pragma once
 
 #include <rapidcheck.h>
@@ -26,11 +26,11 @@ inline bool one_in(int count) {
 inline constexpr std::uint64_t test_interval = 4;
 inline const Salt test_salt = salt_of(crypto::digest_of("test", view_of("cluster")));
 
-inline CheckpointOptions checkpoint_options() {
-    return {test_salt, test_interval};
+inline CheckpointOptions checkpoint_options(std::uint64_t interval = test_interval) {
+    return {.salt = test_salt, .grid = interval, .formats = StateFormats::always(StateFormat::linked_tables)};
 }
 inline StateMachineOptions machine_with_checkpoints() {
-    StateMachineOptions options = two_clients();
+    StateMachineOptions options = in_format(StateFormat::linked_tables);
     options.checkpoints = test_interval;
     options.salt = test_salt;
     return options;
@@ -146,7 +146,7 @@ class Chain {
     std::vector<consensus::BlockPtr> blocks_;
     std::map<std::uint64_t, std::uint64_t> seq_;
     std::unique_ptr<MemoryStore> store_ = std::make_unique<MemoryStore>();
-    std::unique_ptr<StateMachine> reference_ = must(StateMachine::open(*store_, two_clients()));
+    std::unique_ptr<StateMachine> reference_ = must(StateMachine::open(*store_, in_format(StateFormat::linked_tables)));
     std::map<std::uint64_t, Records> records_;
 };
 

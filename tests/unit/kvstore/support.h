@@ -17,6 +17,7 @@
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/lmdb_store.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::kvstore::test {
 
@@ -49,8 +50,7 @@ T must(Result<T> result) {
     }
 }
 
-inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& folder,
-                                          StateFormat format = StateFormat::linked_tables) {
+inline std::unique_ptr<LmdbStore> open_kv(const std::filesystem::path& folder, StateFormat format = tested_format()) {
     return must(LmdbStore::open({folder / "kv", StateMachine::state_tables(format), true}));
 }
 inline std::unique_ptr<LmdbStore> open_log_store(const std::filesystem::path& folder) {
@@ -156,6 +156,12 @@ inline StateMachineOptions two_clients(std::vector<std::string> rules_off = {}) 
     options.clients[client_of('w')] = client_with("w", key_of('w'), right_write);
     options.clients[client_of('o')] = client_with("o", key_of('o'), rights_all);
     options.rules_off = std::move(rules_off);
+    options.formats = StateFormats::always(tested_format());
+    return options;
+}
+// For a test of what only one state format does.
+inline StateMachineOptions in_format(StateFormat format, StateMachineOptions options = two_clients()) {
+    options.formats = StateFormats::always(format);
     return options;
 }
 

@@ -234,8 +234,8 @@ TEST(Checkpoints, a_block_behind_a_checkpoint_waits_for_the_freeze) {
 
 TEST(Checkpoints, without_an_interval_nothing_is_kept) {
     test::MemoryStore store;
-    const auto machine = must(StateMachine::open(store, test::two_clients()));
-    const auto checkpoints = must(Checkpoints::open(store, {test::test_salt, 0}));
+    const auto machine = must(StateMachine::open(store, test::in_format(StateFormat::linked_tables)));
+    const auto checkpoints = must(Checkpoints::open(store, test::checkpoint_options(0)));
     EXPECT_TRUE(rc::check([&] {
         Chain chain;
         if (machine->executed() == Height(0)) {
@@ -343,7 +343,7 @@ TEST(Scrub, finds_every_flipped_bit) {
         FixedReplica fixed;
         fixed.to(2 * test_interval + 2);
         std::vector<TableIndex> tables;
-        for (TableIndex table = 0; table < StateMachine::state_tables().size(); ++table) {
+        for (TableIndex table = 0; table < StateMachine::state_tables(StateFormat::linked_tables).size(); ++table) {
             if (table != runs_table && !fixed.replica.store().tables[table].empty()) {
                 tables.push_back(table);
             }

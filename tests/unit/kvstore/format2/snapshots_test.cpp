@@ -54,7 +54,8 @@ class Replica {
         StateMachineOptions options = test::machine_with_checkpoints();
         options.checkpoints = interval;
         machine = must(StateMachine::open(store, std::move(options)));
-        checkpoints = must(Checkpoints::open(store, {test::test_salt, interval, rest}));
+        checkpoints = must(Checkpoints::open(
+            store, {test::test_salt, interval, rest, StateFormats::always(StateFormat::linked_tables)}));
     }
     Outcome execute(char client, const Operation& operation, std::uint64_t after_ms = 1) {
         test::Submission submission;
@@ -176,7 +177,7 @@ TEST(Snapshot, after_snapshot_keeps_no_checkpoint_from_being_taken) {
 
 // Release 2c1d6a4 found it malformed, with everything else in its envelope.
 TEST(Snapshot, is_no_operation_by_the_first_rules) {
-    test::Machine machine;
+    test::Machine machine(test::in_format(StateFormat::linked_tables));
     test::Submission submission;
     submission.key = test::key_of('o');
     submission.operations = {test::put("k", "v"), SnapshotTake{}};

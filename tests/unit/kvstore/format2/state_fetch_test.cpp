@@ -613,6 +613,9 @@ class RottenCheckpoints final : public kvstore::Checkpoints {
     [[nodiscard]] Result<bool> work(std::size_t) override { return false; }
     [[nodiscard]] std::vector<StateRoot> roots() const override { return intact_.roots(); }
     void release_below(Height) override {}
+    [[nodiscard]] consensus::StateFormat format_at(Height) const override {
+        return consensus::StateFormat::linked_tables;
+    }
     [[nodiscard]] Result<std::vector<crypto::Digest>> subtree(Height at, std::uint32_t index) const override {
         return intact_.subtree(at, index);
     }

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/operation/operation.h"
-#include "tests/unit/kvstore/support.h"
+#include "tests/unit/kvstore/state/rewrite_state.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -188,19 +188,19 @@ TEST(KeyRotation, a_reused_name_survives_a_restart) {
     EXPECT_EQ(orders.size(), 2U);
 }
 
+void store_as_client_b(Machine& machine, char key) {
+    const consensus::ClientId id = client_of(key);
+    test::rewrite_state(machine, [&](Generation& generation) {
+        generation.table(StateTable::clients).at(HashedKey(id.bytes)).content =
+            encode_client(client_with("b", key_of(key), right_write));
+    });
+}
+
 // Release 0.2.0 accepted a name for a second key after it had lost that name at a restart.
 TEST_F(Rights, stored_clients_with_one_name_are_all_listed_and_all_removed) {
     ASSERT_EQ(status('a', ClientAdd{"z", key_of('z')}), Status::ok);
-    machine.flush();
-    {
-        const auto txn = must(machine.store().begin_write());
-        for (const char key : {'c', 'd'}) {
-            must(linked_table(StateTable::clients)
-                     .put(*txn, client_of(key).bytes, encode_client(client_with("b", key_of(key), right_write))));
-        }
-        must(txn->commit(Durability::synced));
-    }
-    machine.reopen();
+    store_as_client_b(machine, 'c');
+    store_as_client_b(machine, 'd');
     EXPECT_EQ(list().clients.size(), 5U);
     EXPECT_EQ(must(decode_client_report(machine.ask(ClientQuery{"", 2}).result)).clients.size(), 1U);
     EXPECT_EQ(must(decode_client_report(machine.ask(ClientQuery{"a", 2}).result)).clients.size(), 3U);
@@ -222,14 +222,7 @@ TEST(KeyRotation, blocks_of_older_rules_list_and_remove_one_client_per_name) {
         return machine.execute(block).replies.at(0).outcomes.at(0);
     };
     ASSERT_EQ(by_old_rules(test::put("k", "v")).status, Status::ok);
-    machine.flush();
-    {
-        const auto txn = must(machine.store().begin_write());
-        must(linked_table(StateTable::clients)
-                 .put(*txn, client_of('c').bytes, encode_client(client_with("b", key_of('c'), right_write))));
-        must(txn->commit(Durability::synced));
-    }
-    machine.reopen();
+    store_as_client_b(machine, 'c');
     const Outcome listed = by_old_rules(ClientQuery{});
     EXPECT_EQ(must(decode_client_report(listed.result)).clients.size(), 2U);
     EXPECT_EQ(machine.ask(ClientQuery{}).result, listed.result);

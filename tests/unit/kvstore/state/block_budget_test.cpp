@@ -45,7 +45,15 @@ class WorkBudget : public testing::Test {
             ASSERT_EQ(alone(Delete{bytes_of(key(at)), bytes_of(key(at + 250))}).status, Status::ok);
         }
     }
-    static Range count_all() { return {.begin = bytes_of("k"), .end = bytes_of("l"), .count_only = true}; }
+    static Range plain_count() { return {.begin = bytes_of("k"), .end = bytes_of("l"), .count_only = true}; }
+    // A count that scans its range. Format 3 scans only if the count is sorted or filtered.
+    static Range count_all() {
+        Range range = plain_count();
+        if (!tests_format_2()) {
+            range.selection = Selection{.order = SortBy::modified};
+        }
+        return range;
+    }
     static Txn counts(std::size_t times) { return {{}, std::vector<TxnOperation>(times, count_all()), {}}; }
     static std::vector<Status> statuses(const Replies& replies) {
         std::vector<Status> all;
@@ -92,7 +100,8 @@ TEST_F(WorkBudget, a_deferred_operation_and_those_behind_it_run_in_order_when_th
 TEST_F(WorkBudget, one_client_cannot_take_the_allowance_of_another) {
     fill(0, 500);
     const std::vector<Operation> greedy(limits::envelope_ops_max, count_all());
-    const ExecutedBlock block = execute({from('r', greedy), from('r', greedy), from('a', {counts(7)})});
+    const Txn most = counts(tests_format_2() ? 7 : 3);  // Format 3 charges for a key's entry and for its version.
+    const ExecutedBlock block = execute({from('r', greedy), from('r', greedy), from('a', {most})});
     EXPECT_EQ(block.replies.at(1).outcomes.back().status, Status::too_large);
     EXPECT_TRUE(block.replies.at(1).outcomes.back().result.empty()) << "so the client asks again";
     EXPECT_EQ(std::get<RangeResult>(parts(block.replies.at(2).outcomes.at(0)).back()).count, 500U);
@@ -265,6 +274,9 @@ TEST_F(WorkBudget, the_real_limits_afford_the_largest_delete_and_the_largest_lea
 }
 
 TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) {
+    if (!tests_format_2()) {
+        rules = consensus::execution_rules_live_scans - 1;  // Later versions skip deleted keys.
+    }
     fill(0, 5'002);
     erase(1, 5'000);
     const RangeResult first = machine.read(test::between("k", "l"));
@@ -275,11 +287,15 @@ TEST_F(WorkBudget, a_read_over_many_deleted_keys_ends_early_or_names_the_limit) 
     EXPECT_EQ(machine.ask(rest).status, Status::too_large);
     EXPECT_EQ(alone(rest).result, encode_count(small.operation)) << "so the client does not ask again";
 
-    Range count = count_all();
+    Range count = plain_count();
     const RangeResult part = machine.read(count);
-    ASSERT_TRUE(part.more);
-    count.begin = key_after(part.items.at(0).key);
-    EXPECT_EQ(part.count + machine.read(count).count, 2U);
+    if (tests_format_2()) {
+        ASSERT_TRUE(part.more);
+        count.begin = key_after(part.items.at(0).key);
+        EXPECT_EQ(part.count + machine.read(count).count, 2U);
+    } else {
+        EXPECT_EQ(part, (RangeResult{{}, false, 2}));
+    }
 
     ASSERT_EQ(alone(Compact{machine->revision()}).status, Status::ok);
     EXPECT_EQ(test::keys_of(machine.read(rest)), std::vector{key(5'001)});
@@ -293,7 +309,7 @@ TEST_F(WorkBudget, reads_of_the_past_are_charged_for_each_version_that_they_pass
     for (const bool history : {false, true}) {
         Range read{.begin = bytes_of("hot"), .revision = first, .history = history};
         EXPECT_EQ(machine.ask(read).status, Status::too_large);
-        read.revision = machine->revision().minus(1'000);
+        read.revision = machine->revision().minus(tests_format_2() ? 1'000 : 750);  // Format 3 charges more.
         EXPECT_EQ(machine.ask(read).status, Status::ok);
     }
 }
@@ -306,7 +322,14 @@ TEST_F(WorkBudget, large_values_are_charged_by_their_size) {
 }
 
 // The budget cannot charge for these markers, because each replica flushes them at another time.
-TEST_F(WorkBudget, markers_of_erased_records_are_passed_once) {
+class ErasedMarkers : public WorkBudget, public testing::WithParamInterface<std::uint8_t> {};
+INSTANTIATE_TEST_SUITE_P(Version, ErasedMarkers,
+                         testing::Values(consensus::execution_rules_block_budget, consensus::execution_rules_newest));
+
+TEST_P(ErasedMarkers, are_passed_once) {
+    rules = GetParam();
+    // From version 7 on, each read steps over 32 markers before it skips the rest of a run.
+    const std::uint64_t stepped = rules >= consensus::execution_rules_live_scans ? 200 * 32 : 0;
     fill(0, 1'000);
     machine.flush();
     erase(0, 1'000);
@@ -316,7 +339,7 @@ TEST_F(WorkBudget, markers_of_erased_records_are_passed_once) {
         const ExecutedBlock block = execute({from('r', std::vector<Operation>(200, all))});
         EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::ok);
         EXPECT_GE(block.work.operations.markers, reverse ? 200U : 1'000U);
-        EXPECT_LE(block.work.operations.markers, 1'200U);
+        EXPECT_LE(block.work.operations.markers, 1'200 + stepped);
     }
     fill(500, 1);
     EXPECT_EQ(test::keys_of(machine.read(test::between("k", "l"))), std::vector{key(500)});

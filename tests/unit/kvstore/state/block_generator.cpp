@@ -78,7 +78,8 @@ BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys)
 }
 
 consensus::BlockPtr BlockGenerator::next_block(const StateMachine& state) {
-    if (rules_ < consensus::execution_rules_newest && dice_.one_in(12)) {
+    // The first block keeps the seed's version, so that a few consecutive seeds cover all versions.
+    if (rules_ < consensus::execution_rules_newest && dice_.one_in(12) && last_) {
         rules_ = static_cast<std::uint8_t>(rules_ + 1 + dice_.below(consensus::execution_rules_newest - rules_));
     }
     now_ms_ += dice_.one_in(30) ? horizon_ms + 1 : dice_.any_of<std::uint64_t>({1, 1, 1, 700, 1'500});

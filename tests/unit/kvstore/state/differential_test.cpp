@@ -8,10 +8,9 @@
 #include <set>
 #include <sstream>
 
-#include "kvstore/format2/old_state.h"
-#include "kvstore/format2/state_fetch.h"
 #include "kvstore/state/block_budget.h"
 #include "kvstore/transfer/serve_state.h"
+#include "kvstore/transfer/tree_fetch.h"
 #include "tests/unit/kvstore/memory_store.h"
 #include "tests/unit/kvstore/state/block_generator.h"
 
@@ -86,19 +85,14 @@ class StateUnderTest {
     // Replaces the state with `target`, fetched from `source`.
     void transfer(const Checkpoints& source, const StateRoot& target, bool reuses_old_state) {
         auto fresh = std::make_unique<test::MemoryStore>();
-        {
-            const auto builder = must(StateBuilder::begin(*fresh, checkpoint_options(), target));
-            OldState old(reuses_old_state ? checkpoints_.get() : nullptr);
-            StateFetch fetch({consensus::ReplicaId(0), 4, options_.salt, {}}, target, *builder, old);
-            for (std::uint64_t now_ms = 1; !fetch.done(); ++now_ms) {
-                require(!fetch.failed() && now_ms < 10'000, "the state transfer fails");
-                fetch.tick(now_ms);
-                while (fetch.work()) {
-                }
-                for (const auto& [peer, request] : fetch.take_requests()) {
-                    fetch.on_chunk(peer, serve_state_part(source, request).chunk);
-                }
-            }
+        const FetchOptions fetching{consensus::ReplicaId(0), 4, options_.salt, {}};
+        if (tests_format_2()) {
+            const Checkpoints* old = reuses_old_state ? checkpoints_.get() : nullptr;
+            run_fetch(*must(begin_linked_fetch(fetching, target, *fresh, checkpoint_options(), old)), source);
+        } else {
+            Store* old = reuses_old_state ? store_.get() : nullptr;
+            TreeFetch fetch(fetching, target, must(TreeBuilder::begin(*fresh, old, target)));
+            run_fetch(fetch, source);
         }
         close();
         store_ = std::move(fresh);
@@ -108,7 +102,20 @@ class StateUnderTest {
  private:
     enum class Phase : std::uint8_t { idle, frozen, written };
 
-    [[nodiscard]] CheckpointOptions checkpoint_options() const { return {options_.salt, options_.checkpoints}; }
+    [[nodiscard]] CheckpointOptions checkpoint_options() const {
+        return {.salt = options_.salt, .grid = options_.checkpoints, .formats = options_.formats};
+    }
+    static void run_fetch(StateFetcher& fetch, const Checkpoints& source) {
+        for (std::uint64_t now_ms = 1; !fetch.done(); ++now_ms) {
+            require(!fetch.failed() && now_ms < 10'000, "the state transfer fails");
+            fetch.tick(now_ms);
+            while (fetch.work()) {
+            }
+            for (const auto& [peer, request] : fetch.take_requests()) {
+                fetch.on_chunk(peer, serve_state_part(source, request).chunk);
+            }
+        }
+    }
     void open() {
         machine_ = must(StateMachine::open(*store_, options_));
         checkpoints_ = must(Checkpoints::open(*store_, checkpoint_options()));

@@ -2,6 +2,7 @@
 // work limits and the history after a compaction.
 #include <gtest/gtest.h>
 
+#include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
@@ -81,7 +82,7 @@ TEST_F(EtcdFeatures, a_compaction_can_keep_the_changes_of_its_revision) {
     (void)by('a', test::del("k"));
     ASSERT_EQ(by('a', Compact{Revision(3), true}).status, Status::ok);
     restart();
-    EXPECT_FALSE(machine.execute_at({}, test::start_ms + ++sessions).due)
+    EXPECT_FALSE(test::is_due_before_erasure(machine.execute_at({}, test::start_ms + ++sessions).due))
         << "no further block is needed to delete history";
     ASSERT_EQ(changes_after(2).changes.size(), 1U);
     EXPECT_EQ(changes_after(2).changes.front().now.version, 0U);

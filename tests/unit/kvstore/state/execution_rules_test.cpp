@@ -86,7 +86,12 @@ TEST_F(RulesFour, a_range_that_is_too_long_is_neither_sorted_nor_compared) {
     EXPECT_EQ(machine.read(selection()).total, range_count_max);
     EXPECT_EQ(by('a', {compare_all}).front().status, Status::ok);
     fill(1);
-    EXPECT_EQ(machine.read(selection()), (RangeResult{{}, true}));
+    Range sorted = selection();
+    if (!tests_format_2()) {  // In key order, format 3 reads only the page, and counts the rest without a scan.
+        EXPECT_EQ(machine.read(sorted).total, range_count_max + 1);
+        sorted.selection->order = SortBy::modified;
+    }
+    EXPECT_EQ(machine.read(sorted), (RangeResult{{}, true}));
     EXPECT_EQ(by('a', {compare_all}).front().status, Status::too_large);
 }
 

@@ -26,7 +26,7 @@ consensus::Policy three_organizations() {
 class Consortium {
  public:
     explicit Consortium(std::optional<consensus::Policy> policy = three_organizations(),
-                        StateFormat format = StateFormat::tree, WorkLimits work = {})
+                        StateFormat format = tested_format(), WorkLimits work = {})
         : machine(options(std::move(policy), format, work)) {}
 
     Outcome by(char client, Operation operation, std::uint8_t rules = consensus::execution_rules_newest) {

@@ -71,7 +71,7 @@ TEST(LongKeys, are_malformed_in_format_2_and_work_from_the_first_block_of_format
 }
 
 TEST(LongKeys, a_direct_read_in_format_2_names_the_limit_and_the_remedy) {
-    FormatMachine machine({});
+    FormatMachine machine(StateFormats::always(StateFormat::linked_tables));
     const Error error = machine->read(between("a", padded("k"))).error();
     EXPECT_EQ(error.code, Errc::invalid_argument);
     EXPECT_NE(error.message.find("at most 480"), std::string::npos) << error.message;

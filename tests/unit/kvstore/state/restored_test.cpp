@@ -3,8 +3,7 @@
 
 #include <limits>
 
-#include "kvstore/tables/kv_tables.h"
-#include "tests/unit/kvstore/support.h"
+#include "tests/unit/kvstore/state/rewrite_state.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -19,17 +18,12 @@ class RestoredState : public testing::Test {
  protected:
     // As restore_backup() changes it.
     void restore() {
-        machine.flush();
-        {
-            const auto txn = must(machine.store().begin_write());
-            StateMeta meta = *must(read_meta(*txn));
+        test::rewrite_state(machine, [](Generation& generation) {
+            StateMeta& meta = generation.meta;
             meta.restored = {meta.revision, meta.revision.plus(skipped), meta.hlc, skipped};
             meta.revision = meta.restored.first;
             meta.leases_granted += skipped;
-            must(linked_table(StateTable::meta).put(*txn, view_of(meta_key), encode_meta(meta)));
-            must(txn->commit(Durability::synced));
-        }
-        machine.reopen();
+        });
     }
     [[nodiscard]] QueryAnswer at(Revision revision) const {
         Range range = get("k");

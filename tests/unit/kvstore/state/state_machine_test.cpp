@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/limits.h"
+#include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
@@ -360,6 +361,10 @@ TEST(StateMachine, counting_goes_on_where_one_answer_ends) {
     Range range = between("", "");
     range.count_only = true;
     auto page = machine.read(range);
+    if (!tests_format_2()) {
+        EXPECT_EQ(page, (RangeResult{{}, false, keys})) << "format 3 counts without a scan, so one answer is enough";
+        return;
+    }
     EXPECT_EQ(page.count, range_count_max);
     ASSERT_TRUE(page.more);
     range.begin = page.items.at(0).key;
@@ -417,22 +422,23 @@ TEST(ExecutedBlocks, ask_for_the_next_one_until_what_was_compacted_is_dropped) {
     const ExecutedBlock first = compact_long_history(machine, consensus::execution_rules_newest);
     EXPECT_EQ(first.due, first.hlc);
     EXPECT_EQ(due_after_restart(machine), first.hlc);
-    EXPECT_TRUE(machine.execute_at({}, machine.now_ms() + 1).due);
-    EXPECT_FALSE(machine.execute_at({}, machine.now_ms() + 1).due);
-    EXPECT_FALSE(due_after_restart(machine));
+    EXPECT_TRUE(test::is_due_before_erasure(machine.execute_at({}, machine.now_ms() + 1).due));
+    EXPECT_FALSE(test::is_due_before_erasure(machine.execute_at({}, machine.now_ms() + 1).due));
+    EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
 TEST(ExecutedBlocks, ask_for_none_that_earlier_releases_would_refuse) {
     test::Machine machine;
-    EXPECT_FALSE(compact_long_history(machine, consensus::execution_rules_fast_commits).due);
-    EXPECT_FALSE(due_after_restart(machine));
+    EXPECT_FALSE(
+        test::is_due_before_erasure(compact_long_history(machine, consensus::execution_rules_fast_commits).due));
+    EXPECT_FALSE(test::is_due_before_erasure(due_after_restart(machine)));
 }
 
 TEST(ExecutedBlocks, ask_for_none_where_a_record_is_compacted_in_part) {
     test::Machine machine;
     test::Submission puts;
     puts.operations = {test::put("a", "1"), test::put("b", "2"), test::put("c", "3"), Compact{Revision(2)}};
-    EXPECT_FALSE(machine.execute({test::envelope_of(puts)}).due);
+    EXPECT_FALSE(test::is_due_before_erasure(machine.execute({test::envelope_of(puts)}).due));
     EXPECT_EQ(machine->compacted(), Revision(2));
 }
 

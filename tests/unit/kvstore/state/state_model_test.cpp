@@ -13,8 +13,9 @@
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/linked_table.h"
 #include "sim/checkers/reference_model.h"
+#include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
-#include "tests/unit/kvstore/support.h"
+#include "tests/unit/kvstore/tree/tree_support.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -61,6 +62,11 @@ std::vector<std::pair<Bytes, Bytes>> contents_of(Machine& machine, const LinkedT
 void check_same_state(Machine& a, Machine& b) {
     a.flush();
     b.flush();
+    if (!tests_format_2()) {
+        const crypto::Digest root = test::roots_in(a.store()).current.node.digest;
+        RC_ASSERT(!root.is_zero() && root == test::roots_in(b.store()).current.node.digest);
+        return;
+    }
     for (const RootedTable& rooted : rooted_tables) {
         RC_ASSERT(contents_of(a, rooted.table) == contents_of(b, rooted.table));
     }
@@ -143,7 +149,7 @@ RC_GTEST_PROP(StateModel, behaves_as_the_reference_model_through_freezes_and_cra
             RC_ASSERT(outcome.revision == revisions[at]);
         }
         RC_ASSERT(result.revision == model.revision());
-        RC_ASSERT(result.due.has_value() == (model.leases() > 0));
+        RC_ASSERT(test::is_due_before_erasure(result.due) == (model.leases() > 0));
 
         switch (up_to(6)) {
             case 0: is_frozen = machine->freeze() || is_frozen; break;

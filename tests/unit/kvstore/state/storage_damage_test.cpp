@@ -1,4 +1,5 @@
-// Flipped bits in the state's data file: a key is answered as it was written or not at all.
+// Flipped bits in the data file of state format 2: a key is answered as it was written or not at all. Format 3 has its
+// own tests in tree/tree_state_test.cpp.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 #include <rapidcheck/gtest.h>
@@ -37,7 +38,7 @@ constexpr std::size_t checksum_bytes = 16;
 RC_GTEST_PROP(StorageDamage, a_flipped_bit_in_a_stored_record_is_never_served, ()) {
     const auto value_bytes = *rc::gen::elementOf(std::vector<std::size_t>{1, 100, 3000, 20'000});
     const std::string value = "the value with a name " + std::string(value_bytes, 'v');
-    Machine machine;
+    Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("before", "1"));
     machine.one(put("key", value));
     machine.one(put("zz", "2"));
@@ -65,7 +66,7 @@ RC_GTEST_PROP(StorageDamage, a_flipped_bit_in_a_stored_record_is_never_served, (
 }
 
 TEST(StorageDamage, a_record_under_another_key_is_refused) {
-    Machine machine;
+    Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "of a"));
     machine.one(put("b", "of b"));
     machine.flush();
@@ -84,7 +85,7 @@ TEST(StorageDamage, a_record_under_another_key_is_refused) {
 }
 
 TEST(StorageDamage, a_damaged_record_stops_the_execution_that_needs_it) {
-    Machine machine;
+    Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "1"));
     machine.flush();
     auto txn = must(machine.store().begin_write());
@@ -103,7 +104,7 @@ TEST(StorageDamage, a_damaged_record_stops_the_execution_that_needs_it) {
 
 TEST(StorageDamage, damaged_sessions_and_meta_records_stop_the_start) {
     for (const TableIndex table : {sessions_table, meta_table}) {
-        Machine machine;
+        Machine machine(test::in_format(StateFormat::linked_tables));
         machine.one(put("a", "1"));
         machine.flush();
         {
@@ -115,20 +116,20 @@ TEST(StorageDamage, damaged_sessions_and_meta_records_stop_the_start) {
             must(txn->put(table, key, value));
             must(txn->commit(Durability::synced));
         }
-        const auto opened = StateMachine::open(machine.store(), test::two_clients());
+        const auto opened = StateMachine::open(machine.store(), test::in_format(StateFormat::linked_tables));
         ASSERT_FALSE(opened);
         EXPECT_EQ(opened.error().code, Errc::corrupted);
     }
 }
 
 TEST(StorageDamage, records_without_their_meta_record_are_refused) {
-    Machine machine;
+    Machine machine(test::in_format(StateFormat::linked_tables));
     machine.one(put("a", "1"));
     machine.flush();
     auto txn = must(machine.store().begin_write());
     must(txn->erase(meta_table, view_of(meta_key)));
     must(txn->commit(Durability::synced));
-    const auto opened = StateMachine::open(machine.store(), test::two_clients());
+    const auto opened = StateMachine::open(machine.store(), test::in_format(StateFormat::linked_tables));
     ASSERT_FALSE(opened);
     EXPECT_EQ(opened.error().code, Errc::corrupted);
 }

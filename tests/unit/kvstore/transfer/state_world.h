@@ -95,6 +95,9 @@ class MemoryCheckpoints final : public kvstore::Checkpoints {
     [[nodiscard]] Result<bool> work(std::size_t) override { return false; }
     [[nodiscard]] std::vector<StateRoot> roots() const override { return roots_; }
     void release_below(Height) override {}
+    [[nodiscard]] consensus::StateFormat format_at(Height) const override {
+        return consensus::StateFormat::linked_tables;
+    }
     [[nodiscard]] Result<std::vector<crypto::Digest>> subtree(Height at, std::uint32_t index) const override {
         const auto found = states_.find(at);
         return found == states_.end() ? none<std::vector<crypto::Digest>>() : found->second->subtree(index);

@@ -15,6 +15,7 @@
 #include "kvstore/log/log_takeover.h"
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/lmdb_store.h"
+#include "kvstore/tree/tree_roots.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/config/sample_cluster.h"
 
@@ -88,12 +89,18 @@ TEST_F(DataFolderTest, another_checkpoint_interval_than_the_states_is_an_error_o
     {
         const auto opened = open_data_folder(cluster_, {cluster_.cluster_id, 0}, data());
         ASSERT_TRUE(opened) << opened.error().message;
-        kvstore::CheckpointProgress progress;
-        progress.interval = begun_with;
-        progress.kept.push_back({});
         auto txn = opened->state.store->begin_write();
         ASSERT_TRUE(txn);
-        ASSERT_TRUE(kvstore::write_progress(**txn, progress));
+        if (tests_format_2()) {
+            kvstore::CheckpointProgress progress;
+            progress.interval = begun_with;
+            progress.kept.push_back({});
+            ASSERT_TRUE(kvstore::write_progress(**txn, progress));
+        } else {
+            kvstore::TreeRoots roots;
+            roots.first_interval = begun_with;
+            ASSERT_TRUE(kvstore::write_tree_roots(**txn, roots));
+        }
         ASSERT_TRUE((*txn)->commit(kvstore::Durability::synced));
     }
     EXPECT_TRUE(check_state_settings(cluster_, data()));
@@ -121,6 +128,7 @@ TEST_F(DataFolderTest, a_missing_folder_is_a_lost_disk_and_made_anew_for_an_amne
 }
 
 TEST_F(DataFolderTest, the_log_of_release_2c1d6a4_becomes_files_and_keeps_its_votes) {
+    cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
     create();
     consensus::VotingState voting;
     voting.promised = voting.entered = consensus::View(7);

@@ -82,6 +82,9 @@ TEST_F(StartPlanTest, init_refuses_any_trace_of_an_earlier_start) {
         EXPECT_TRUE(opens_as_amnesiac());
         fs::remove_all(data_);
     }
+    // Only in format 2 is the feature version a trace: a directory of format 3 has one from the beginning.
+    cluster_ = config::test::sample_cluster(4, consensus::StateFormat::linked_tables);
+    birth_.cluster_id = cluster_.cluster_id;
     ASSERT_TRUE(prepare(StartMode::init));
     ASSERT_TRUE(config::raise_folder_rules(data_, 1));
     expect_refusal(StartMode::init, FatalCode::data_foreign, "not empty");

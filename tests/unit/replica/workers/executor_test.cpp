@@ -68,8 +68,16 @@ std::vector<consensus::BlockPtr> blocks(std::size_t count) {
     return chain;
 }
 
+// A test sets only `freeze_bytes` and `freeze_ms`. Format 3 has two limits of its own, which follow them.
+ExecutorOptions for_both_formats(ExecutorOptions options) {
+    options.tree_freeze_bytes = options.freeze_bytes;
+    options.tree_freeze_ms = std::max(options.tree_freeze_ms, options.freeze_ms);
+    return options;
+}
+
 struct ExecutorRig {
-    explicit ExecutorRig(ExecutorOptions options = {}) : executor(*machine, disk, results, room, options) {}
+    explicit ExecutorRig(ExecutorOptions options = {})
+        : executor(*machine, disk, results, room, for_both_formats(options)) {}
     void await_waiting() const {
         while (!room.awaited()) {
             std::this_thread::yield();

@@ -1,0 +1,12 @@
+# loyal_test_on_format_2(NAME LABEL [PATTERN...]) runs tests of the program NAME a second time, on state format 2
+# (tested_format.h), as the CTest test NAME.format_2. The patterns are GoogleTest's, and the default is all tests.
+include_guard(GLOBAL)
+function(loyal_test_on_format_2 name label)
+    set(filter "*")
+    if(ARGN)
+        list(JOIN ARGN ":" filter)
+    endif()
+    add_test(NAME ${name}.format_2 COMMAND ${name} --gtest_filter=${filter})
+    set_tests_properties(${name}.format_2 PROPERTIES LABELS ${label} TIMEOUT 300 ENVIRONMENT LOYAL_TEST_STATE_FORMAT=2
+        FAIL_REGULAR_EXPRESSION "Running 0 tests")
+endfunction()
