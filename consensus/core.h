@@ -24,6 +24,9 @@ struct UpgradeStance {
     // True if an earlier release created this replica's data. Such a cluster must be upgraded to reach the newest
     // cluster feature version. A new cluster starts at the newest version.
     bool under_way = false;
+    // The feature version at which the earlier release starts a new cluster. If the cluster has no block yet, its first
+    // block gets at least this version.
+    std::uint8_t from = 0;
     bool held = false;  // True if the operator has put the upgrade on hold.
     // The members that an upgrade does not wait for. The operator has chosen to proceed even if they are not ready.
     ReplicaBits without = 0;

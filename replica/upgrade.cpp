@@ -35,6 +35,7 @@ consensus::UpgradeStance upgrade_stance(const UpgradeOptions& options, const con
                                         std::uint8_t folder_rules) {
     consensus::UpgradeStance stance;
     stance.under_way = folder_rules < consensus::execution_rules_newest;
+    stance.from = folder_rules;
     stance.held = options.hold;
     for (std::size_t place = 0; place < cluster.replicas.size(); ++place) {
         if (std::count(options.without.begin(), options.without.end(), cluster.replicas[place].id) > 0) {

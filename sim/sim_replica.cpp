@@ -58,6 +58,7 @@ void SimReplica::start() {
     }
     options.core.self = id_;
     if (upgraded_) {
+        options.core.upgrade.from = options.core.execution_rules;
         options.core.execution_rules = consensus::execution_rules_newest;
         options.core.upgrade.under_way = true;
     }

@@ -85,7 +85,8 @@ std::uint8_t KnownRules::oldest_at_birth(std::uint64_t tick) const {
 RulesStatus KnownRules::status(const Header* committed, std::uint64_t tick) const {
     RulesStatus status;
     status.newest = setup_.options.execution_rules;
-    const std::uint8_t presumed = setup_.options.upgrade.under_way ? in_force_ : status.newest;
+    const UpgradeStance& upgrade = setup_.options.upgrade;
+    const std::uint8_t presumed = upgrade.under_way ? std::max(in_force_, upgrade.from) : status.newest;
     status.in_force = committed != nullptr && committed->height.value > 0 ? committed->execution_rules : presumed;
     if (status.in_force >= status.newest) {
         return status;
