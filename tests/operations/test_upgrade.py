@@ -288,6 +288,16 @@ def test_the_previous_release_refuses_the_directories_of_a_new_cluster(tmp_path,
     replica.says("was written by a later release")
 
 
+def test_clients_of_the_previous_release_follow_and_make_membership_changes(cluster, at_end):
+    old = rig.Cluster(cluster.folder, at_end, up=False, programs=programs_of(PREVIOUS))
+    cluster.loyal("put a 1")
+    cluster.loyal("members replace 2 --timeout 90s")
+    (cluster.folder / "cluster.epochs").unlink()  # so that the old client fetches the certificate itself
+    assert old.loyal("get a --timeout 90s").strip() == "1"
+    assert old.json("members set history_revisions=5000 --timeout 90s")["epoch"] == 2
+    use(old, "old-client-new-cluster")
+
+
 @long
 def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
     machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
