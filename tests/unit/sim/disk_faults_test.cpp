@@ -9,6 +9,7 @@
 #include "sim/world.h"
 
 #include "planned.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::sim {
 namespace {
@@ -22,6 +23,7 @@ class DiskFaultsTest : public ::testing::TestWithParam<consensus::FaultModel> {
     [[nodiscard]] static Scenario quiet(std::size_t n = 4) {
         Mix mix;
         mix.basic = true;
+        mix.state_format = tested_format();
         mix.timing = Timing::partial;
         mix.failures = GetParam() == consensus::FaultModel::byzantine ? Failures::byzantine : Failures::crash_recovery;
         mix.disk_faults = true;

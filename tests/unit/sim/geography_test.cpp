@@ -257,9 +257,13 @@ TEST_F(GeographyTest, seeds_that_once_replaced_a_correct_primary_or_sent_blocks_
     for (const auto& [seed, cause] : seeds) {
         Reduction run;
         run.mix.geography = Mix::geography_some;
-        const Scenario scenario = run.apply(seed);
-        EXPECT_TRUE(scenario.geography) << seed;
-        EXPECT_EQ(run_scenario(scenario).failure, "") << cause;
+        // The format changes the schedule, so this includes the one in which the seed was found.
+        for (const auto format : {consensus::StateFormat::linked_tables, consensus::StateFormat::tree}) {
+            run.mix.state_format = format;
+            const Scenario scenario = run.apply(seed);
+            EXPECT_TRUE(scenario.geography) << seed;
+            EXPECT_EQ(run_scenario(scenario).failure, "") << cause;
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "crypto/identity.h"
 #include "sim/swarm.h"
+#include "tests/unit/tested_format.h"
 
 namespace loyal::sim {
 namespace {
@@ -20,6 +21,7 @@ Scenario calm(const std::vector<std::string>& rules_off = {}) {
     crypto::initialize();
     Scenario scenario;
     scenario.seed = 1;
+    scenario.state_format = tested_format();
     scenario.members_may_change = true;
     scenario.faults_end_us = 3'600 * second;  // a schedule ends them itself
     scenario.clocks.resize(scenario.n);

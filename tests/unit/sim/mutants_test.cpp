@@ -32,6 +32,9 @@ TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
     options.mix.kind = GetParam().mix;
     options.mix.basic = GetParam().mix != MixKind::hostile_client;
     options.mix.disk_faults = GetParam().disk_faults;
+    if (options.first != 1) {  // The seed was found in format 2, and the format changes the schedule.
+        options.mix.state_format = consensus::StateFormat::linked_tables;
+    }
     options.edit = [](Scenario& scenario) {
         scenario.core.rules_off = GetParam().rules_off;
         scenario.state_rules_off = GetParam().rules_off;
@@ -84,9 +87,13 @@ TEST_P(FoundSeeds, pass) {
     options.mix.kind = GetParam().mix;
     options.seeds = 1;
     options.mix.basic = GetParam().basic;
-    const SwarmReport report = run_swarm(options);
-    EXPECT_EQ(report.ran, 1U);
-    EXPECT_TRUE(report.failures.empty()) << report.failures.front().reason;
+    // The format changes the schedule, so this includes the one in which the seed was found.
+    for (const auto format : {consensus::StateFormat::linked_tables, consensus::StateFormat::tree}) {
+        options.mix.state_format = format;
+        const SwarmReport report = run_swarm(options);
+        EXPECT_EQ(report.ran, 1U);
+        EXPECT_TRUE(report.failures.empty()) << report.failures.front().reason;
+    }
 }
 
 // N10: the leader was more than four windows further before a gap was asked for again.
