@@ -270,14 +270,14 @@ const Mistake mistakes[] = {
      "[[replica]]\n" + replica_fields(0, 9000) + "#",
      {"[cluster] replicas", "5 [["}},
     {"replica_is_number", "[limits]", "replica = 5\n[limits]", {"[cluster] replica", "no such field"}},
-    {"instance_not_hex", "instance = \"00", "instance = \"0x", {"[cluster] instance", "32 hexadecimal"}},
-    {"instance_too_short", "instance = \"00", "instance = \"0", {"[cluster] instance", "32 hexadecimal"}},
+    {"instance_not_hex", "instance = \"6c", "instance = \"0x", {"[cluster] instance", "32 hexadecimal"}},
+    {"instance_too_short", "instance = \"6c", "instance = \"0", {"[cluster] instance", "32 hexadecimal"}},
     // What the id covers
     {"edited_key", key_text(2), key_text(60), {"[cluster] id", "cannot be edited"}},
     {"edited_client_key", key_text(101), key_text(60), {"[cluster] id", "cannot be edited"}},
     {"edited_right", "[\"read\", \"write\"]", "[\"read\", \"write\", \"admin\"]", {"[cluster] id"}},
     {"edited_model", "\"byzantine\"", "\"crash\"", {"[cluster] id", "cannot be edited"}},
-    {"edited_instance", "00112233", "00112234", {"[cluster] id", "cannot be edited"}},
+    {"edited_instance", "8899aabb", "8899aabc", {"[cluster] id", "cannot be edited"}},
     {"edited_id", "id = \"", "id = \"0", {"[cluster] id"}},
     {"edited_client_name", "\"admin\"", "\"root\"", {"[cluster] id"}},
 };
