@@ -227,7 +227,8 @@ void Client::control(ReplicaId replica, std::string command, OnControl done) {
 void Client::checkpoint(ReplicaId replica, OnCheckpoint done, consensus::Height snapshot) {
     auto shared = std::make_shared<OnCheckpoint>(std::move(done));
     if (!state_->submit([state = state_.get(), shared, replica, snapshot] {
-            state->ask_for<wire::CheckpointAnswer>(from_public_id(replica), wire::CheckpointAsk{0, snapshot, true},
+            state->ask_for<wire::CheckpointAnswer>(from_public_id(replica),
+                                                   wire::CheckpointAsk{0, snapshot, true, true},
                                                    {state->options.timeout_ms}, *shared);
         })) {
         (*shared)(fail(Errc::unavailable, closed_text));

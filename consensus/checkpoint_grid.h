@@ -1,14 +1,20 @@
 // CheckpointGrid computes the block heights at which checkpoints are taken (protocol.md S3, G15). A membership change
 // (a new epoch) can change the checkpoint interval. The new interval applies only after the first checkpoint of the new
-// epoch, so that a checkpoint in progress is not affected.
+// epoch, so that a checkpoint in progress is not affected. These are the regular checkpoints; execution can add an
+// extra checkpoint between two of them (S8).
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
+#include "base/limits.h"
 #include "consensus/types.h"
 
 namespace loyal::consensus {
+
+// The root of an extra checkpoint is in the header this many blocks later. No window is larger, so a replica that may
+// vote for that header has executed the checkpoint's block.
+inline constexpr std::uint64_t extra_checkpoint_delay = limits::window_max;
 
 class CheckpointGrid {
  public:
@@ -37,6 +43,15 @@ class CheckpointGrid {
     }
     [[nodiscard]] Height before(Height height) const { return up_to(height.minus(1)); }
     [[nodiscard]] Height after(Height height) const { return up_to(height).plus(stretch_of(height).interval); }
+
+    // Returns the height of the block whose header certifies a regular or extra checkpoint.
+    [[nodiscard]] Height carrier_of(Height checkpoint) const {
+        return has(checkpoint) ? after(checkpoint) : checkpoint.plus(extra_checkpoint_delay);
+    }
+    // Returns true if an extra checkpoint at `height` would be certified before the next regular one is taken.
+    [[nodiscard]] bool fits_extra(Height height) const {
+        return any() && !has(height) && carrier_of(height) < after(height);
+    }
 
  private:
     struct Stretch {

@@ -69,6 +69,7 @@ struct Executed {
     std::optional<Hlc> due{};
     // The members and pending membership changes after this block; null if the block did not change them.
     std::shared_ptr<const Governance> governance = {};
+    bool is_extra_checkpoint = false;  // True if the state after this block is an extra checkpoint (protocol rule S8).
 };
 // Reports that the root hash of the local state at a checkpoint height has been computed and is durable (protocol rule
 // S3).
@@ -253,6 +254,8 @@ struct Recovered {
     std::optional<Hlc> due;
     // The Merkle root of the state at each checkpoint that this replica has hashed and stored.
     std::vector<StateRoot> roots;
+    // Height of the last executed extra checkpoint (protocol rule S8). It may be 0 if a regular one has followed it.
+    Height extra_checkpoint;
     // Proof of the newest stable checkpoint, read from the log. If it is absent, the core derives the stable checkpoint
     // from the headers of the recovered blocks.
     std::optional<CheckpointProof> stable;

@@ -70,8 +70,8 @@ enum HeaderFlags : std::uint8_t { flag_none = 0, flag_end = 1, flag_empty = 2, f
 //   over 1 MiB, lease IDs that the client chooses, deeper transactions, compactions that keep their last changes,
 //   membership changes that set the timers (protocol rule G18), governed clusters (G20), and the roles auditor and
 //   backup. This is the version of release 0.3.0, and the first that supports state format 3.
-// - 7: In state format 3, a read of the current state is not charged for deleted keys, and erasure takes checkpoints
-//   between the regular ones (protocol rule S8).
+// - 7: In state format 3, a read of the current state is not charged for deleted keys, erasure takes checkpoints
+//   between the regular ones (protocol rule S8), and readers can request snapshots for state proofs (S7).
 inline constexpr std::uint8_t execution_rules_newest = 7;
 inline constexpr std::uint8_t execution_rules_fast_commits = 2;
 inline constexpr std::uint8_t execution_rules_lean_results = 3;
@@ -85,6 +85,7 @@ inline constexpr std::uint8_t execution_rules_governed = 6;
 inline constexpr std::uint8_t execution_rules_tree = 6;
 inline constexpr std::uint8_t execution_rules_live_scans = 7;
 inline constexpr std::uint8_t execution_rules_extra_checkpoints = 7;
+inline constexpr std::uint8_t execution_rules_proof_snapshots = 7;
 
 struct Header {
     View view;
@@ -102,7 +103,8 @@ struct Header {
     // its own to detect that its state has diverged.
     crypto::Digest executed_digest;
     // If this block is at a checkpoint height, the next two fields hold the height and state hash of the previous
-    // checkpoint (protocol rule S4). In all other blocks both are zero.
+    // checkpoint (protocol rule S4). So does the block that certifies an extra checkpoint (S8). In all other blocks
+    // both are zero.
     Height checkpoint;
     crypto::Digest checkpoint_root;
     std::uint8_t flags = flag_none;
@@ -265,7 +267,7 @@ struct StateRoot {
 };
 
 // Proves that a quorum agreed on the hash (root) of the state at a checkpoint (protocol rule S4). The hash is stored in
-// the header of a block one checkpoint interval later, so the proof shows that this later block was committed.
+// the header of a later block (CheckpointGrid::carrier_of), so the proof shows that this later block was committed.
 struct CheckpointProof {
     // Header of the block at the checkpoint's height. The proof does not cover it; it can be verified only after the
     // state has been fetched, because the state contains that block's ID.

@@ -210,10 +210,12 @@ Result<void> MessageVerifier::check_checkpoint(const CheckpointProof& proof) con
         return reject("checkpoint proof has no headers or too many");
     }
     const Header& carrier = headers.front();
+    const bool may_be_extra =
+        carrier.execution_rules >= execution_rules_extra_checkpoints && grid.fits_extra(block.height);
     if (guard("checkpoint-at-genesis", block.height.value == 0) ||
-        guard("checkpoint-off-grid", !grid.has(block.height)) ||
+        guard("checkpoint-off-grid", !grid.has(block.height) && !may_be_extra) ||
         guard("checkpoint-not-named", carrier.checkpoint != block.height) ||
-        guard("checkpoint-carrier-height", carrier.height != grid.after(block.height))) {
+        guard("checkpoint-carrier-height", carrier.height != grid.carrier_of(block.height))) {
         return reject("checkpoint height is invalid or does not match the proof's first header");
     }
     for (std::size_t i = 1; i < headers.size(); ++i) {

@@ -220,7 +220,9 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
         admin_.control(link, client, *fault);
     } else if (const auto* ask = std::get_if<wire::CheckpointAsk>(&request)) {
-        admin_.backup(link, client, {link, ask->nonce, std::nullopt, std::nullopt, ask->snapshot}, ask->reads_tree);
+        ServeClient task{link, ask->nonce, std::nullopt, std::nullopt, ask->snapshot};
+        task.knows_extra_checkpoints = ask->knows_extra_checkpoints;
+        admin_.backup(link, client, std::move(task), ask->reads_tree);
     } else if (auto* part = std::get_if<wire::StateAsk>(&request)) {
         const bool reads_tree = part->request.part == consensus::StatePart::records;  // Format 3 has no other parts.
         admin_.backup(link, client, {link, part->nonce, std::move(part->request)}, reads_tree);

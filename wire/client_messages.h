@@ -64,6 +64,8 @@ struct CheckpointAsk {
     // requests the replica's newest backup snapshot, which must be at this height or above.
     consensus::Height snapshot = {};
     bool reads_tree = false;  // True if the client can fetch a state of format 3. Releases up to 0.2.0 cannot.
+    // True if the client can verify an extra checkpoint (protocol rule S8). Releases up to 0.3.0 cannot.
+    bool knows_extra_checkpoints = false;
 };
 struct StateAsk {
     std::uint64_t nonce = 0;
@@ -88,10 +90,12 @@ struct StateProofAsk {
     std::optional<Bytes> end = {};  // Selects the range [key, end). An empty `end` means no upper bound.
     std::uint32_t limit = 0;        // The maximum number of existing keys in the page; 0 means a full page.
     bool reverse = false;           // If true, the page covers the end of the range instead of its beginning.
-    // If not 0, the client already has this checkpoint's certificate, and requests only a page of its state.
+    // If not 0, the client already has the root of this checkpoint or snapshot, and requests only a page of its state.
     consensus::Height checkpoint = {};
     // If true, the client requests a signed statement that the range holds no record at `checkpoint`, and no page.
     bool wants_gap = false;
+    // If true, the proof is for the replica's newest snapshot, and has only that replica's signature on its root.
+    bool from_snapshot = false;
 };
 using ClientMessage = std::variant<Submit, Read, StatusRequest, Control, CheckpointAsk, StateAsk, ReceiptAsk,
                                    StateProofAsk, Watch, Unwatch>;

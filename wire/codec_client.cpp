@@ -40,6 +40,7 @@ void fill(v1::ClientFrame& out, const StateProofAsk& message) {
     ask.set_reverse(message.reverse);
     ask.set_checkpoint(message.checkpoint.value);
     ask.set_wants_gap(message.wants_gap);
+    ask.set_from_snapshot(message.from_snapshot);
 }
 
 Result<ClientMessage> submit_from(const std::string& in) {
@@ -85,7 +86,8 @@ Result<ClientMessage> state_proof_ask_from(const v1::StateProofAsk& in) {
                          in.limit(),
                          in.reverse(),
                          consensus::Height(in.checkpoint()),
-                         in.wants_gap()};
+                         in.wants_gap(),
+                         in.from_snapshot()};
 }
 
 }  // namespace

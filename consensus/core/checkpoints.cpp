@@ -30,6 +30,7 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
                          Height committed)
     : setup_(setup),
       out_(out),
+      extra_(recovered.extra_checkpoint),
       lost_at_start_{recovered.state_lost, recovered.state_loss},
       serves_from_(std::max(recovered.known_committed, setup.genesis.height)),
       offers_(setup.sources()) {
@@ -39,9 +40,9 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
     if (recovered.stable && !recovered.stable->headers.empty()) {
         stable_ = recovered.stable->root();
         headers_.emplace(stable_.height, recovered.stable->block);
-        certified_roots_.emplace(stable_.height, stable_.root);
+        certified_roots_.emplace(stable_.height, Certified{stable_.root, recovered.stable->headers.front().height});
     }
-    if (recovered.installed && setup_.grid.has(recovered.installed->height)) {
+    if (recovered.installed && recovered.installed->height.value != 0) {
         headers_.emplace(recovered.installed->height, *recovered.installed);
     }
     for (const Header& header : chain) {
@@ -55,7 +56,7 @@ Checkpoints::Checkpoints(const Setup& setup, Outbox& out, const Recovered& recov
 
 bool Checkpoints::start(Height certified_top, const Now& now) {
     bool lost = !lost_at_start_.why.empty() && lose(lost_at_start_, now.tick);
-    for (const auto& [checkpoint, root] : certified_roots_) {
+    for (const auto& [checkpoint, known] : certified_roots_) {
         lost = check_root(checkpoint, now) || lost;
     }
     certified(certified_top, now);
@@ -64,26 +65,34 @@ bool Checkpoints::start(Height certified_top, const Now& now) {
 
 // ---- Headers
 
-bool Checkpoints::carries(Height height) const {
-    return setup_.grid.has(height) && setup_.grid.before(height).value != 0;
+// Returns the checkpoint whose root the header at `height` must contain, or 0. The result is final once the block one
+// window below has been executed. An extra checkpoint takes the place of the regular one before it, whose root a
+// replica that has fetched the extra checkpoint does not know.
+Height Checkpoints::carried_by(Height height) const {
+    const Height extra = extra_ < height ? extra_ : Height();
+    if (setup_.grid.has(height)) {
+        return std::max(setup_.grid.before(height), extra);
+    }
+    return extra.plus(extra_checkpoint_delay) == height ? extra : Height();
 }
 
 std::optional<StateRoot> Checkpoints::to_carry(Height height) const {
-    if (!carries(height)) {
+    const Height checkpoint = carried_by(height);
+    if (checkpoint.value == 0) {
         return StateRoot{};
     }
-    const auto own = roots_.find(setup_.grid.before(height));
+    const auto own = roots_.find(checkpoint);
     return own == roots_.end() ? std::nullopt : std::optional(StateRoot{own->first, own->second});
 }
 
 // Checks the checkpoint root in a proposal (N3). If the local root is not computed yet, the proposal waits. If the
 // roots differ, the proposal is never accepted, and the progress timeout replaces the primary.
 bool Checkpoints::agrees(const Header& header) const {
-    if (!carries(header.height)) {
-        return header.checkpoint.value == 0 && header.checkpoint_root.is_zero();
-    }
-    if (header.checkpoint != setup_.grid.before(header.height)) {
+    if (header.checkpoint != carried_by(header.height)) {
         return false;
+    }
+    if (header.checkpoint.value == 0) {
+        return header.checkpoint_root.is_zero();
     }
     const auto own = roots_.find(header.checkpoint);
     if (own == roots_.end()) {
@@ -93,13 +102,13 @@ bool Checkpoints::agrees(const Header& header) const {
 }
 
 bool Checkpoints::awaits_own_root(Height next, Height executed) const {
-    return !state_lost() && !to_carry(next) && executed >= setup_.grid.before(next);
+    return !state_lost() && !to_carry(next) && executed >= carried_by(next);
 }
 
 // ---- Stable checkpoints
 
 bool Checkpoints::computed(const StateRoot& root, const Now& now) {
-    if (root.height.value == 0 || !setup_.grid.has(root.height)) {
+    if (root.height.value == 0 || !setup_.grid.any()) {
         return false;
     }
     roots_[root.height] = root.root;
@@ -109,31 +118,48 @@ bool Checkpoints::computed(const StateRoot& root, const Now& now) {
     return lost;
 }
 
-bool Checkpoints::committed(const Header& header, const Now& now) {
-    if (!setup_.grid.has(header.height)) {
-        return false;
+void Checkpoints::executed(const Executed& block) {
+    if (block.is_extra_checkpoint) {
+        extra_ = block.height;
     }
+    tell_stable(block.height);
+}
+
+bool Checkpoints::committed(const Header& header, const Now& now) {
     remember(header, now.committed);
-    return check_root(header.checkpoint, now);
+    return header.checkpoint.value != 0 && check_root(header.checkpoint, now);
 }
 
 void Checkpoints::remember(const Header& header, Height committed) {
-    if (!setup_.grid.has(header.height)) {
+    if (!setup_.grid.any()) {
         return;
     }
-    headers_.insert_or_assign(header.height, header);
+    if (setup_.grid.has(header.height)) {
+        headers_.insert_or_assign(header.height, header);
+    }
+    if (header.checkpoint.value != 0) {
+        certified_roots_.try_emplace(header.checkpoint, Certified{header.checkpoint_root, header.height});
+        const auto block = std::find_if(recent_headers_.begin(), recent_headers_.end(),
+                                        [&](const Header& each) { return each.height == header.checkpoint; });
+        if (block != recent_headers_.end()) {
+            headers_.insert_or_assign(block->height, *block);
+        }
+    }
     keep_newest(headers_, checkpoints_remembered);
-    if (carries(header.height)) {
-        certified_roots_.insert_or_assign(header.checkpoint, header.checkpoint_root);
-        keep_newest(certified_roots_, checkpoints_remembered);
+    keep_newest(certified_roots_, checkpoints_remembered);
+    if (recent_headers_.empty() || recent_headers_.back().height < header.height) {
+        recent_headers_.push_back(header);
+    }
+    if (recent_headers_.size() > extra_checkpoint_delay) {
+        recent_headers_.pop_front();
     }
     forget_old_roots(committed);
 }
 
 void Checkpoints::certified(Height top, const Now& now) {
-    for (const auto& [checkpoint, root] : certified_roots_) {
-        if (checkpoint > stable_.height && setup_.grid.after(checkpoint) <= top) {
-            stable_ = {checkpoint, root};
+    for (const auto& [checkpoint, known] : certified_roots_) {
+        if (checkpoint > stable_.height && known.carrier <= top) {
+            stable_ = {checkpoint, known.root};
         }
     }
     tell_stable(now.executed);
@@ -144,7 +170,7 @@ void Checkpoints::certified(Height top, const Now& now) {
 }
 
 bool Checkpoints::restored(const Header& header, Height top, const Now& now) {
-    if (!setup_.grid.has(header.height)) {
+    if (!setup_.grid.has(header.height) && header.checkpoint.value == 0) {
         return false;
     }
     const bool lost = committed(header, now);
@@ -163,10 +189,11 @@ void Checkpoints::tell_stable(Height executed) {
     }
 }
 
-// Keeps the two newest roots, which are served to peers. An older root is kept until the header that carries it is
-// committed.
+// Keeps the two newest roots, which are served to peers. An older root is kept until the block of the next checkpoint
+// is committed, because no later header carries it.
 void Checkpoints::forget_old_roots(Height committed) {
-    while (roots_.size() > roots_remembered && setup_.grid.after(roots_.begin()->first) <= committed) {
+    while (roots_.size() > roots_remembered &&
+           std::min(setup_.grid.after(roots_.begin()->first), std::next(roots_.begin())->first) <= committed) {
         roots_.erase(roots_.begin());
     }
 }
@@ -175,7 +202,7 @@ void Checkpoints::forget_old_roots(Height committed) {
 bool Checkpoints::check_root(Height checkpoint, const Now& now) {
     const auto own = roots_.find(checkpoint);
     const auto known = certified_roots_.find(checkpoint);
-    if (own == roots_.end() || known == certified_roots_.end() || own->second == known->second) {
+    if (own == roots_.end() || known == certified_roots_.end() || own->second == known->second.root) {
         return false;
     }
     certified(now.committed, now);

@@ -5,7 +5,8 @@
 //
 // After a block at a checkpoint height is executed, the state root is computed in the background and stored. The header
 // of the block at the next checkpoint height contains that root. The earlier checkpoint becomes stable once that block
-// is committed.
+// is committed. Execution can also take an extra checkpoint between two regular ones, whose root is in the header
+// extra_checkpoint_delay blocks later (S8).
 //
 // The local state counts as lost if it is corrupt, if it differs from the certified state, or if the peers have
 // truncated the blocks needed to bring it up to date. The replica then stops executing, serving reads and proposing. It
@@ -16,6 +17,7 @@
 // the local state is lost. The caller then drops the blocks that can no longer be executed.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -57,7 +59,7 @@ class Checkpoints {
     // Records a committed header that was missing from the log at startup and has been fetched again. `top` is as for
     // certified(). Returns true if the header shows that the local state differs from the certified one.
     [[nodiscard]] bool restored(const Header& header, Height top, const Now& now);
-    void executed(Height height) { tell_stable(height); }
+    void executed(const Executed& block);
 
     // ---- Replacing the local state (protocol rules S1, S6)
     [[nodiscard]] bool lose(const StateLost& loss, std::uint64_t tick);
@@ -89,7 +91,13 @@ class Checkpoints {
         Header block;
     };
 
-    [[nodiscard]] bool carries(Height height) const;
+    // A state root in a committed header, and that header's height.
+    struct Certified {
+        crypto::Digest root;
+        Height carrier;
+    };
+
+    [[nodiscard]] Height carried_by(Height height) const;
     void remember(const Header& header, Height committed);
     [[nodiscard]] bool check_root(Height checkpoint, const Now& now);
     void tell_stable(Height executed);
@@ -104,8 +112,12 @@ class Checkpoints {
     // Hashes of the local state at recent checkpoints, by height. Normally holds the newest two.
     std::map<Height, crypto::Digest> roots_;
     // State hashes of the newest few checkpoints according to committed block headers, by checkpoint height.
-    std::map<Height, crypto::Digest> certified_roots_;
+    std::map<Height, Certified> certified_roots_;
     std::map<Height, Header> headers_;  // Headers of the newest few committed blocks at checkpoint heights.
+    // The last committed headers. A replica without a state learns that a block was an extra checkpoint only from the
+    // header that carries its root, and then needs that block's header to fetch the checkpoint.
+    std::deque<Header> recent_headers_;
+    Height extra_;  // Height of the last extra checkpoint that this replica has executed, or 0.
     // The newest stable checkpoint: its state hash is in a block header that has a commit certificate.
     StateRoot stable_;
     // Height of the last checkpoint that was announced as stable to the code that runs the consensus core. That

@@ -42,6 +42,14 @@ Proposals::Place Core::Conductor::next_place() const {
         place.execution_rules = known_rules_.to_propose(place.parent.height, tick_);
         place.execution_rules_max = known_rules_.to_accept(tick_);
         place.execution_rules_min = place.may_upgrade ? 0 : known_rules_.oldest_at_birth(tick_);
+        if (place.may_upgrade && place.parent.height.value == 0) {
+            // An earlier release created the cluster, so the members support its version even while one is down.
+            const std::uint8_t from = setup_.options.upgrade.from;
+            place.execution_rules = std::max(place.execution_rules, from);
+            place.execution_rules_max = std::max(place.execution_rules_max, from);
+            place.execution_rules_min =
+                setup_.options.upgrade.held ? from : std::min(known_rules_.oldest_at_birth(tick_), from);
+        }
     }
     if (const auto& end = chain_.end(); end && (place.height() <= end->last || setup_.rules.has("G5"))) {
         // While the epoch is ending, a block is always due: the primary proposes without waiting for clients, and the
@@ -64,7 +72,9 @@ void Core::Conductor::propose() {
         const bool needs_lock =
             !setup_.crash_mode && place.parent == setup_.genesis && amnesia_.somebody_recovers(tick_);
         const bool ends = !place.decision && (needs_lock || pacemaker_.tenure_over(voter_.blocks_of_view(), tick_));
-        const bool upgrades = place.upgrades(place.execution_rules);
+        // The release that created a cluster would reject an empty first block of its own version.
+        const bool upgrades = place.upgrades(place.execution_rules) &&
+                              (place.parent.height.value != 0 || place.execution_rules > setup_.options.upgrade.from);
         const bool wanted =
             proposals_.pool().has_unproposed() || ends || upgrades || proposals_.is_due(place, wall_ms_);
         if (!wanted || (place.closed && chain_.end()) || place.executed > chain_.executed()) {
@@ -434,7 +444,7 @@ void Core::Conductor::on_executed(const Executed& result) {
         proposals_.expire(node->header.hlc);
     }
     check_executed_digest(result.height.plus(setup_.window));
-    checkpoints_.executed(result.height);
+    checkpoints_.executed(result);
     forget_old_blocks();
 }
 

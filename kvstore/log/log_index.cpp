@@ -143,12 +143,27 @@ void LogIndex::raise_base(const BlockRef& base) {
         const auto gone = static_cast<std::ptrdiff_t>(base.height.value - base_->height.value);
         chain_.erase(chain_.begin(), chain_.begin() + gone);
     }
+    carriers_.erase(carriers_.begin(), carriers_.lower_bound({base.height.next(), crypto::Digest()}));
     base_ = base;
     whole_ = whole_.height < base.height ? base : whole_;
     advance();
 }
 
 // ------------------------------------------------------------------------------------------------ the rest
+
+void LogIndex::add_carrier(const BlockRef& block, Height checkpoint) {
+    if (checkpoint.value != 0 && checkpoint < block.height) {
+        carriers_.insert_or_assign({block.height, block.id}, checkpoint);
+    }
+}
+
+Height LogIndex::newest_carried(Height top) const {
+    auto carrier = std::make_reverse_iterator(carriers_.lower_bound({top.next(), crypto::Digest()}));
+    while (carrier != carriers_.rend() && committed_id(carrier->first.first) != carrier->first.second) {
+        ++carrier;
+    }
+    return carrier == carriers_.rend() ? Height() : carrier->second;
+}
 
 void LogIndex::add_lock(consensus::View view, Height target, LogSequence sequence) {
     locks_[{static_cast<std::int64_t>(view.value), target.value}] = sequence;
@@ -292,7 +307,10 @@ IndexChange change_of(const consensus::ClusterContext& context, const consensus:
         LogSequence sequence;
         IndexChange operator()(const consensus::VotingState&) const { return {}; }
         IndexChange operator()(const consensus::BlockRecord& record) const {
-            return [ref = record.block->ref(), parent = record.block->header.parent, at = sequence](LogIndex& index) {
+            const consensus::Header& header = record.block->header;
+            return [ref = record.block->ref(), parent = header.parent, checkpoint = header.checkpoint,
+                    at = sequence](LogIndex& index) {
+                index.add_carrier(ref, checkpoint);
                 return index.add_block(ref, parent, at);
             };
         }

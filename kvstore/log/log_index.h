@@ -50,6 +50,8 @@ class LogIndex {
     // Indexes a block. A newer record replaces an older one with the same ID, so a corrupt block can be stored again.
     [[nodiscard]] Result<void> add_block(const consensus::BlockRef& block, const crypto::Digest& parent,
                                          LogSequence sequence);
+    // Notes that an indexed block's header carries the root of `checkpoint`, if that is not 0.
+    void add_carrier(const consensus::BlockRef& block, consensus::Height checkpoint);
     void add_lock(consensus::View view, consensus::Height target, LogSequence sequence);
     void add_new_view(consensus::View view, LogSequence sequence) { new_views_[view] = sequence; }
     void add_view_change(consensus::View view, LogSequence sequence) { view_changes_[view] = sequence; }
@@ -92,6 +94,8 @@ class LogIndex {
     [[nodiscard]] std::optional<LogSequence> lock(const consensus::Lock& lock) const;
     [[nodiscard]] std::optional<LogSequence> new_view(consensus::View view) const;
     [[nodiscard]] std::optional<LogSequence> view_change(consensus::View view) const;
+    // Returns the newest checkpoint whose root is in a committed header at or below height `top`, or 0.
+    [[nodiscard]] consensus::Height newest_carried(consensus::Height top) const;
     [[nodiscard]] const std::map<consensus::Height, LogSequence>& certificates() const { return certificates_; }
     [[nodiscard]] const std::map<crypto::Digest, LogSequence>& evidence() const { return evidence_; }
     [[nodiscard]] std::optional<LogSequence> installed(consensus::Height height) const;
@@ -139,6 +143,8 @@ class LogIndex {
     std::map<consensus::View, LogSequence> view_changes_;
     std::map<crypto::Digest, LogSequence> evidence_;
     std::map<consensus::Height, LogSequence> installed_;
+    // Maps the height and ID of each block above base() that carries a state root to that root's checkpoint.
+    std::map<std::pair<consensus::Height, crypto::Digest>, consensus::Height> carriers_;
 };
 
 // A function that updates the index once a record is durable. change_of() builds the update for a given record. If the

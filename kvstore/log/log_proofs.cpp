@@ -20,8 +20,8 @@ struct ConsensusLog::ProofPlan {
 std::optional<ConsensusLog::ProofPlan> ConsensusLog::plan_proof(Height checkpoint) const {
     const std::shared_lock guard(mutex_);
     const consensus::CheckpointGrid& grid = options_.checkpoints;
-    const Height carrier = grid.after(checkpoint);
-    if (checkpoint.value == 0 || !grid.has(checkpoint) || carrier > index_.committed().height ||
+    const Height carrier = grid.carrier_of(checkpoint);
+    if (checkpoint.value == 0 || !grid.any() || carrier > index_.committed().height ||
         checkpoint < index_.base().height) {
         return std::nullopt;
     }
@@ -79,17 +79,13 @@ Result<std::optional<consensus::CheckpointProof>> ConsensusLog::checkpoint_proof
 }
 
 Height ConsensusLog::newest_checkpoint() const {
-    const consensus::CheckpointGrid& grid = options_.checkpoints;
-
-    Height top;
-    Height base;
-    {
+    const auto newest_carried = [this](Height top) {
         const std::shared_lock guard(mutex_);
-        top = index_.committed().height;
-        base = index_.base().height;
-    }
-    for (Height checkpoint = grid.before(grid.up_to(top)); checkpoint.value > 0 && checkpoint >= base;
-         checkpoint = grid.before(checkpoint)) {
+        return index_.newest_carried(std::min(top, index_.committed().height));
+    };
+    // The header that carries the checkpoint before another is at or below that other one.
+    for (Height checkpoint = newest_carried(Height(limits::height_max)); checkpoint.value > 0;
+         checkpoint = newest_carried(checkpoint)) {
         if (const auto proof = checkpoint_proof(checkpoint); proof && *proof) {
             return checkpoint;
         }

@@ -107,6 +107,7 @@ void ConsensusLog::load_record(const LogRecords::Record& record, Walk& walk) {
         if (!head) {
             return lose(head.error());
         }
+        index_.add_carrier(head->ref, head->header.checkpoint);
         indexed = index_.add_block(head->ref, head->header.parent, record.number);
     } else {
         const auto opened = open_any_record(record.number, record.bytes);

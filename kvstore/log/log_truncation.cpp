@@ -62,8 +62,10 @@ void ConsensusLog::release_below(Height height) {
 Height ConsensusLog::releasable() const {
     const Height committed = index_.committed().height;
     const Height provable = has_certificates() ? index_.certified(committed) : committed;
-    const consensus::CheckpointGrid& grid = options_.checkpoints;
-    return std::min(Height(released_.load()), grid.any() ? grid.before(grid.up_to(provable)) : provable);
+    if (!options_.checkpoints.any()) {
+        return std::min(Height(released_.load()), provable);
+    }
+    return std::min(Height(released_.load()), index_.newest_carried(provable));
 }
 
 // Only records of earlier groups are looked at: what is written again at the end is not met again in this round.

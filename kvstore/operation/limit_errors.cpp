@@ -82,8 +82,9 @@ std::string explain_exhausted(const Operation& operation) {
         return "client " + grant->client + " is at the limit of " + std::to_string(limits::grants_per_client_max) +
                " permission prefixes; revoke some, or replace several with a shorter common prefix";
     }
-    if (std::holds_alternative<SnapshotTake>(operation)) {
-        return "the previous snapshot was taken less than " + std::to_string(limits::snapshot_pause_ms) +
+    if (const auto* take = std::get_if<SnapshotTake>(&operation)) {
+        return "the previous snapshot was taken less than " +
+               std::to_string(take->for_proof ? limits::proof_snapshot_pause_ms : limits::snapshot_pause_ms) +
                " ms ago; wait and try again";
     }
     return explain_lease_limits(exposure_of(operation));

@@ -188,7 +188,9 @@ struct Encoder {
         write_name(out, query.after);
         out.number(query.limit);
     }
-    void operator()(const SnapshotTake&) const { write_head(out, Kind::snapshot_take); }
+    void operator()(const SnapshotTake& take) const {
+        write_head(out, Kind::snapshot_take, take.for_proof ? snapshot_for_proof : 0);
+    }
     void operator()(const MembersStep& step) const {
         write_head(out, Kind::members_step, static_cast<std::uint8_t>(step.kind));
         switch (step.kind) {

@@ -234,10 +234,14 @@ struct ClientQuery {
     std::uint32_t limit = 0;
 };
 
-// Makes every replica keep a readable snapshot of the state after this block, for a backup
-// (kvstore/format2/snapshot_taker.h). It needs an operator or the backup role. Fails with Status::exhausted if the
-// previous snapshot was taken less than limits::snapshot_pause_ms ago. Requires cluster feature version 1 or later.
-struct SnapshotTake {};
+// Makes every replica keep a readable snapshot of the state after this block (protocol rule S7). It needs an operator
+// or the backup role. Fails with Status::exhausted if the previous snapshot was taken less than
+// limits::snapshot_pause_ms ago. Requires cluster feature version 1 or later.
+struct SnapshotTake {
+    // If true, the snapshot is for a state proof. Permission to read any key is then enough, but the pause is
+    // limits::proof_snapshot_pause_ms. Requires state format 3 and cluster feature version 7.
+    bool for_proof = false;
+};
 
 // One step of a membership change: propose it, approve it, withdraw it, or report that a replica is ready for it
 // (kvstore/state/governor.h).

@@ -54,6 +54,7 @@ inline constexpr std::uint8_t compare_has_end = 128;
 inline constexpr std::uint8_t lease_query_after_key = 1;
 inline constexpr std::uint8_t grant_has_id = 1;
 inline constexpr std::uint8_t compact_keeps_changes = 1, compact_erases = 2;
+inline constexpr std::uint8_t snapshot_for_proof = 1;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::tree_key_bytes_max, "a key must be validated before it is encoded");

@@ -326,6 +326,7 @@ Operation read_operation(CanonicalReader& in) {
             allow(in, flags, compact_keeps_changes | compact_erases);
             return Compact{Revision(read_positive(in)), (flags & compact_keeps_changes) != 0,
                            (flags & compact_erases) != 0};
+        case Kind::snapshot_take: allow(in, flags, snapshot_for_proof); return SnapshotTake{flags != 0};
         case Kind::members_step: return read_members_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
         default: allow(in, flags, 0); break;
@@ -341,7 +342,6 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::right_grant: return read_right<RightGrant>(in);
         case Kind::right_revoke: return read_right<RightRevoke>(in);
         case Kind::client_query: return read_client_query(in);
-        case Kind::snapshot_take: return SnapshotTake{};
         case Kind::members_query: return MembersQuery{};
         case Kind::usage_query: return UsageQuery{};
         default: in.reject(); return Delete{};

@@ -78,7 +78,9 @@ struct Needs {
         return may(client, below(revoke.prefix), right_admin) || manages_clients();
     }
     bool operator()(const ClientQuery&) const { return may_inspect(client); }
-    bool operator()(const SnapshotTake&) const { return may_back_up(client); }
+    bool operator()(const SnapshotTake& take) const {
+        return take.for_proof ? may_anything(client, right_read) : may_back_up(client);
+    }
     bool operator()(const MembersStep&) const { return is_operator_or_approver(client); }
     bool operator()(const MembersQuery&) const { return may_inspect(client); }
     bool operator()(const UsageQuery&) const { return true; }

@@ -26,8 +26,8 @@ struct TakesNoRoom {
     bool operator()(const LeaseKeepAlive&) const { return true; }
     bool operator()(const LockAcquire&) const { return false; }
     bool operator()(const LockRelease&) const { return true; }
-    // An erasure fills the log with empty blocks before it frees anything.
-    bool operator()(const Compact& compact) const { return !compact.erase; }
+    // StateMachine::admit() excepts erasures and snapshots in the clusters in which they need much space.
+    bool operator()(const Compact&) const { return true; }
     bool operator()(const LeaseQuery&) const { return true; }
     bool operator()(const LockQuery&) const { return true; }
     bool operator()(const ClientAdd&) const { return false; }
@@ -35,8 +35,7 @@ struct TakesNoRoom {
     bool operator()(const RightGrant&) const { return false; }
     bool operator()(const RightRevoke&) const { return true; }
     bool operator()(const ClientQuery&) const { return true; }
-    // A snapshot keeps a second copy of every record that changes afterwards.
-    bool operator()(const SnapshotTake&) const { return false; }
+    bool operator()(const SnapshotTake&) const { return true; }
     // Membership changes are bounded in size, and are needed to move to larger disks.
     bool operator()(const MembersStep&) const { return true; }
     bool operator()(const MembersQuery&) const { return true; }

@@ -54,7 +54,9 @@ struct LowestVersion {
         return limits_version_if(compact.keep_changes || compact.erase);
     }
     std::uint8_t operator()(const LeaseQuery& query) const { return etcd_version_if(!query.after_key.empty()); }
-    std::uint8_t operator()(const SnapshotTake&) const { return 1; }
+    std::uint8_t operator()(const SnapshotTake& take) const {
+        return take.for_proof ? consensus::execution_rules_proof_snapshots : 1;
+    }
     std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }
     std::uint8_t operator()(const MembersQuery&) const { return consensus::execution_rules_members; }
     std::uint8_t operator()(const UsageQuery&) const { return consensus::execution_rules_governed; }

@@ -15,12 +15,29 @@ consensus::Hlc after_erasure_delay(consensus::Hlc time) {
     return {time.wall_ms() + erasure_delay_ms, 0};
 }
 
-// The log keeps 2 * window_max + 2 blocks below a stable checkpoint, and a replica can have stored the blocks of one
-// window out of order. The checkpoint is stable once the next one is committed, and the following block carries that
-// news to all replicas.
-consensus::Height last_block_of_erasure(consensus::Height round, const consensus::CheckpointGrid& grid) {
-    const consensus::Height checkpoint = grid.after(round.plus(3 * limits::window_max + 2));
-    return grid.after(checkpoint).plus(2);
+// The distance from a round to the first checkpoint that can complete it. The log keeps 2 * window_max + 2 blocks below
+// a stable checkpoint, and a replica can have stored the blocks of one window out of order.
+constexpr std::uint64_t round_to_checkpoint = 3 * limits::window_max + 2;
+// With a checkpoint interval of at most this many blocks, rounds wait for regular checkpoints, which releases up to
+// 0.3.0 can verify too.
+constexpr std::uint64_t short_interval_max = 128;
+
+// Returns the height of the extra checkpoint that ends the round, if it has one.
+std::optional<consensus::Height> extra_checkpoint_of(const ErasureSchedule& round,
+                                                     const consensus::CheckpointGrid& grid) {
+    if (round.height.value == 0 || round.fill_at != consensus::Hlc()) {
+        return std::nullopt;
+    }
+    const consensus::Height first = round.height.plus(round_to_checkpoint);
+    const consensus::Height height = grid.fits_extra(first) ? first : grid.after(first.minus(1)).next();
+    return grid.fits_extra(height) ? std::optional(height) : std::nullopt;
+}
+
+// A checkpoint is stable once the header with its root is committed, and the following block carries that news to all
+// replicas.
+consensus::Height last_block_of_erasure(const ErasureSchedule& round, const consensus::CheckpointGrid& grid) {
+    const consensus::Height regular = grid.after(round.height.plus(round_to_checkpoint));
+    return grid.carrier_of(extra_checkpoint_of(round, grid).value_or(regular)).plus(2);
 }
 
 }  // namespace
@@ -67,13 +84,33 @@ void schedule_erasure(StateMeta& meta) {
     }
 }
 
+// The decision looks no further than the next regular checkpoint. A later membership change can move the ones after it,
+// and a replica that replays this block may already know of that change.
+void plan_extra_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& grid) {
+    ErasureSchedule& round = meta.erasure;
+    if (round.fill_at == consensus::Hlc() || meta.hlc < round.fill_at) {
+        return;
+    }
+    const consensus::Height last = grid.up_to(meta.height), next = grid.after(meta.height);
+    const bool is_next_near = next <= meta.height.plus(round_to_checkpoint + consensus::extra_checkpoint_delay);
+    const consensus::Height stable_soon = is_next_near ? last : grid.before(last);
+    if (next > last.plus(short_interval_max) && stable_soon <= round.height.plus(round_to_checkpoint)) {
+        round.height = meta.height;
+        round.fill_at = {};
+    }
+}
+
+bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid) {
+    return extra_checkpoint_of(meta.erasure, grid) == meta.height;
+}
+
 std::optional<consensus::Hlc> erasure_needs_block(const StateMeta& meta, const consensus::CheckpointGrid& grid) {
     const ErasureSchedule& erasure = meta.erasure;
     std::optional<consensus::Hlc> time;
     if (erasure.next_at != consensus::Hlc()) {
         time = erasure.next_at;
     }
-    if (grid.any() && erasure.height.value != 0 && meta.height < last_block_of_erasure(erasure.height, grid)) {
+    if (grid.any() && erasure.height.value != 0 && meta.height < last_block_of_erasure(erasure, grid)) {
         time = std::min(time.value_or(erasure.fill_at), erasure.fill_at);
     }
     return time;

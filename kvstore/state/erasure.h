@@ -3,7 +3,8 @@
 //
 // A round begins after a block at whose end the history holds no compacted change. Each replica completes the round on
 // its own (reclaimer.h) once a later checkpoint is stable, because its log and its older checkpoints are needed until
-// then. If clients do not write enough blocks for that, the state requests empty ones (protocol rule B5).
+// then. If clients do not write enough blocks for that, the state requests empty ones (protocol rule B5), and takes an
+// extra checkpoint so that few are needed (S8).
 #pragma once
 
 #include <optional>
@@ -28,6 +29,12 @@ inline constexpr std::uint64_t erasure_delay_ms = 8 * 3'600'000;
 [[nodiscard]] Result<void> begin_erasure(StateView& view, StateMeta& meta, Revision revision);
 // Schedules a round if changes have been compacted since the last one began. Call it at the end of each block.
 void schedule_erasure(StateMeta& meta);
+
+// Begins the current round again, to end with an extra checkpoint, if it needs empty blocks and the regular checkpoints
+// are far away. Call it at the end of each block from cluster feature version 7 on.
+void plan_extra_checkpoint(StateMeta& meta, const consensus::CheckpointGrid& grid);
+// Returns true if the state that `meta` describes is an extra checkpoint.
+[[nodiscard]] bool is_extra_checkpoint(const StateMeta& meta, const consensus::CheckpointGrid& grid);
 
 // Returns the time at which erasure needs another block, or nullopt if it needs none.
 [[nodiscard]] std::optional<consensus::Hlc> erasure_needs_block(const StateMeta& meta,

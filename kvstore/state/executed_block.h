@@ -68,6 +68,7 @@ struct ExecutedBlock {
     // The updated configuration and pending membership changes, if this block modified them; otherwise null.
     std::shared_ptr<const consensus::Governance> governance = nullptr;
     BlockWork work = {};
+    bool is_extra_checkpoint = false;  // True if the state after the block is an extra checkpoint (protocol rule S8).
 };
 
 // Switches that let tests disable individual protocol rules during execution (StateMachineOptions::rules_off).

@@ -66,7 +66,7 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         Result<Applied> operator()(const RightGrant& each) const { return applier.grant(caller, each); }
         Result<Applied> operator()(const RightRevoke& each) const { return applier.revoke(caller, each); }
         Result<Applied> operator()(const ClientQuery& each) const { return applier.query(caller, each); }
-        Result<Applied> operator()(const SnapshotTake&) const { return applier.take_snapshot(); }
+        Result<Applied> operator()(const SnapshotTake& take) const { return applier.take_snapshot(take); }
         Result<Applied> operator()(const MembersStep& each) const {
             applier.writer_.meter().add(2 * price::signature);
             return Applied{
@@ -437,10 +437,14 @@ Result<Applied> OperationApplier::compact(const Compact& compact) {
 }
 
 // Several snapshot requests in one block share one snapshot.
-Applied OperationApplier::take_snapshot() {
+Applied OperationApplier::take_snapshot(const SnapshotTake& take) {
     const StateMeta& meta = writer_.meta();
+    if (take.for_proof && !writer_.view().layout().can_erase()) {  // Only state format 3 keeps several snapshots.
+        return refused(Status::invalid);
+    }
+    const std::uint64_t pause_ms = take.for_proof ? limits::proof_snapshot_pause_ms : limits::snapshot_pause_ms;
     const bool too_early = meta.snapshot != meta.hlc && meta.snapshot != consensus::Hlc() &&
-                           meta.hlc.wall_ms() < meta.snapshot.wall_ms() + limits::snapshot_pause_ms;
+                           meta.hlc.wall_ms() < meta.snapshot.wall_ms() + pause_ms;
     if (too_early) {
         return refused(Status::exhausted);
     }

@@ -54,7 +54,7 @@ class OperationApplier {
     [[nodiscard]] Result<Applied> acquire(const Caller& caller, const LockAcquire& acquire);
     [[nodiscard]] Result<Applied> release(const Caller& caller, const LockRelease& release);
     [[nodiscard]] Result<Applied> compact(const Compact& compact);
-    [[nodiscard]] Applied take_snapshot();
+    [[nodiscard]] Applied take_snapshot(const SnapshotTake& take);
 
     // ---- Operations that manage clients and their permissions, defined in client_applier.cpp
     [[nodiscard]] Result<Applied> add(const Caller& caller, const ClientAdd& add);

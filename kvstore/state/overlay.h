@@ -16,6 +16,7 @@
 #include "consensus/checkpoint_grid.h"
 #include "kvstore/state/changed_records.h"
 #include "kvstore/state/empty_spans.h"
+#include "kvstore/state/erasure.h"
 #include "kvstore/state/key_tally.h"
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/sessions.h"
@@ -44,7 +45,7 @@ struct Generation {
 // Returns true if the state after this block stays readable as a checkpoint or a snapshot, so that a generation must
 // end with the block.
 [[nodiscard]] inline bool is_kept_state(const consensus::CheckpointGrid& grid, const StateMeta& meta) {
-    return grid.any() && (grid.has(meta.height) || meta.snapshot == meta.hlc);
+    return grid.any() && (grid.has(meta.height) || meta.snapshot == meta.hlc || is_extra_checkpoint(meta, grid));
 }
 
 class Overlay {
@@ -59,6 +60,8 @@ class Overlay {
     [[nodiscard]] EmptySpans& empty_spans(StateTable id) const {
         return empty_spans_[static_cast<std::size_t>(id) - 1];
     }
+    // Returns the cache of key ranges in which StateView::walk_keys() has found nothing to visit.
+    [[nodiscard]] EmptySpans& keyless_spans() const { return keyless_spans_; }
 
     // ---- Methods that modify the writable part of the buffer (the active generation)
     void put(StateTable table, ByteView key, Bytes content);
@@ -88,6 +91,7 @@ class Overlay {
     Generation active_;
     std::unique_ptr<Generation> frozen_;
     mutable std::array<EmptySpans, rooted_tables.size()> empty_spans_;
+    mutable EmptySpans keyless_spans_;
 };
 
 }  // namespace loyal::kvstore

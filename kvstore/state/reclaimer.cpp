@@ -55,7 +55,11 @@ Result<bool> Reclaimer::step(Store& store, Checkpoints& checkpoints, consensus::
     }
     bool erases = false;
     if (erasing_ && !is_state_erased_) {
-        erases = TRY(checkpoints.evict_below(erasing_->height, now - erasing_since_ >= snapshot_patience));
+        const bool is_overdue = now - erasing_since_ >= snapshot_patience;
+        erases = TRY(checkpoints.evict_below(erasing_->height, is_overdue));
+        if (erases) {
+            TRY(extend_round(store, checkpoints));
+        }
     } else if (erasing_ && log_erased >= erasing_->height) {
         TRY(complete_round(store));
     }
@@ -73,6 +77,16 @@ Result<void> Reclaimer::look_for_round(Store& store, Clock::time_point now) {
     if (newest.height > erased_.height) {
         erasing_ = newest;
         erasing_since_ = now;
+    }
+    return {};
+}
+
+// Lets the pass that is about to begin cover the newest round too, if no state from before that round is kept either.
+Result<void> Reclaimer::extend_round(Store& store, Checkpoints& checkpoints) {
+    const ErasureRound newest = TRY(store.begin_read().and_then([](auto txn) { return read_newest_round(*txn); }));
+    const bool is_covered = TRY(checkpoints.evict_below(newest.height, false));
+    if (is_covered) {
+        erasing_ = newest;
     }
     return {};
 }

@@ -55,6 +55,7 @@ class Reclaimer {
     };
 
     [[nodiscard]] Result<void> look_for_round(Store& store, Clock::time_point now);
+    [[nodiscard]] Result<void> extend_round(Store& store, Checkpoints& checkpoints);
     [[nodiscard]] Result<void> complete_round(Store& store);
     [[nodiscard]] Result<bool> advance(Store& store, Pass& pass) const;
 

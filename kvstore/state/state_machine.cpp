@@ -11,6 +11,7 @@
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/tree/tree_roots.h"
 #include "kvstore/tree/tree_tables.h"
 
 namespace loyal::kvstore {
@@ -53,6 +54,14 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachine
     if (given.formats.at(height) == StateFormat::tree && format != StateFormat::tree) {
         return fail(Errc::corrupted,
                     "the state at height " + std::to_string(height.value) + " should have format 3, but has format 2");
+    }
+    if (format == StateFormat::tree) {
+        const TreeRoots roots = TRY(kv.begin_read().and_then([](auto txn) { return read_tree_roots(*txn); }));
+        for (const TreeRoot& root : roots.kept) {
+            if (root.is_checkpoint(given.checkpoints) && !given.checkpoints.has(root.height)) {
+                machine->extra_checkpoint_ = root.height;
+            }
+        }
     }
     machine->frozen_height_ = machine->stored_height_ = height;
     machine->durable_height_ = height.value;
@@ -138,6 +147,13 @@ Result<ExecutedBlock> StateMachine::execute_all(const consensus::Block& block, C
     executed.changes = executor.take_changes();
     executed.revision = live_.meta.revision;
     last_rules_ = block.header.execution_rules;
+    if (last_rules_ >= consensus::execution_rules_extra_checkpoints) {
+        plan_extra_checkpoint(live_.meta, options_.checkpoints);
+    }
+    executed.is_extra_checkpoint = is_extra_checkpoint(live_.meta, options_.checkpoints);
+    if (executed.is_extra_checkpoint) {
+        extra_checkpoint_ = executed.height;
+    }
     const bool drops_history = TRY(has_history_to_drop());
     executed.due = due(last_rules_, drops_history);
     if (live_.governance != governance) {
@@ -184,18 +200,27 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     const auto session = TRY(view.session({envelope.client, envelope.session}));
     AdmissionResult result = judge(envelope, session.get());
     const auto operations = decode_operations(envelope.operations, envelope.count);
-    // In format 2, a client shortens long bounds only after their rejection, which a full disk must not prevent.
-    const auto has_long_single_key = [](Operation operation) {
-        shorten_bounds(operation);
-        return has_long_key(operation);
-    };
-    const auto is_roomless = [&](const EncodedOperation& each) {
-        return takes_no_room(each.operation) &&
-               (options_.formats.tree_from || !has_long_key(each.operation) || !has_long_single_key(each.operation));
-    };
+    const auto is_roomless = [this](const EncodedOperation& each) { return !needs_disk_space(each.operation); };
     result.takes_no_room = operations && envelope.operations.size() <= limits::roomless_bytes_max &&
                            std::all_of(operations->begin(), operations->end(), is_roomless);
     return result;
+}
+
+bool StateMachine::needs_disk_space(const Operation& operation) const {
+    if (std::holds_alternative<SnapshotTake>(operation)) {
+        return format_ != StateFormat::tree;  // Format 2 copies every record that changes after a snapshot.
+    }
+    if (const auto* compact = std::get_if<Compact>(&operation); compact != nullptr && compact->erase) {
+        // Without an extra checkpoint, an erasure fills the log with empty blocks before it frees anything.
+        return last_rules_ < consensus::execution_rules_extra_checkpoints;
+    }
+    // In format 2, a client shortens long bounds only after their rejection, which a full disk must not prevent.
+    const auto has_long_single_key = [](Operation shortened) {
+        shorten_bounds(shortened);
+        return has_long_key(shortened);
+    };
+    return !takes_no_room(operation) ||
+           (!options_.formats.tree_from && has_long_key(operation) && has_long_single_key(operation));
 }
 
 // Used only when a test disables rule C6: returns the rejection that the envelope would get if it were executed next.
@@ -264,7 +289,7 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
-    KeyReader reader(view, meta);
+    KeyReader reader(view, meta, last_rules_);
     const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, caller};
     Bytes answer = TRY(encoded_answer_to(source, query, limits::range_bytes_max));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
@@ -272,22 +297,26 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
     StateView view(*engine_, overlay_);
-    return KeyReader(view, live_.meta).changes(query);
+    return KeyReader(view, live_.meta, last_rules_).changes(query);
 }
 
 Result<bool> StateMachine::has_history_to_drop() const {
     StateView view(*engine_, overlay_);
-    return KeyReader(view, live_.meta).begins_with_compacted();
+    return KeyReader(view, live_.meta, last_rules_).begins_with_compacted();
 }
 
-// After a state transfer the log does not hold the last block, so this replica alone may wait for a block that the
-// others do not need. A read error is ignored here, because the next block will hit it again and report it.
+// A read error is ignored here, because the next block will hit it again and report it.
 std::optional<consensus::Hlc> StateMachine::due(const consensus::Recovered& recovered) const {
-    std::uint8_t rules = last_rules_;
+    return due(rules_in(recovered), has_history_to_drop().value_or(false));
+}
+
+std::uint8_t StateMachine::rules_in(const consensus::Recovered& recovered) const {
+    const bool was_installed = recovered.installed && recovered.installed->height == live_.meta.height;
+    std::uint8_t rules = was_installed ? recovered.installed->execution_rules : last_rules_;
     for (const consensus::BlockPtr& block : recovered.blocks) {
         rules = block->id == live_.meta.block ? block->header.execution_rules : rules;
     }
-    return due(rules, has_history_to_drop().value_or(false));
+    return rules;
 }
 
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.

@@ -90,7 +90,7 @@ class StateMachine {
     // session or the meta record, is corrupt. Corruption elsewhere is detected when the record is read.
     [[nodiscard]] static Result<std::unique_ptr<StateMachine>> open(Store& kv, StateMachineOptions options);
     // Pass StateFormats::newest(). The tables of format 3 include those of format 2.
-    [[nodiscard]] static std::vector<std::string> state_tables(StateFormat format = StateFormat::linked_tables);
+    [[nodiscard]] static std::vector<std::string> state_tables(StateFormat format = StateFormat::tree);
 
     // Executes a block. Asserts that it directly follows the last executed block and that freeze_due() is false.
     //
@@ -125,10 +125,15 @@ class StateMachine {
     [[nodiscard]] Revision revision() const { return live_.meta.revision; }
     // Returns the compaction revision: the oldest revision that can be read. All later changes are in the history.
     [[nodiscard]] Revision compacted() const { return live_.meta.compacted; }
+    // Takes the cluster feature version of the last executed block from the log, if the log holds that block. Call it
+    // at startup, so that reads outside consensus give the same responses as on replicas that did not restart.
+    void recall_rules(const consensus::Recovered& recovered) { last_rules_ = rules_in(recovered); }
     // Returns the time at which the next block is needed even if no client writes, for example to expire a lease. The
     // consensus core needs this time at startup. `recovered` is the state recovered from the log. It supplies the last
     // block's cluster feature version, which affects the time and is stored only in the log.
     [[nodiscard]] std::optional<consensus::Hlc> due(const consensus::Recovered& recovered) const;
+    // Returns the height of the last extra checkpoint (protocol rule S8), or 0 if there is none that is still kept.
+    [[nodiscard]] consensus::Height extra_checkpoint() const { return extra_checkpoint_; }
     // Returns true if executing a block with timestamp `next` may involve substantial maintenance work, namely expiring
     // leases or deleting compacted history.
     [[nodiscard]] bool has_work_behind(consensus::Hlc next) const;
@@ -175,7 +180,9 @@ class StateMachine {
     [[nodiscard]] Result<ReadAnswer> read_as(const ClientRecord* caller, const Query& query) const;
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
+    [[nodiscard]] std::uint8_t rules_in(const consensus::Recovered& recovered) const;
     [[nodiscard]] Result<bool> has_history_to_drop() const;
+    [[nodiscard]] bool needs_disk_space(const Operation& operation) const;
     [[nodiscard]] bool ends_generation(const StateMeta& meta) const;
     [[nodiscard]] bool is_conversion_due(const StateMeta& meta) const;
     void use_format(StateFormat format);
@@ -183,18 +190,19 @@ class StateMachine {
     [[nodiscard]] std::optional<Admission> refused_at_door(const consensus::Envelope& envelope) const;
 
     Store& store_;
-    StateFormat format_ = StateFormat::linked_tables;
+    StateFormat format_ = StateFormat::tree;
     std::unique_ptr<StateEngine> engine_;
     StateMachineOptions options_;
     ExecutionRules rules_;
-    // The cluster feature version of the last executed block. Until a block is executed after startup, it is the newest
-    // version.
+    // The cluster feature version of the last executed block. After startup, it is the newest version until
+    // recall_rules() finds that block or another block is executed.
     std::uint8_t last_rules_ = consensus::execution_rules_newest;
     // True if permissions are checked when a request arrives, before it is ordered. Only tests that disable protocol
     // rule C6 do this.
     bool rights_at_door_ = false;
     LiveState live_;  // The in-memory state after the last executed block.
     Overlay overlay_;
+    consensus::Height extra_checkpoint_;
     // The height of the last block whose changes have been handed over for writing to the store (frozen). The write may
     // still be in progress.
     consensus::Height frozen_height_;

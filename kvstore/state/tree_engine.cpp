@@ -64,7 +64,8 @@ class TreeEngine final : public StateEngine {
         const SortedChanges sorted(generation);
         const StateMeta& meta = generation.meta;
         const bool is_kept = is_kept_state(grid_, meta);
-        const TreeLabel label{meta.height, meta.revision, is_kept, is_kept && meta.snapshot == meta.hlc};
+        TreeLabel label{meta.height, meta.revision, is_kept, is_kept && meta.snapshot == meta.hlc};
+        label.is_extra_checkpoint = is_extra_checkpoint(meta, grid_);
         TreeCommit commit{label, sorted.changes(), generation.versions.segments(), generation.released};
         commit.base = from;
         TRY(commit_tree(store_, commit, durability));

@@ -89,7 +89,8 @@ struct ErasureSchedule {
     // The newest round began after the block at `height`. The state had then dropped all changes up to `revision`.
     consensus::Height height;
     Revision revision;
-    // From this time on, empty blocks are proposed until the checkpoints that complete that round are stable.
+    // From this time on, empty blocks are proposed until the checkpoints that complete that round are stable. It is
+    // zero if the round ends with an extra checkpoint (protocol rule S8).
     consensus::Hlc fill_at;
     consensus::Hlc next_at;  // The time at which the next round is due, or zero if there is nothing more to erase.
     bool is_forced = false;  // True if an operator has requested the next round.

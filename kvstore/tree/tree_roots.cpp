@@ -11,7 +11,7 @@ namespace loyal::kvstore {
 namespace {
 
 constexpr std::string_view roots_key = "roots";
-constexpr unsigned root_is_snapshot = 1, root_is_evicted = 2;
+constexpr unsigned root_is_snapshot = 1, root_is_evicted = 2, root_is_extra_checkpoint = 4;
 
 TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     TreeRoot root;
@@ -25,12 +25,14 @@ TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     const auto flags = in.number<std::uint8_t>();
     root.is_snapshot = (flags & root_is_snapshot) != 0;
     root.is_evicted = (flags & root_is_evicted) != 0;
+    root.is_extra_checkpoint = (flags & root_is_extra_checkpoint) != 0;
     return root;
 }
 
 void write_tree_root(crypto::CanonicalWriter& out, const TreeRoot& root) {
     out.numbers(root.height.value, root.revision.value, root.next_node, root.node.number);
-    const unsigned flags = (root.is_snapshot ? root_is_snapshot : 0) | (root.is_evicted ? root_is_evicted : 0);
+    const unsigned flags = (root.is_snapshot ? root_is_snapshot : 0) | (root.is_evicted ? root_is_evicted : 0) |
+                           (root.is_extra_checkpoint ? root_is_extra_checkpoint : 0);
     out.digest(root.node.digest).numbers(root.node.keys, root.node.records, static_cast<std::uint8_t>(flags));
 }
 

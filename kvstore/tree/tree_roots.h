@@ -10,6 +10,7 @@
 #include <functional>
 #include <vector>
 
+#include "consensus/checkpoint_grid.h"
 #include "consensus/types.h"
 #include "kvstore/operation/history.h"
 #include "kvstore/tree/tree_node.h"
@@ -24,6 +25,12 @@ struct TreeRoot {
     bool is_snapshot = false;  // True if the block at this height requested a snapshot.
     // True if the tree's garbage was freed for lack of disk space, so that only its digest is still valid.
     bool is_evicted = false;
+    bool is_extra_checkpoint = false;  // True if execution took an extra checkpoint here (protocol rule S8).
+
+    // Returns true if this kept root is a checkpoint. The root that a state transfer installs has no flags.
+    [[nodiscard]] bool is_checkpoint(const consensus::CheckpointGrid& grid) const {
+        return grid.has(height) || is_extra_checkpoint || (grid.any() && !is_snapshot);
+    }
 };
 
 enum class TreePhase : std::uint8_t {

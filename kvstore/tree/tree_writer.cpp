@@ -61,7 +61,8 @@ void TreeWriter::release(std::span<const ChangeId> versions) {
 Result<void> TreeWriter::finish(const NodeRef& root, const TreeLabel& label, Durability durability) {
     TreeRoots roots = TRY(read_tree_roots(*txn_));
     TRY(write_garbage(*txn_, label.height, roots.kept, std::move(garbage_)));
-    roots.current = {label.height, label.revision, next_node_, root, label.is_snapshot};
+    roots.current = {label.height, label.revision,           next_node_, root, label.is_snapshot,
+                     false,        label.is_extra_checkpoint};
     if (label.is_kept) {
         roots.kept.push_back(roots.current);
     }

@@ -23,6 +23,7 @@ struct TreeLabel {
     bool is_kept = false;  // If true, the version stays readable for a checkpoint or a snapshot.
     bool is_snapshot = false;
     bool is_conversion = false;  // If true, the store enters TreePhase::converted.
+    bool is_extra_checkpoint = false;
 };
 
 class TreeWriter final : public NodeSink {

@@ -148,7 +148,7 @@ void Node::executed(const kvstore::ExecutedBlock& result) {
         operations_executed_ += replies.outcomes.size();
     }
     clients_.reply(block);
-    step(consensus::Executed{block.height, block.digest, block.due, block.governance});
+    step(consensus::Executed{block.height, block.digest, block.due, block.governance, block.is_extra_checkpoint});
     clients_.executed(block);
 }
 

@@ -98,7 +98,7 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
     recovered->executed_digests = state.machine->recent_digests();
     recovered->executed_hlc = state.machine->hlc();
     recovered->governance = state.machine->governance();
-    recovered->due = state.machine->due(*recovered);
+    recovered->extra_checkpoint = state.machine->extra_checkpoint();
     if (state.checkpoints) {
         recovered->roots = state.checkpoints->roots();
     }
@@ -114,6 +114,8 @@ Result<consensus::Recovered> recover_with(const OpenState& state, const kvstore:
             recovered->installed = recovered->stable->block;
         }
     }
+    state.machine->recall_rules(*recovered);
+    recovered->due = state.machine->due(*recovered);
     return recovered;
 }
 

@@ -99,6 +99,25 @@ TEST_F(VerifyingRecovery, checkpoints_of_another_step_or_height) {
     EXPECT_EQ(why_not(CheckpointProof{at->header, {top->header}, commit_of(top)}), not_carried);
 }
 
+TEST_F(VerifyingRecoveryInCrashMode, extra_checkpoints) {
+    Shape shape = checkpoint_shape({}, {0, 1, 2}, FaultModel::crash);
+    shape.checkpoint_interval = 200;
+    const TestCluster wide(shape);
+    const auto is_accepted = [&](std::uint64_t checkpoint, std::uint64_t carrier_height, std::uint8_t version) {
+        CheckpointProof made{at->header, {carrier->header}, {}};
+        made.block.height = made.headers[0].checkpoint = Height(checkpoint);
+        made.headers[0].height = Height(carrier_height);
+        made.headers[0].execution_rules = version;
+        return wide.verifier->check_checkpoint(made).has_value();
+    };
+    EXPECT_TRUE(is_accepted(201, 233, execution_rules_newest));
+    EXPECT_TRUE(is_accepted(367, 399, execution_rules_newest));
+    EXPECT_FALSE(is_accepted(368, 400, execution_rules_newest)) << "its carrier would be a regular checkpoint";
+    EXPECT_FALSE(is_accepted(201, 234, execution_rules_newest));
+    EXPECT_FALSE(is_accepted(200, 232, execution_rules_newest)) << "a regular checkpoint takes a whole interval";
+    EXPECT_FALSE(is_accepted(201, 233, execution_rules_extra_checkpoints - 1));
+}
+
 TEST_F(VerifyingRecovery, checkpoints_out_of_bounds) {
     CheckpointProof wrong = proof();
     wrong.headers.clear();

@@ -330,7 +330,7 @@ ClientMessage any_client_message() {
                         static_cast<std::uint32_t>(number()),
                         static_cast<std::uint32_t>(number())};
         case 2: return StatusRequest{number()};
-        case 3: return CheckpointAsk{number(), coin() ? any_height() : Height(), coin()};
+        case 3: return CheckpointAsk{number(), coin() ? any_height() : Height(), coin(), coin()};
         case 4: return StateAsk{number(), any_state_request()};
         case 5: return ReceiptAsk{number(), SessionId(number()), Seq(number()), any_height()};
         case 6:
@@ -341,6 +341,7 @@ ClientMessage any_client_message() {
                                  static_cast<std::uint32_t>(number()),
                                  coin(),
                                  any_height(),
+                                 coin(),
                                  coin()};
         default: return Control{number(), string_of(any_bytes(20))};
     }
@@ -418,6 +419,9 @@ kvstore::StateProof any_state_proof() {
     proof.meta = any_record_proof();
     if (coin()) {
         proof.set_tree({any_range_proof(), any_bytes(20), any_run_path(), {{{any_replica(), any_signature()}}}});
+    }
+    if (proof.tree && proof.vouched && coin()) {
+        proof.cosigned.push_back({proof.root(), any_replica(), any_signature()});
     }
     return proof;
 }
@@ -598,7 +602,8 @@ bool equal(const ControlReply& a, const ControlReply& b) {
 }
 
 bool equal(const CheckpointAsk& a, const CheckpointAsk& b) {
-    return a.nonce == b.nonce && a.snapshot == b.snapshot && a.reads_tree == b.reads_tree;
+    return a.nonce == b.nonce && a.snapshot == b.snapshot && a.reads_tree == b.reads_tree &&
+           a.knows_extra_checkpoints == b.knows_extra_checkpoints;
 }
 bool equal(const StateAsk& a, const StateAsk& b) {
     return a.nonce == b.nonce && equal(a.request, b.request);
@@ -612,7 +617,8 @@ bool equal(const ReceiptAsk& a, const ReceiptAsk& b) {
 }
 bool equal(const StateProofAsk& a, const StateProofAsk& b) {
     return a.nonce == b.nonce && a.key == b.key && a.knows_format_3 == b.knows_format_3 && a.end == b.end &&
-           a.limit == b.limit && a.reverse == b.reverse && a.checkpoint == b.checkpoint && a.wants_gap == b.wants_gap;
+           a.limit == b.limit && a.reverse == b.reverse && a.checkpoint == b.checkpoint && a.wants_gap == b.wants_gap &&
+           a.from_snapshot == b.from_snapshot;
 }
 bool equal(const ReceiptAnswer& a, const ReceiptAnswer& b) {
     return a.nonce == b.nonce && a.receipt == b.receipt && a.signature == b.signature;

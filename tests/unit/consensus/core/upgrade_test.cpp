@@ -155,6 +155,24 @@ TEST(Upgrade, a_faulty_first_primary_cannot_hold_a_new_cluster_at_old_rules) {
         {"N3-birth"});
 }
 
+// An earlier release started the cluster, and it was upgraded before its first write. R3 is down and reports no
+// version. Version 0 suits a cluster of release 0.1.0, but is too old for state format 3 and for governance.
+TEST(Upgrade, a_cluster_without_blocks_begins_at_the_version_of_the_release_that_created_it) {
+    for (const std::uint8_t from : {std::uint8_t{0}, execution_rules_tree}) {
+        Shape shape = shape_of({});
+        shape.tune = [from](Options& options) { options.upgrade = {.under_way = true, .from = from}; };
+        TestCluster cluster(shape);
+        const Members up{0, 1, 2};
+        cluster.run(20, up);
+        EXPECT_TRUE(cluster.replicas[0].executed.empty()) << "the earlier release would reject an empty first block";
+        EXPECT_EQ(cluster.status(0).rules.in_force, from);
+        cluster.submit(0, "first");
+        cluster.run(20, up);
+        ASSERT_TRUE(cluster.executed_text(1, "first"));
+        EXPECT_EQ(cluster.replicas[1].executed.front()->header.execution_rules, from);
+    }
+}
+
 TEST(Upgrade, who_is_down_is_waited_for_until_a_quorum_of_operators_gives_it_up) {
     Upgrade cluster({});
     ASSERT_TRUE(cluster.write("old"));

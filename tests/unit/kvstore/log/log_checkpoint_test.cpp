@@ -15,7 +15,8 @@ using test::must;
 
 constexpr std::uint64_t interval = 10;
 
-BlockPtr checkpoint_block(const BlockPtr& parent) {
+// With `extra`, the only checkpoint is an extra one at that height.
+BlockPtr checkpoint_block(const BlockPtr& parent, std::optional<Height> extra = {}) {
     consensus::Header header;
     header.height = parent ? parent->header.height.next() : Height(1);
     header.parent = parent ? parent->id : test::genesis().id;
@@ -24,8 +25,9 @@ BlockPtr checkpoint_block(const BlockPtr& parent) {
     header.body_bytes = static_cast<std::uint32_t>(body->size());
     header.flags = consensus::flag_empty;
     header.body_root = consensus::body_root_of(*body);
-    if (header.height.value % interval == 0 && header.height.value >= 2 * interval) {
-        header.checkpoint = header.height.minus(interval);
+    if (extra ? header.height == extra->plus(consensus::extra_checkpoint_delay)
+              : header.height.value % interval == 0 && header.height.value >= 2 * interval) {
+        header.checkpoint = extra.value_or(header.height.minus(interval));
         header.checkpoint_root = crypto::digest_of("root", header.parent.view());
     }
     return must(consensus::make_block(test::test_context(), header, {}, body));
@@ -115,6 +117,31 @@ TEST_F(LogCheckpoint, truncation_keeps_the_proof_of_the_stable_one) {
     EXPECT_EQ(log_->newest_checkpoint(), Height(180));
     expect_proof(180, 192);
     EXPECT_FALSE(must(log_->checkpoint_proof(Height(100))).has_value());
+}
+
+TEST_F(LogCheckpoint, an_extra_checkpoint_is_proved_and_truncates_only_once_its_carrier_is_committed) {
+    Log log(LogOptions{false, 1'000, {}});
+    const Height extra(100);
+    BlockPtr block;
+    const auto grow_and_release = [&](std::uint64_t height) {
+        while (!block || block->header.height.value < height) {
+            block = checkpoint_block(block, extra);
+            log.append({BlockRecord{block}, commit_of(block)});
+        }
+        log->release_below(extra);
+        while (log->wants_append()) {
+            must(log->append({}));
+        }
+    };
+    grow_and_release(131);
+    log.append({BlockRecord{checkpoint_block(block, extra)}});
+    EXPECT_EQ(log->newest_checkpoint(), Height(0));
+    EXPECT_EQ(log->first_height(), Height(1));
+    grow_and_release(132);
+    log.reopen();
+    EXPECT_EQ(log->first_height(), extra.minus(2 * limits::window_max + 1));
+    EXPECT_EQ(log->newest_checkpoint(), extra);
+    EXPECT_EQ(must(log->checkpoint_proof(extra)).value().headers, std::vector{block->header});
 }
 
 TEST_F(LogCheckpoint, an_installed_state_is_proved_by_the_header_that_came_with_it) {

@@ -22,14 +22,14 @@ constexpr std::uint64_t erasure_interval = 40;
 // One replica's state, whose checkpoints become stable as in a cluster.
 class Erasure : public testing::Test {
  protected:
-    Erasure() { open(StateFormat::tree); }
+    explicit Erasure(std::uint64_t interval = erasure_interval) : grid_(interval) { open(StateFormat::tree); }
 
     void open(StateFormat format) {
         StateMachineOptions options = test::two_clients();
-        options.checkpoints = erasure_interval;
+        options.checkpoints = grid_;
         options.formats = StateFormats::always(format);
         machine_ = must(StateMachine::open(*store_, options));
-        checkpoints_ = must(Checkpoints::open(*store_, {{}, erasure_interval, std::chrono::hours(9), options.formats}));
+        checkpoints_ = must(Checkpoints::open(*store_, {{}, grid_, std::chrono::hours(9), options.formats}));
         reclaimer_ = Reclaimer(format == StateFormat::tree);
     }
     // Executes one block, and returns the status of its last operation.
@@ -39,9 +39,12 @@ class Erasure : public testing::Test {
             envelopes.push_back(
                 test::envelope_of({test::key_of(client), now_ms_, 1, std::move(operations), {now_ms_ + 9, 0}}));
         }
-        last_ = test::block_on(last_, envelopes, ++now_ms_);
+        last_ = test::block_on(last_, envelopes, ++now_ms_, {}, version_);
         const ExecutedBlock executed = must(machine_->execute(*last_));
         due_ = executed.due;
+        if (executed.is_extra_checkpoint) {
+            extras_.push_back(executed.height.value);
+        }
         if (machine_->freeze_due()) {
             flush();
         }
@@ -55,8 +58,11 @@ class Erasure : public testing::Test {
         do {
             while (must(checkpoints_->work(512))) {
             }
-            checkpoints_->release_below(
-                consensus::CheckpointGrid(erasure_interval).up_to(machine_->executed()).minus(erasure_interval));
+            for (const StateRoot& root : checkpoints_->roots()) {
+                if (grid_.carrier_of(root.height) <= machine_->executed()) {
+                    checkpoints_->release_below(root.height);
+                }
+            }
         } while (must(reclaimer_.step(*store_, *checkpoints_, log_erased_, local_time_ += std::chrono::seconds(1))));
     }
     // Lets time pass without clients, with the blocks that the state asks for. Returns their number.
@@ -75,7 +81,7 @@ class Erasure : public testing::Test {
     // The secret shares its segment with live values, and its deletion shares a history record with a newer change.
     Revision write_and_delete_secret() {
         execute({test::put("a", filled_with("kept", 9'000)), test::put("SECRET-key", "SECRET-value")});
-        while (machine_->executed().value % erasure_interval != 0) {
+        while (!grid_.has(machine_->executed())) {
             execute({});
         }
         execute({test::del("SECRET-key"), test::put("b", "newer")});
@@ -83,6 +89,9 @@ class Erasure : public testing::Test {
     }
     [[nodiscard]] bool holds_secret() const { return !files_with(folder_.path(), "SECRET").empty(); }
 
+    consensus::CheckpointGrid grid_;
+    std::uint8_t version_ = consensus::execution_rules_newest;
+    std::vector<std::uint64_t> extras_;  // The heights of the extra checkpoints so far.
     test::TemporaryFolder folder_;
     std::unique_ptr<LmdbStore> store_ =
         must(LmdbStore::open({folder_.path() / "kv", StateMachine::state_tables(StateFormat::tree), true}));
@@ -180,6 +189,90 @@ TEST_F(Erasure, a_defragmentation_keeps_the_checkpoints) {
     EXPECT_EQ(reclaimer_.passes(), pass);
     EXPECT_TRUE(checkpoints_->tree(Height(erasure_interval)));
     (void)test::TreeContents::needed_in(*store_);
+}
+
+class ErasureByDefault : public Erasure {
+ protected:
+    ErasureByDefault() : Erasure(limits::checkpoint_interval_default) {}
+};
+
+TEST_F(ErasureByDefault, a_scheduled_round_takes_one_extra_checkpoint_and_few_blocks) {
+    const Revision deleted = write_and_delete_secret();
+    ASSERT_EQ(execute({Compact{deleted}}, 'a'), Status::ok);
+    EXPECT_EQ(idle(2 * erasure_delay_ms - 10), 1U);
+    EXPECT_TRUE(holds_secret());
+    EXPECT_EQ(idle(60'000), 133U);
+    EXPECT_FALSE(due_ || holds_secret());
+    EXPECT_EQ(extras_, std::vector{machine_->executed().value - 34});
+    EXPECT_EQ(reclaimer_.erased().revision, deleted);
+    EXPECT_EQ(reclaimer_.passes(), 1U);
+    open(StateFormat::tree);
+    EXPECT_EQ(machine_->extra_checkpoint().value, extras_.at(0));
+    EXPECT_FALSE(machine_->due({}));
+}
+
+TEST_F(ErasureByDefault, feature_version_6_waits_for_regular_checkpoints_and_needs_disk_space) {
+    version_ = consensus::execution_rules_extra_checkpoints - 1;
+    const Compact erase{.revision = write_and_delete_secret(), .erase = true};
+    const auto takes_no_room = [&] {
+        return must(machine_->admit(test::envelope_of({test::key_of('o'), 1, 1, {erase}, {now_ms_ + 9, 0}})))
+            .takes_no_room;
+    };
+    ASSERT_EQ(execute({erase}), Status::ok);
+    EXPECT_EQ(idle(60'000), 1'000U);
+    EXPECT_TRUE(extras_.empty() && holds_secret());
+    EXPECT_FALSE(takes_no_room());
+    version_ = consensus::execution_rules_newest;
+    EXPECT_EQ(idle(60'000), 133U);
+    EXPECT_FALSE(holds_secret());
+    EXPECT_TRUE(takes_no_room());
+}
+
+TEST_F(ErasureByDefault, any_reader_gets_a_snapshot_for_a_proof_but_less_often_than_a_backup) {
+    const SnapshotTake for_proof{.for_proof = true};
+    EXPECT_EQ(execute({SnapshotTake{}}, 'a'), Status::denied);
+    EXPECT_EQ(execute({for_proof}, 'a'), Status::ok);
+    now_ms_ += limits::snapshot_pause_ms;
+    EXPECT_EQ(execute({for_proof}, 'a'), Status::exhausted);
+    EXPECT_EQ(execute({SnapshotTake{}}), Status::ok);
+    now_ms_ += limits::proof_snapshot_pause_ms;
+    version_ = consensus::execution_rules_proof_snapshots - 1;
+    EXPECT_EQ(execute({for_proof}, 'a'), Status::invalid);
+}
+
+class ErasureNearCheckpoints : public Erasure {
+ protected:
+    ErasureNearCheckpoints() : Erasure(150) {}
+};
+
+// The rounds begin at many different distances from a regular checkpoint.
+TEST_F(ErasureNearCheckpoints, the_stable_checkpoint_stays_until_the_extra_one_is_certified) {
+    execute({test::put("k", "v")});
+    Height stable, newest;
+    for (std::uint64_t offset = 0; offset < 150; offset += 7) {
+        while (machine_->executed().value % 150 != offset) {
+            execute({});
+        }
+        flush();
+        ASSERT_EQ(execute({Compact{.revision = Revision(1), .erase = true}}), Status::ok);
+        const Height round = machine_->executed();
+        while (due_) {
+            execute({});
+            const Height height = machine_->executed();
+            if (!extras_.empty() && extras_.back() == height.value) {
+                ASSERT_TRUE(grid_.fits_extra(height));
+                const Height regular = grid_.up_to(height);
+                stable = newest > regular ? newest : std::max(grid_.before(regular), newest);
+                ASSERT_TRUE(stable == Height(0) || checkpoints_->tree(stable)) << offset;
+                newest = height;
+            }
+        }
+        ASSERT_LE(machine_->executed(), round.plus(165)) << offset;
+        flush();
+        flush();
+        ASSERT_EQ(reclaimer_.erased().height, round) << offset;
+    }
+    EXPECT_EQ(extras_.size(), 22U);
 }
 
 TEST_F(Erasure, format_2_has_no_rounds) {
