@@ -242,11 +242,16 @@ Error RootFinder::why_no_checkpoint() const {
         return {Errc::unavailable, "cannot request a checkpoint from any replica: " + last_error_->message};
     }
     const std::uint64_t wanted = 2 * interval;
-    const std::uint64_t missing = executed_max_.value < wanted ? wanted - executed_max_.value : 1;
+    if (executed_max_.value > wanted) {
+        return {Errc::not_found,
+                "no replica has a stable checkpoint at the moment; they may have evicted it to free disk space (see "
+                "the alarms in `loyal status`). Run `loyal backup` without --checkpoint"};
+    }
+    const std::uint64_t missing = std::max<std::uint64_t>(wanted - executed_max_.value, 1);
     return {Errc::not_found,
             fmt::format("no checkpoint is stable yet: the first one becomes stable when block {} is committed, which "
                         "takes {} more blocks (any write creates one; checkpoint_interval in cluster.toml sets the "
-                        "interval). Until then, `loyal export` copies keys and values, without a proof",
+                        "interval). Until then, run `loyal backup` without --checkpoint, or `loyal export`",
                         wanted, missing)};
 }
 

@@ -57,6 +57,10 @@ class ConvertingCheckpoints final : public Checkpoints {
         return newer || !linked_ ? newer : linked_->snapshot();
     }
 
+    void note_backup(Height height) override {
+        (linked_ && format_at(height) != StateFormat::tree ? linked_ : tree_)->note_backup(height);
+    }
+
     std::optional<crypto::Digest> genesis_root() const override {
         return linked_ ? linked_->genesis_root() : std::nullopt;
     }
@@ -79,6 +83,11 @@ class ConvertingCheckpoints final : public Checkpoints {
         return linked_ ? linked_->give_back_room().map([&](std::uint64_t more) { return bytes + more; }) : bytes;
     }
 
+    Result<void> evict_for_compaction(std::uint64_t bytes_min) override {
+        return tree_->evict_for_compaction(bytes_min);
+    }
+    bool is_evicted(Height checkpoint) const override { return tree_->is_evicted(checkpoint); }
+
     Result<bool> evict_below(Height height, bool is_overdue) override {
         return next_erased_ < tree_tables.front().index ? Result<bool>(false) : tree_->evict_below(height, is_overdue);
     }
@@ -96,7 +105,10 @@ class ConvertingCheckpoints final : public Checkpoints {
 
     [[nodiscard]] Result<bool> are_linked_obsolete() const {
         if (options_.grid.any()) {
-            return is_tree_stable_ || tree_->roots().size() > 1;
+            // A checkpoint proves that the one before it is stable, unless it is an extra one that replaces it (S8).
+            const std::vector<StateRoot> roots = tree_->roots();
+            return is_tree_stable_ || (roots.size() > 1 && (options_.grid.has(roots.back().height) ||
+                                                            !options_.grid.has(roots.front().height)));
         }
         const auto txn = TRY(store_.begin_read());
         return read_tree_roots(*txn).map([](const TreeRoots& roots) { return roots.phase == TreePhase::converted; });

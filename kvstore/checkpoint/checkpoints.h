@@ -2,8 +2,8 @@
 // at that height readable until it is no longer needed (protocol.md §13 S2 to S4). Its data is in the same store as the
 // state. Each state format has an implementation (linked_checkpoints.cpp, tree_checkpoints.h).
 //
-// Two checkpoints are kept: the newest stable one and its successor. An older checkpoint that a peer is still fetching
-// can stay readable for a few more intervals.
+// Two checkpoints are kept: the newest stable one and its successor, which may be an extra checkpoint (S8). An older
+// checkpoint that a peer is still fetching can stay readable for a few more intervals.
 //
 // Only the background thread may use this class, while the executor's threads use the same Store. Methods fail with
 // Errc::disk_full, Errc::io, or Errc::corrupted, which means that this replica's state is corrupt and needs repair.
@@ -54,21 +54,22 @@ class Checkpoints {
     // the older checkpoints.
     virtual void release_below(consensus::Height height) = 0;
 
-    // Describes the most recently requested backup snapshot (snapshot_taker.h). snapshot() returns nullopt if none is
-    // kept.
+    // Describes the most recently requested snapshot (protocol rule S7). snapshot() returns nullopt if none is kept.
     struct Snapshot {
         StateRoot state;
         bool whole = false;  // True once the snapshot's root has been computed, so it can be served like a checkpoint.
         Bucket looked_at = 0;
     };
     [[nodiscard]] virtual std::optional<Snapshot> snapshot() const { return std::nullopt; }
+    // Reports that a backup is reading the state at `height`. If that is a snapshot, later ones do not displace it.
+    virtual void note_backup(consensus::Height /*height*/) { (void)snapshot(); }
 
     // Returns the root of the state at height 0, or nullopt once that state has been released.
     [[nodiscard]] virtual std::optional<crypto::Digest> genesis_root() const { return std::nullopt; }
 
     // ---- Reading the state at one of roots() or at the snapshot. These fail with Errc::not_found for any other
     // height. tree() reads format 3, and the other three methods read format 2.
-    [[nodiscard]] virtual StateFormat format_at(consensus::Height) const { return StateFormat::linked_tables; }
+    [[nodiscard]] virtual StateFormat format_at(consensus::Height height) const = 0;
     [[nodiscard]] virtual Result<KeptTree> tree(consensus::Height height) const;
     [[nodiscard]] virtual Result<std::vector<crypto::Digest>> subtree(consensus::Height checkpoint,
                                                                       std::uint32_t /*index*/) const {
@@ -87,6 +88,12 @@ class Checkpoints {
 
     // Returns unused disk space to the file system (Store::give_back_room), and lets an idle snapshot be discarded.
     [[nodiscard]] virtual Result<std::uint64_t> give_back_room() { return 0; }
+
+    // Evicts the checkpoints, and the snapshots that no backup is reading, if they hold compacted values and that frees
+    // at least `bytes_min` bytes. Each call does a bounded part of the measurement. Only format 3 supports this.
+    [[nodiscard]] virtual Result<void> evict_for_compaction(std::uint64_t /*bytes_min*/) { return {}; }
+    // Returns true if the state of that checkpoint has been evicted, so that only its root is left.
+    [[nodiscard]] virtual bool is_evicted(consensus::Height /*checkpoint*/) const { return false; }
 
     // Stops keeping the state below `height` for peers that are fetching it. A snapshot stays while it is being read,
     // unless `is_overdue` is set. Returns true once no such state is kept. Only format 3 supports this.

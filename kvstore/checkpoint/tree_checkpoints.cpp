@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "kvstore/tree/garbage.h"
 #include "kvstore/tree/tree_scrubber.h"
@@ -16,8 +17,11 @@ using consensus::Height;
 // whichever is more. A Byzantine peer can therefore delay the freeing of garbage only by a bounded amount.
 constexpr std::uint64_t fetched_intervals_max = 4, fetched_blocks_max = 2048;
 constexpr std::size_t fetched_checkpoints_max = 5;
-// A snapshot is discarded if it has not been read for this many blocks.
+// A snapshot is discarded if no backup has read it for this many blocks, or to keep their number within the limit.
 constexpr std::uint64_t unread_snapshot_blocks_max = 8192;
+constexpr std::size_t snapshots_max = 8;
+// The number of garbage lists, of up to 4,096 items each, that one call measures.
+constexpr int measured_lists_max = 8;
 // The collector's steps when disk space is low. Each transaction needs about this much free space.
 constexpr std::size_t sparing_step_bytes = std::size_t{256} << 10U;
 
@@ -71,11 +75,20 @@ class TreeCheckpoints final : public Checkpoints {
     }
 
     std::optional<Snapshot> snapshot() const override {
-        if (!snapshot_) {
+        if (snapshots_.empty()) {
             return std::nullopt;
         }
-        note_snapshot_read();
-        return Snapshot{*snapshot_, true, buckets};
+        const auto& [height, newest] = *snapshots_.rbegin();
+        return Snapshot{{height, newest.root}, true, buckets};
+    }
+
+    // tree() does not do this, because a Byzantine peer could then keep a snapshot and all later garbage forever.
+    void note_backup(Height height) override {
+        if (const auto found = snapshots_.find(height); found != snapshots_.end()) {
+            found->second.backed_up = Clock::now();
+            found->second.backed_up_at.reset();
+            backup_snapshot_ = height;
+        }
     }
 
     std::optional<crypto::Digest> genesis_root() const override {
@@ -93,8 +106,11 @@ class TreeCheckpoints final : public Checkpoints {
         const TreeRoots stored = TRY(read_tree_roots(*txn));
         for (const TreeRoot& root : stored.kept) {
             if (root.height == height && !root.is_evicted) {
-                if (options_.grid.has(height)) {
+                if (root.is_checkpoint(options_.grid)) {
                     last_read_[height] = std::nullopt;
+                }
+                if (const auto snapshot = snapshots_.find(height); snapshot != snapshots_.end()) {
+                    snapshot->second.use = ++uses_;
                 }
                 return KeptTree{std::move(txn), root};
             }
@@ -102,25 +118,40 @@ class TreeCheckpoints final : public Checkpoints {
         return no_checkpoint(height);
     }
 
-    // On a full disk, no blocks are committed that would make the checkpoints obsolete. They are evicted instead, so
-    // that deleting and compacting frees space. Only a snapshot that a backup is reading stays.
+    // Gives up only what no recovery needs: snapshots that no backup is reading, and old checkpoints that peers are
+    // still fetching.
     Result<std::uint64_t> give_back_room() override {
         is_sparing_ = true;
-        if (is_snapshot_idle()) {
-            snapshot_.reset();
-        }
         const TreeRoots stored = TRY(read_roots());
-        TRY(evict(stored, stored.current.height));
+        discard_snapshots_below(stored.current.height.next(), false);
+        TRY(evict(stored, checkpoints_.empty() ? stored.current.height : checkpoints_.front().height));
         return store_.give_back_room();
     }
+
+    // On a full disk, no blocks are committed that would make the checkpoints obsolete. They are evicted instead, so
+    // that deleting and compacting frees space.
+    Result<void> evict_for_compaction(std::uint64_t bytes_min) override {
+        const auto is_worth_it = [&] { return pinned_.has_versions && pinned_.bytes >= bytes_min; };
+        bool has_more = true;
+        for (int lists = 0; has_more && lists < measured_lists_max && (lists == 0 || !is_worth_it()); ++lists) {
+            has_more = TRY(store_.begin_read().and_then([this](auto txn) { return pinned_.count_more(*txn); }));
+        }
+        if (!is_worth_it()) {
+            return {};
+        }
+        const TreeRoots stored = TRY(read_roots());
+        discard_snapshots_below(stored.current.height, false);
+        // Nothing newer than a snapshot is freed while a backup is reading it.
+        return evict(stored, snapshots_.empty() ? stored.current.height : snapshots_.begin()->first);
+    }
+
+    bool is_evicted(Height checkpoint) const override { return evicted_.contains(checkpoint); }
 
     Result<bool> evict_below(Height height, bool is_overdue) override {
         if (!checkpoints_.empty() && checkpoints_.front().height < height) {
             return false;
         }
-        if (snapshot_ && snapshot_->height < height && (is_overdue || is_snapshot_idle())) {
-            snapshot_.reset();
-        }
+        discard_snapshots_below(height, is_overdue);
         const TreeRoots stored = TRY(read_roots());
         TRY(evict(stored, height));
         return stored.oldest_readable() >= height;
@@ -146,56 +177,85 @@ class TreeCheckpoints final : public Checkpoints {
  private:
     using Clock = std::chrono::steady_clock;
 
+    // Taking a snapshot counts as a read by a backup, because the backup that requested it may be about to begin.
+    struct KeptSnapshot {
+        crypto::Digest root;
+        Clock::time_point backed_up;           // When a backup last read it.
+        std::uint64_t use = 0;                 // Orders the snapshots by the last read of any kind.
+        std::optional<Height> backed_up_at{};  // The state's height at `backed_up`, or nullopt until the next work().
+    };
+
     [[nodiscard]] Result<TreeRoots> read_roots() const {
         const auto txn = TRY(store_.begin_read());
         return read_complete_tree_roots(*txn);
     }
 
-    [[nodiscard]] bool is_snapshot_idle() const { return Clock::now() - snapshot_read_ >= options_.snapshot_rest; }
+    void discard_snapshots_below(Height height, bool despite_backups) {
+        std::erase_if(snapshots_, [&](const auto& each) {
+            return each.first < height &&
+                   (despite_backups || Clock::now() - each.second.backed_up >= options_.snapshot_rest);
+        });
+    }
 
-    // Makes the roots below `height` unreadable, except for the snapshot, so that their garbage can be freed.
+    // Makes the roots below `height` unreadable, except for the snapshots, so that their garbage can be freed.
     [[nodiscard]] Result<void> evict(const TreeRoots& stored, Height height) {
         const auto is_evictable = [&](const TreeRoot& root) {
             return !root.is_evicted && root.height < height && root.height <= adopted_ &&
-                   !(snapshot_ && snapshot_->height == root.height);
+                   !snapshots_.contains(root.height);
         };
         if (std::none_of(stored.kept.begin(), stored.kept.end(), is_evictable)) {
             return {};
         }
-        return update_tree_roots(store_, [&](TreeRoots& roots) {
+        std::set<Height> evicted;
+        TRY(update_tree_roots(store_, [&](TreeRoots& roots) {
             for (TreeRoot& root : roots.kept) {
                 root.is_evicted = root.is_evicted || is_evictable(root);
+                if (root.is_evicted) {
+                    evicted.insert(root.height);
+                }
             }
-        });
+        }));
+        evicted_ = std::move(evicted);
+        return {};
     }
 
-    // The block that makes a checkpoint stable is the next checkpoint, so only the newest two can still be needed.
     void adopt(const TreeRoot& root) {
         adopted_ = root.height;
-        if (root.is_snapshot) {
-            snapshot_ = {root.height, root.node.digest};
-            note_snapshot_read();
+        if (root.is_evicted) {
+            evicted_.insert(root.height);
+        } else if (root.is_snapshot) {
+            adopt_snapshot(root);
         }
-        if (options_.grid.has(root.height)) {
+        if (root.is_checkpoint(options_.grid)) {
             checkpoints_.push_back({root.height, root.node.digest});
         }
+        // A checkpoint is stable by the time that the next one is taken, so only the newest two can still be needed.
+        // The exception is a regular checkpoint that an extra one follows: it never becomes stable (S8).
         if (checkpoints_.size() > 2) {
-            checkpoints_.erase(checkpoints_.begin());
+            const bool is_replaced = checkpoints_[1].height == options_.grid.up_to(root.height);
+            checkpoints_.erase(checkpoints_.begin() + (is_replaced ? 1 : 0));
         }
     }
 
-    // tree() does not call this, because a Byzantine peer could then keep a snapshot and all later garbage forever.
-    void note_snapshot_read() const {
-        snapshot_read_ = Clock::now();
-        snapshot_read_at_.reset();
+    void adopt_snapshot(const TreeRoot& root) {
+        snapshots_[root.height] = {root.node.digest, Clock::now(), ++uses_};
+        if (snapshots_.size() > snapshots_max) {
+            const auto worth = [this](const auto& each) {
+                return std::pair(each.first == backup_snapshot_, each.second.use);
+            };
+            snapshots_.erase(std::min_element(snapshots_.begin(), snapshots_.end(),
+                                              [&](const auto& a, const auto& b) { return worth(a) < worth(b); }));
+        }
     }
 
     // Dates the latest reads, and forgets those that are too old to keep a root.
     void note_reads(Height now) {
-        snapshot_read_at_ = snapshot_read_at_.value_or(now);
-        if (now > snapshot_read_at_->plus(unread_snapshot_blocks_max)) {
-            snapshot_.reset();
+        for (auto& [height, snapshot] : snapshots_) {
+            snapshot.backed_up_at = snapshot.backed_up_at.value_or(now);
         }
+        std::erase_if(snapshots_, [now](const auto& each) {
+            return now > each.second.backed_up_at->plus(unread_snapshot_blocks_max);
+        });
         const std::uint64_t interval = options_.grid.interval();
         const std::uint64_t age_max = std::max(fetched_blocks_max, fetched_intervals_max * interval);
         for (auto read = last_read_.begin(); read != last_read_.end();) {
@@ -208,7 +268,7 @@ class TreeCheckpoints final : public Checkpoints {
 
     [[nodiscard]] bool is_needed(const TreeRoot& root) const {
         const auto is_it = [&](const StateRoot& each) { return each.height == root.height; };
-        return std::any_of(checkpoints_.begin(), checkpoints_.end(), is_it) || (snapshot_ && is_it(*snapshot_)) ||
+        return std::any_of(checkpoints_.begin(), checkpoints_.end(), is_it) || snapshots_.contains(root.height) ||
                (!root.is_evicted && last_read_.contains(root.height));
     }
 
@@ -232,12 +292,14 @@ class TreeCheckpoints final : public Checkpoints {
     CheckpointOptions options_;
     std::optional<Height> adopted_;       // The height of the newest kept root that is known to be durable.
     std::vector<StateRoot> checkpoints_;  // In ascending order. The first one may be genesis.
-    std::optional<StateRoot> snapshot_;
+    std::set<Height> evicted_;
+    mutable std::map<Height, KeptSnapshot> snapshots_;
+    mutable std::uint64_t uses_ = 0;
+    std::optional<Height> backup_snapshot_;  // The snapshot that a backup has read last.
+    PinnedGarbage pinned_;
     // For each checkpoint that has been read recently, the state's height at that time. It is nullopt until the next
     // work().
     mutable std::map<Height, std::optional<Height>> last_read_;
-    mutable std::optional<Height> snapshot_read_at_;  // The same for the snapshot.
-    mutable Clock::time_point snapshot_read_;
     bool is_sparing_ = false;  // True from a shortage of disk space until all garbage is freed.
     TreeScrubber scrubber_;
 };

@@ -222,6 +222,32 @@ Result<bool> has_free_garbage(const ReadTxn& txn, const CollectOptions& options)
     return options.is_thorough && marked.has_value();
 }
 
+Result<bool> PinnedGarbage::count_more(const ReadTxn& txn) {
+    const TreeRoots roots = TRY(read_tree_roots(txn));
+    if (next_list.empty() || oldest != roots.oldest_readable()) {
+        *this = {0, false, roots.oldest_readable(), {}};
+        append_big_endian(next_list, oldest.next().value);
+    }
+    const auto entry = TRY(txn.seek(tree_garbage.index, next_list));
+    if (!entry) {
+        return false;
+    }
+    const Garbage garbage = TRY(open_garbage_chunk(*entry));
+    for (const std::uint64_t node : garbage.nodes) {
+        const auto stored = TRY(txn.get(tree_nodes.index, node_key(node)));
+        bytes += stored ? stored->size() : 0;
+    }
+    for (const ChangeId& id : garbage.versions) {
+        const SegmentView segment = TRY(segment_of(txn, id));
+        const std::size_t position = TRY(segment.position_of(id));
+        bytes += segment.stored(position).size();
+        has_versions = true;
+    }
+    next_list.assign(entry->key.begin(), entry->key.end());
+    next_list.push_back(0);
+    return true;
+}
+
 Result<void> verify_garbage_list(const RawEntry& entry) {
     TRY(open_garbage_chunk(entry));
     return {};

@@ -39,6 +39,17 @@ struct CollectOptions {
 // Verifies the checksum of a segment's record in the table `tree_dead`, if it has one.
 [[nodiscard]] Result<void> verify_dead_marks(const ReadTxn& txn, const SegmentView& segment);
 
+// Measures, in steps, the garbage that cannot be collected because kept roots refer to it.
+struct PinnedGarbage {
+    std::uint64_t bytes = 0;
+    bool has_versions = false;  // True if some of it is compacted history, and not only replaced nodes.
+    consensus::Height oldest;   // The oldest readable root. The count starts again when that changes.
+    Bytes next_list;
+
+    // Adds the next list of garbage, and returns false if there is none.
+    [[nodiscard]] Result<bool> count_more(const ReadTxn& txn);
+};
+
 // Does one transaction of the work, and returns false if there was nothing to do. It may run on another thread than
 // commit_tree() and the readers.
 [[nodiscard]] Result<bool> collect_garbage(Store& store, const CollectOptions& options = {});

@@ -29,6 +29,18 @@ bool wants_room(const DiskUse& use) {
            use.kv_largest_bytes > limits::lmdb_map_bytes / 4 * 3;
 }
 
+// An eighth of the reserve is the least that lets a replica accept writes again. Less is enough when the reserve is
+// running out, and anything is when a disk write is blocked.
+std::optional<std::uint64_t> worth_evicting(const DiskUse& use) {
+    const std::uint64_t reserve = disk_reserve_of(use.total_bytes);
+    const std::uint64_t room = use.free_bytes + use.held_bytes;
+    if (use.finds_none) {
+        return 0;
+    }
+    const bool is_full = room < reserve + reserve / 8 || use.kv_largest_bytes > limits::lmdb_map_bytes / 4 * 3;
+    return is_full ? std::optional(std::min(reserve / 8, room / 8)) : std::nullopt;
+}
+
 bool may_fill_soon(const DiskUse& use) {
     return use.free_bytes < 8 * disk_reserve_of(use.total_bytes) || wants_room(use);
 }

@@ -11,6 +11,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -52,6 +53,9 @@ struct DiskLimits {
 // Returns true if disk space is so low that the replica should return the unused pages of its state database file to
 // the file system.
 [[nodiscard]] bool wants_room(const DiskUse& use);
+// Returns how many bytes evicting the checkpoints must free to be worth their loss, or nullopt if the replica has
+// enough space to accept writes.
+[[nodiscard]] std::optional<std::uint64_t> worth_evicting(const DiskUse& use);
 // Returns true if the disk could fill up within a second.
 [[nodiscard]] bool may_fill_soon(const DiskUse& use);
 

@@ -153,7 +153,7 @@ void Background::handle(const ServeClient& task) {
     } else if (task.snapshot != consensus::Height(0)) {
         keeper_.tell_snapshot(task.link, task.nonce, task.snapshot);
     } else {
-        keeper_.serve_client(task.link, task.nonce, task.request);
+        keeper_.serve_client(task.link, task.nonce, task.request, task.knows_extra_checkpoints);
     }
 }
 
@@ -192,6 +192,7 @@ DiskUse Background::disk_use() const {
     use.free_bytes = free_bytes(data_);
     use.held_bytes = reserve_.bytes();
     use.total_bytes = total_bytes(data_);
+    use.finds_none = room_.awaited() && reserve_.bytes() == 0;
     use.log_bytes = log_.used_bytes();
     use.log_damaged = log_.damaged_blocks();
     use.log_repairs = log_.repairs();
@@ -209,7 +210,7 @@ DiskUse Background::disk_use() const {
 
 std::chrono::milliseconds Background::look_at_disk() {
     DiskUse use = disk_use();
-    if (wants_room(use) && keeper_.give_back_room()) {
+    if (wants_room(use) && keeper_.give_back_room(worth_evicting(use))) {
         use = disk_use();
     }
     const auto next = may_fill_soon(use) ? look_for_room_every : look_every;

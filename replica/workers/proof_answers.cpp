@@ -23,7 +23,7 @@ Result<void> check_proof_request(const wire::StateProofAsk& ask, const kvstore::
                     "this cluster has state format 3, whose state proofs this client cannot verify; upgrade the client "
                     "to a release newer than 0.2.0");
     }
-    if (names_checkpoint ? !options.grid.has(ask.checkpoint) || !ask.end : ask.wants_gap) {
+    if (names_checkpoint ? !ask.end : ask.wants_gap) {
         return fail(Errc::invalid_argument, "a request for a page or a gap must name a checkpoint and a range");
     }
     if (format == StateFormat::tree || (!ask.end && ask.key.size() <= limits::key_bytes_max)) {

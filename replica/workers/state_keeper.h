@@ -75,8 +75,9 @@ struct KeeperStatus : TransferStatus {
     std::uint64_t records_scrubbed = 0, scrubs = 0;
     std::uint64_t damaged = 0;  // Number of times that the state was found corrupt.
     std::uint64_t parts_served = 0;
-    consensus::Height checkpoint;  // Height of the newest checkpoint whose root hash has been computed.
-    kvstore::ErasureRound erased;  // The last round of erasure that this replica has completed.
+    consensus::Height checkpoint;        // Height of the newest checkpoint whose root hash has been computed.
+    bool is_checkpoint_evicted = false;  // True if the oldest kept checkpoint, normally the stable one, is evicted.
+    kvstore::ErasureRound erased;        // The last round of erasure that this replica has completed.
     std::optional<kvstore::ErasureRound> erasing;
 };
 
@@ -115,15 +116,18 @@ class StateKeeper final : private RecoveryListener {
     // crash fault model, which has no certificates.
     void prove(std::uint64_t link, const ProofTask& task);
     // Serves a part of a checkpoint for a client's backup. If `request` is nullopt, serves the newest checkpoint's
-    // certificate instead.
-    void serve_client(std::uint64_t link, std::uint64_t nonce, const std::optional<consensus::StateRequest>& request);
+    // certificate instead, which is that of a regular checkpoint unless the client knows extra ones (protocol rule S8).
+    void serve_client(std::uint64_t link, std::uint64_t nonce, const std::optional<consensus::StateRequest>& request,
+                      bool knows_extra_checkpoints = true);
     // Sends a client the status of the newest snapshot. Snapshots below height `from` are ignored.
     void tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from);
     void chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk);
     // Reports that a part of a large message has arrived from a peer. May be called from any thread.
     void chunk_arriving(consensus::ReplicaId from);
     // Returns some of the state file's free pages to the file system. Returns false if no space was released.
-    [[nodiscard]] bool give_back_room();
+    // If `worth_evicting` is set, it evicts the checkpoints if they keep that many bytes of a compaction from being
+    // freed.
+    [[nodiscard]] bool give_back_room(std::optional<std::uint64_t> worth_evicting = std::nullopt);
     // Returns the object that defragments and erases the active state, or null while there is no usable state.
     [[nodiscard]] kvstore::Reclaimer* reclaimer() {
         return recovery_.maintained() != nullptr && !damage_told_ ? &reclaimer_ : nullptr;
@@ -149,8 +153,9 @@ class StateKeeper final : private RecoveryListener {
     void progress(const std::string& line, bool is_warning) override;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
-    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof() const;
+    [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof(bool may_be_extra) const;
     [[nodiscard]] Result<kvstore::StateProof> newest_certified_root() const;
+    [[nodiscard]] Result<kvstore::StateProof> newest_snapshot_root() const;
     [[nodiscard]] Result<wire::StateProofAnswer> proof_of(const ProofTask& task);
     [[nodiscard]] Clock::time_point recover(Clock::time_point now);
     [[nodiscard]] Clock::time_point take_and_scrub(Clock::time_point now);

@@ -59,7 +59,7 @@ TEST(TreeCheckpoints, an_old_checkpoint_stays_while_it_is_fetched) {
     EXPECT_EQ(kept_heights(state), (Heights{20, 24}));
 }
 
-TEST(TreeCheckpoints, a_snapshot_replaces_the_previous_one_and_survives_a_restart) {
+TEST(TreeCheckpoints, the_newest_snapshot_is_offered_and_survives_a_restart) {
     WrittenState state(100);
     state.write({put("k", "1"), SnapshotTake{}});
     state.write({put("k", "2"), SnapshotTake{}});
@@ -68,7 +68,33 @@ TEST(TreeCheckpoints, a_snapshot_replaces_the_previous_one_and_survives_a_restar
     state.checkpoints = state.open_checkpoints();
     EXPECT_EQ(state.checkpoints->snapshot().value().state.height, Height(2));
     EXPECT_TRUE(state.checkpoints->roots().empty());
-    EXPECT_EQ(kept_heights(state), Heights{2});
+    EXPECT_EQ(kept_heights(state), (Heights{1, 2}));
+}
+
+TEST(TreeCheckpoints, snapshots_for_proofs_displace_each_other_but_not_that_of_a_backup) {
+    WrittenState state(100);
+    state.write({SnapshotTake{}});
+    state.work();
+    state.checkpoints->note_backup(Height(1));
+    while (state->executed() < Height(41)) {
+        state.write({put("k", "v")});
+        state.write({SnapshotTake{.for_proof = true}});
+        state.work();
+        ASSERT_TRUE(state.checkpoints->tree(Height(3))) << "a long proof is reading it";
+    }
+    EXPECT_EQ(kept_heights(state), (Heights{1, 3, 31, 33, 35, 37, 39, 41}));
+}
+
+TEST(TreeCheckpoints, low_disk_space_alone_evicts_no_checkpoint) {
+    WrittenState state(4);
+    state.write_until(11);
+    (void)must(state.checkpoints->give_back_room());
+    must(state.checkpoints->evict_for_compaction(0));
+    state.work();
+    for (const Height height : {Height(4), Height(8)}) {
+        EXPECT_TRUE(state.checkpoints->tree(height));
+        EXPECT_FALSE(state.checkpoints->is_evicted(height));
+    }
 }
 
 TEST(TreeCheckpoints, reading_its_tree_as_a_peer_does_cannot_keep_a_snapshot) {
@@ -84,7 +110,7 @@ TEST(TreeCheckpoints, reading_its_tree_as_a_peer_does_cannot_keep_a_snapshot) {
     EXPECT_FALSE(state.checkpoints->tree(Height(1)));
 }
 
-TEST(TreeCheckpoints, a_full_disk_evicts_the_checkpoints_but_not_their_roots) {
+TEST(TreeCheckpoints, a_compaction_that_needs_their_space_evicts_the_checkpoints_but_not_their_roots) {
     WrittenState state(4);
     state.write({put("large", std::string(100'000, 'x'))});
     state.write_until(4);
@@ -95,8 +121,12 @@ TEST(TreeCheckpoints, a_full_disk_evicts_the_checkpoints_but_not_their_roots) {
     const ChangeId large{Revision(1), 0};
     ASSERT_TRUE(TreeContents::stored_in(state.store).versions.contains(large));
 
-    (void)must(state.checkpoints->give_back_room());
+    must(state.checkpoints->evict_for_compaction(200'000));
+    EXPECT_TRUE(state.checkpoints->tree(Height(4))) << "the compaction frees too little";
+    must(state.checkpoints->evict_for_compaction(100'000));
     state.work();
+    EXPECT_TRUE(state.checkpoints->is_evicted(Height(4)));
+    EXPECT_TRUE(state.open_checkpoints()->is_evicted(Height(4)));
     EXPECT_FALSE(TreeContents::stored_in(state.store).versions.contains(large));
     EXPECT_EQ(state.open_checkpoints()->roots(), roots);
     EXPECT_EQ(state.checkpoints->tree(Height(4)).error().code, Errc::not_found);
