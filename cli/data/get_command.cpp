@@ -196,7 +196,7 @@ Answer<Exit> get(const Globals& globals, const GetOptions& options) {
             return refuse_input("--proof applies to a single key; use --proof-state with --prefix or --to");
         }
         if (range.end) {
-            return get_range_with_proof(globals, range, options.limit, options.form, options.proof.state);
+            return get_range_with_proof(globals, range, options.limit, options.form, options.proof);
         }
         return get_with_proof(globals, range.begin, options.form, options.proof);
     }

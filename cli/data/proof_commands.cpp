@@ -77,37 +77,41 @@ Answer<Exit> get_ordered(const Globals& globals, const Connection& connection, c
     return print_item(globals, document, item, form);
 }
 
-// Adds the checkpoint that a result comes from to its JSON document, or prints it as a note.
-void report_checkpoint(const Globals& globals, const proof::Proven& proven, const std::string& file, Json& document) {
+// Adds the checkpoint or snapshot that a result comes from to its JSON document, or prints it as a note.
+void report_checkpoint(const Globals& globals, const config::Cluster& cluster, const proof::Proven& proven,
+                       const std::string& file, Json& document) {
     const kvstore::StateFacts& facts = std::get<proof::ProvenRecord>(proven.what).facts;
     const std::int64_t age = age_ms(facts.hlc);
     document["replicas"] = json_of(proven.signers);
-    document["path"] = "checkpoint";
+    const char* source = cluster.membership().grid().has(facts.height) ? "checkpoint" : "snapshot";
+    document["path"] = source;
     document["state"] = Json{{"sequence", facts.height.value},
                              {"revision", facts.revision.value},
                              {"timestamp", json_of(facts.hlc)},
                              {"age_ms", age}};
     document["proof"] = file;
     if (globals.format != OutputFormat::json) {
-        print_error(fmt::format(
-            "note: the result comes from the checkpoint at height {}, revision {} ({}, {:.1f} s ago) and "
-            "does not include later writes\n",
-            facts.height.value, facts.revision.value, rfc3339(facts.hlc.wall_ms()), static_cast<double>(age) / 1'000));
+        print_error(
+            fmt::format("note: the result comes from the {} at height {}, revision {} ({}, {:.1f} s ago) and "
+                        "does not include later writes\n",
+                        source, facts.height.value, facts.revision.value, rfc3339(facts.hlc.wall_ms()),
+                        static_cast<double>(age) / 1'000));
     }
 }
 
 Answer<Exit> get_at_checkpoint(const Globals& globals, const Connection& connection, const Bytes& key, TextForm form,
-                               const std::string& file) {
+                               const ProofFiles& files) {
+    const std::string& file = files.state;
     const proof::ProofVerifier verifier(connection.cluster);
+    const auto collect = files.from_snapshot ? proof::collect_snapshot_proof : proof::collect_state_proof;
     const auto proof =
-        TRY(proof::collect_state_proof(*connection.client, verifier, key, globals.timeout_or(default_timeout_ms))
-                .map_error(failure_of));
+        TRY(collect(*connection.client, verifier, key, globals.timeout_or(default_timeout_ms)).map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
     TRY(decrypt_proven(globals, proven));
     TRY(save(proof, file));
     const auto& record = std::get<proof::ProvenRecord>(proven.what);
     Json document = proven_item(key, record.item);
-    report_checkpoint(globals, proven, file, document);
+    report_checkpoint(globals, connection.client->cluster(), proven, file, document);
     return print_item(globals, document, record.item, form);
 }
 
@@ -172,29 +176,34 @@ void add_get_proof_options(CLI::App* command, ProofFiles& files) {
     auto* receipt = command->add_option(
         "--proof", files.receipt,
         "Read one key through consensus, and save a signed receipt of the result to this new file for `loyal verify`");
+    auto* state = command->add_option(
+        "--proof-state", files.state,
+        "Read from the latest certified checkpoint, or from a new snapshot if there is none, and save to this new file "
+        "a proof of the key's value or absence, or of all keys in the range (state format 3)");
+    state->excludes(receipt);
     command
-        ->add_option(
-            "--proof-state", files.state,
-            "Read from the latest certified checkpoint, report the checkpoint's age, and save to this new file a "
-            "proof of the key's value or absence, or of all keys in the range (state format 3)")
-        ->excludes(receipt);
+        ->add_flag("--snapshot", files.from_snapshot,
+                   "With --proof-state, always use a new snapshot, so that the proof includes the latest writes")
+        ->needs(state);
 }
 
 Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm form, const ProofFiles& files) {
     const std::string& file = files.receipt.empty() ? files.state : files.receipt;
     TRY(check_proof_file(file));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    return files.receipt.empty() ? get_at_checkpoint(globals, connection, key, form, file)
+    return files.receipt.empty() ? get_at_checkpoint(globals, connection, key, form, files)
                                  : get_ordered(globals, connection, key, form, file);
 }
 
 Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range, std::uint64_t limit,
-                                  TextForm form, const std::string& file) {
+                                  TextForm form, const ProofFiles& files) {
+    const std::string& file = files.state;
     TRY(check_proof_file(file));
     Connection connection = TRY(connect(globals, {.shared = true}));
     const proof::ProofVerifier verifier(connection.cluster);
     const auto proof =
-        TRY(proof::collect_range_proof(*connection.client, verifier, {range.begin, *range.end, limit, range.reverse},
+        TRY(proof::collect_range_proof(*connection.client, verifier,
+                                       {range.begin, *range.end, limit, range.reverse, files.from_snapshot},
                                        globals.timeout_or(default_timeout_ms))
                 .map_error(failure_of));
     auto proven = TRY(verifier.check(proof).map_error(failure_of));
@@ -209,7 +218,7 @@ Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& 
               {"more", record.key != range.begin || record.range->end != *range.end},
               {"revision", record.facts.revision.value},
               {"snapshot", true}};
-    report_checkpoint(globals, proven, file, rest);
+    report_checkpoint(globals, connection.client->cluster(), proven, file, rest);
     print_proven_items(globals, items, form, rest);
     return Exit::done;
 }

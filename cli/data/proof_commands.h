@@ -33,18 +33,19 @@ struct ProofFiles {
     std::string receipt;
     // Path of the file in which to save a proof of the result at a checkpoint. Empty unless --proof-state was given.
     std::string state;
+    bool from_snapshot = false;  // True if --proof-state must use a snapshot of the current state.
     [[nodiscard]] bool wanted() const { return !receipt.empty() || !state.empty(); }
 };
 void add_get_proof_options(CLI::App* command, ProofFiles& files);
 // Reads one key, prints it and saves a proof of the result.
 // - With --proof, the read is ordered through consensus, and the proof is the receipt that it was committed.
-// - With --proof-state, the key is read from the latest stable checkpoint, and the proof refers to that checkpoint.
+// - With --proof-state, the key is read from the latest stable checkpoint or a snapshot, and the proof refers to it.
 [[nodiscard]] Answer<Exit> get_with_proof(const Globals& globals, const Bytes& key, TextForm form,
                                           const ProofFiles& files);
-// Reads a range from the latest stable checkpoint, prints at most `limit` of its keys (0 for all), and saves a proof
-// that they are complete.
+// Reads a range from the latest stable checkpoint or a snapshot, prints at most `limit` of its keys (0 for all), and
+// saves a proof that they are complete.
 [[nodiscard]] Answer<Exit> get_range_with_proof(const Globals& globals, const kvstore::Range& range,
-                                                std::uint64_t limit, TextForm form, const std::string& file);
+                                                std::uint64_t limit, TextForm form, const ProofFiles& files);
 
 // Decrypts the values in a verified proof with --keyring. With --raw-values, it leaves them unchanged.
 [[nodiscard]] Answer<void> decrypt_proven(const Globals& globals, proof::Proven& proven);

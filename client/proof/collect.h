@@ -1,6 +1,6 @@
 // Collects proofs from the replicas. There are two kinds:
 // - A receipt, signed by f+1 replicas, proves the result of an operation that this client performed.
-// - A state proof, from one replica, proves a key's value, or all keys of a range, at a stable checkpoint.
+// - A state proof proves a key's value, or all keys of a range, at a stable checkpoint or in a snapshot.
 //
 // Every response is verified, and those of Byzantine or lagging replicas are skipped. Proofs are collected under the
 // newest membership that the client knows, even if the ProofVerifier was created with an older one. These functions
@@ -25,9 +25,16 @@ namespace loyal::proof {
                                             std::uint64_t timeout_ms);
 
 // Requests a proof of `key` from all replicas. Waits for the first valid proof and briefly for others, then returns the
-// newest. Fails with a replica's error, for example Errc::unavailable if no replica has a stable checkpoint yet.
+// newest. If no replica can prove a stable checkpoint, it continues like collect_snapshot_proof(). Fails with a
+// replica's error, for example Errc::unavailable if there is no checkpoint and the cluster cannot take a snapshot.
 [[nodiscard]] Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
                                                 std::uint64_t timeout_ms);
+
+// Collects a proof of `key` in a snapshot that contains every write acknowledged before the call (protocol rule S7). It
+// needs a quorum and state format 3, and waits for up to limits::proof_snapshot_pause_ms after an earlier snapshot.
+// Releases up to 0.3.0 cannot verify such a proof of a Byzantine cluster.
+[[nodiscard]] Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                                   std::uint64_t timeout_ms);
 
 struct ProofRange {
     Bytes begin;
@@ -36,6 +43,7 @@ struct ProofRange {
     // `reverse` is set.
     std::uint64_t limit = 0;
     bool reverse = false;
+    bool from_snapshot = false;  // If true, a snapshot is used even if there is a stable checkpoint.
 };
 // Collects a proof of all keys in a range, page by page, at one stable checkpoint. It starts again at a newer
 // checkpoint if the replicas discard that one meanwhile. `timeout_ms` applies to each page. Fails like

@@ -1,5 +1,6 @@
 // Collects state proofs. The first response fixes the checkpoint. In state format 3, the other pages of a range and the
-// signatures for its gaps are then requested for that checkpoint.
+// signatures for its gaps are then requested for that checkpoint. A snapshot takes the checkpoint's place once f+1
+// replicas have signed its root.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -26,6 +27,10 @@ constexpr milliseconds newer_wait{50};
 constexpr milliseconds certificate_wait{2'000};
 // How long to wait for a page before asking another replica as well. The round trip to a quorum is added.
 constexpr milliseconds page_wait{1'000};
+// How long to wait before requesting a snapshot again, or asking for one that the replicas are still writing.
+constexpr milliseconds snapshot_retry{limits::proof_snapshot_pause_ms / 8}, snapshot_poll{50};
+// How long the replicas may take to write a snapshot before another one is requested.
+constexpr milliseconds snapshot_wait{5'000};
 // How often a range is begun before giving up because its checkpoint keeps being discarded.
 constexpr int range_attempts_max = 3;
 
@@ -42,11 +47,19 @@ class StateCollection {
 
     // Returns the newest valid proof that the replicas have for the key, or for the first page of the range.
     [[nodiscard]] Result<Proof> first_page(const PageRequest& request, Clock::time_point deadline);
+    // Returns true if a correct replica had no checkpoint for the last first_page(). A proof that it returned may then
+    // be one that a Byzantine replica has kept from long ago.
+    [[nodiscard]] bool lacks_checkpoint() const { return lacks_checkpoint_; }
+    // Works like first_page(), for the newest snapshot. Fails with Errc::unavailable unless that has reached `height`
+    // and `revision`.
+    [[nodiscard]] Result<Proof> first_snapshot_page(const PageRequest& request, consensus::Height height,
+                                                    kvstore::Revision revision, Clock::time_point deadline);
     // Extends the result of first_page() to the rest of `range`.
     [[nodiscard]] Result<Proof> other_pages(Proof first, const ProofRange& range, milliseconds page_timeout);
 
  private:
     void ask(ReplicaId replica, const wire::StateProofAsk& request, const std::shared_ptr<StateAnswers>& answers);
+    [[nodiscard]] std::shared_ptr<StateAnswers> ask_all(const PageRequest& request, bool from_snapshot);
     [[nodiscard]] Result<Proof> verified(kvstore::StateProof state, const PageRequest& request,
                                          Clock::time_point deadline);
     [[nodiscard]] Result<kvstore::RangeProof> next_page(const kvstore::StateRoot& root, const PageRequest& request,
@@ -64,6 +77,7 @@ class StateCollection {
     const ProofVerifier& verifier_;
     const ProofVerifier signers_;  // Verifies the signatures for gaps, which are made in the epoch of `cluster_`.
     std::size_t pages_ = 0;
+    bool lacks_checkpoint_ = false;
     std::set<ReplicaId> slow_;  // The replicas that failed to send a page in time.
     // The signatures collected so far, by the content that replica 0 would sign.
     std::map<Bytes, std::vector<kvstore::GapSignature>> gaps_;
@@ -74,6 +88,19 @@ void StateCollection::ask(ReplicaId replica, const wire::StateProofAsk& request,
     client_.state_proof_part(replica, request, [answers, replica](const Result<wire::StateProofAnswer>& answer) {
         answers->put(replica, answer);
     });
+}
+
+std::shared_ptr<StateAnswers> StateCollection::ask_all(const PageRequest& request, bool from_snapshot) {
+    const wire::StateProofAsk message{.key = request.begin,
+                                      .end = request.end,
+                                      .limit = request.limit,
+                                      .reverse = request.reverse,
+                                      .from_snapshot = from_snapshot};
+    auto answers = std::make_shared<StateAnswers>();
+    for (const config::ReplicaEntry& replica : cluster_.replicas) {
+        ask(ReplicaId(replica.id), message, answers);
+    }
+    return answers;
 }
 
 // ---- Gaps
@@ -165,7 +192,7 @@ Result<void> StateCollection::accept_page(const kvstore::RangeProof& page, const
 
 Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageRequest& request,
                                         Clock::time_point deadline) {
-    if (!state.certified && !state.vouched) {
+    if (state.certified.has_value() == state.vouched.has_value()) {
         return fail(Errc::unauthentic, "it has no state root");
     }
     Bytes handovers = handovers_to_root(state);
@@ -184,17 +211,16 @@ Result<Proof> StateCollection::verified(kvstore::StateProof state, const PageReq
 }
 
 Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::time_point deadline) {
-    const auto answers = std::make_shared<StateAnswers>();
-    for (const config::ReplicaEntry& replica : cluster_.replicas) {
-        ask(ReplicaId(replica.id),
-            {.key = request.begin, .end = request.end, .limit = request.limit, .reverse = request.reverse}, answers);
-    }
+    const auto answers = ask_all(request, false);
+    const consensus::Quorum quorum = signers_.membership().quorum();
     std::optional<Proof> newest;
+    std::vector<Error> unavailable;
     Error why{Errc::timed_out, "no replica responded in time"};
     auto wait_until = deadline;
     for (std::size_t missing = cluster_.replicas.size(); missing > 0; --missing) {
-        if (newest && cluster_.replicas.size() - missing >= signers_.membership().quorum().q) {
-            wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
+        if (cluster_.replicas.size() - missing >= quorum.q && (newest || unavailable.size() >= quorum.w)) {
+            wait_until =
+                std::min(wait_until, Clock::now() + (newest ? newer_wait : page_wait) + round_trip_of(client_));
         }
         auto given = answers->next_until(wait_until);
         if (!given) {
@@ -203,11 +229,15 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
         auto& [from, answer] = *given;
         if (!answer) {
             why = answer.error();
+            if (why.code == Errc::unavailable) {
+                unavailable.push_back(why);
+            }
             continue;
         }
         if (newest && answer->proof.root().height <= std::get<kvstore::StateProof>(newest->content).root().height) {
             continue;
         }
+        answer->proof.cosigned.clear();  // An old snapshot must not pass for a checkpoint.
         // Half of the time is kept for the other replicas' proofs, in case the signatures for this one never come.
         auto proof = verified(std::move(answer->proof), request, Clock::now() + (deadline - Clock::now()) / 2);
         if (!proof) {
@@ -217,7 +247,62 @@ Result<Proof> StateCollection::first_page(const PageRequest& request, Clock::tim
         newest = std::move(*proof);
         wait_until = std::min(wait_until, Clock::now() + page_wait + round_trip_of(client_));
     }
-    return newest ? Result<Proof>(std::move(*newest)) : tl::unexpected(why);
+    lacks_checkpoint_ = unavailable.size() >= quorum.w;
+    if (newest) {
+        return std::move(*newest);
+    }
+    // A Byzantine replica must not hide with an error of its own that the caller should request a snapshot.
+    const bool is_confirmed = lacks_checkpoint_ && why.code != Errc::unavailable;
+    return tl::unexpected(is_confirmed ? unavailable.front() : why);
+}
+
+Result<Proof> StateCollection::first_snapshot_page(const PageRequest& request, consensus::Height height,
+                                                   kvstore::Revision revision, Clock::time_point deadline) {
+    struct Candidate {
+        std::map<ReplicaId, kvstore::SignedRoot> signatures;
+        std::vector<kvstore::TreeProof> untried;
+    };
+    std::map<kvstore::StateRoot, Candidate> candidates;
+    const consensus::Membership& members = signers_.membership();
+    const auto answers = ask_all(request, true);
+    std::string why = "fewer than " + std::to_string(members.quorum().w) + " replicas have signed a current snapshot";
+    auto wait_until = deadline;
+    for (std::size_t responses = 0; responses < cluster_.replicas.size(); ++responses) {
+        if (responses >= members.quorum().q) {
+            wait_until = std::min(wait_until, Clock::now() + newer_wait + round_trip_of(client_));
+        }
+        auto given = answers->next_until(wait_until);
+        if (!given) {
+            break;
+        }
+        kvstore::StateProof* state = given->second ? &given->second->proof : nullptr;
+        if (state == nullptr || !state->vouched || !state->tree || !signers_.root_signature_ok(*state->vouched)) {
+            continue;
+        }
+        const auto facts = kvstore::check_tree_meta(*state->tree, state->vouched->root);
+        if (!facts || facts->height < height || facts->revision < revision) {
+            continue;
+        }
+        Candidate& candidate = candidates[state->vouched->root];
+        candidate.signatures.emplace(state->vouched->replica, *state->vouched);
+        candidate.untried.push_back(std::move(*state->tree));
+        for (; candidate.signatures.size() >= members.quorum().w && !candidate.untried.empty();
+             candidate.untried.pop_back()) {
+            kvstore::StateProof joined;
+            auto signature = candidate.signatures.begin();
+            joined.vouched = signature->second;
+            while (joined.cosigned.size() + 1 < members.quorum().w) {
+                joined.cosigned.push_back((++signature)->second);
+            }
+            joined.set_tree(std::move(candidate.untried.back()));
+            auto proof = verified(std::move(joined), request, Clock::now() + (deadline - Clock::now()) / 2);
+            if (proof) {
+                return proof;
+            }
+            why = proof.error().message;
+        }
+    }
+    return fail(Errc::unavailable, why);
 }
 
 // Asks the replicas in turn, so that none can throttle the whole range and all keep the checkpoint. Another one is
@@ -323,8 +408,55 @@ bool is_unavailable(const Result<Proof>& proof) {
     return !proof && proof.error().code == Errc::unavailable;
 }
 
+bool takes_snapshots(const config::Cluster& cluster) {
+    return cluster.checkpoint_interval > 0 &&
+           cluster.membership().state_formats().newest() == consensus::StateFormat::tree;
+}
+
+// Fails with Errc::invalid_argument if the cluster does not support snapshots for proofs.
+Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
+                                  const PageRequest& request, Clock::time_point deadline) {
+    const auto unsupported = fail(Errc::invalid_argument,
+                                  "a proof from a snapshot needs state format 3, a checkpoint_interval above 0, and "
+                                  "release 0.4.0 or later on all replicas");
+    if (!takes_snapshots(cluster)) {
+        return unsupported;
+    }
+    std::optional<kvstore::Revision> revision;  // That of the first response, which covers all earlier writes.
+    Result<Proof> proof = fail(Errc::timed_out, "the replicas did not take a snapshot in time");
+    for (auto now = Clock::now(); now < deadline; now = Clock::now()) {
+        const auto left_ms = static_cast<std::uint64_t>(std::chrono::ceil<milliseconds>(deadline - now).count());
+        const client::WriteResult taken = client.write_sync(kvstore::SnapshotTake{true}, {.timeout_ms = left_ms});
+        if (taken.malformed) {
+            return unsupported;
+        }
+        const bool is_too_early = taken.outcome.status == kvstore::Status::exhausted;
+        if (!is_too_early &&
+            (taken.certainty != client::Certainty::done || taken.outcome.status != kvstore::Status::ok)) {
+            return fail(taken.denied ? Errc::permission : Errc::unavailable,
+                        "the replicas could not take a snapshot for the proof: " + taken.why);
+        }
+        // The snapshot that made this request too early will do if no key has changed since. Otherwise the next one
+        // does, whoever requests it, so no client can keep the others from getting proofs.
+        revision = revision.value_or(taken.outcome.revision);
+        const consensus::Height height = is_too_early ? consensus::Height() : taken.outcome.height;
+        const auto until = std::min(deadline, Clock::now() + (is_too_early ? milliseconds() : snapshot_wait));
+        do {
+            proof = collection.first_snapshot_page(request, height, *revision, deadline);
+            if (proof) {
+                return proof;
+            }
+            std::this_thread::sleep_for(is_too_early ? snapshot_retry : snapshot_poll);
+        } while (Clock::now() < until);
+    }
+    return proof;
+}
+
 Result<Proof> await_first_page(client::Client& client, const config::Cluster& cluster, StateCollection& collection,
-                               const PageRequest& request, Clock::time_point deadline) {
+                               const PageRequest& request, bool from_snapshot, Clock::time_point deadline) {
+    if (from_snapshot) {
+        return await_snapshot_page(client, cluster, collection, request, deadline);
+    }
     auto proof = collection.first_page(request, deadline);
     if (is_unavailable(proof) && is_checkpoint_due(client, cluster, request)) {
         const auto until = std::min(deadline, Clock::now() + certificate_wait + 2 * round_trip_of(client));
@@ -333,7 +465,12 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
             proof = collection.first_page(request, deadline);
         }
     }
-    return proof;
+    if (proof ? !collection.lacks_checkpoint() : !is_unavailable(proof)) {
+        return proof;
+    }
+    auto current = await_snapshot_page(client, cluster, collection, request, deadline);
+    return current || (!proof && current.error().code != Errc::invalid_argument) ? std::move(current)
+                                                                                 : std::move(proof);
 }
 
 Result<void> check_proof_key(ByteView key) {
@@ -344,16 +481,26 @@ Result<void> check_proof_key(ByteView key) {
     return {};
 }
 
-}  // namespace
-
-Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
-                                  std::uint64_t timeout_ms) {
+Result<Proof> collect_key_proof(client::Client& client, const ProofVerifier& verifier, ByteView key, bool from_snapshot,
+                                std::uint64_t timeout_ms) {
     TRY(check_proof_key(key));
     const auto deadline = Clock::now() + milliseconds(timeout_ms);
     return in_present_epoch(client, deadline, [&](const config::Cluster& cluster) {
         StateCollection collection(client, cluster, verifier);
-        return await_first_page(client, cluster, collection, {Bytes(key.begin(), key.end())}, deadline);
+        return await_first_page(client, cluster, collection, {Bytes(key.begin(), key.end())}, from_snapshot, deadline);
     });
+}
+
+}  // namespace
+
+Result<Proof> collect_state_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                  std::uint64_t timeout_ms) {
+    return collect_key_proof(client, verifier, key, false, timeout_ms);
+}
+
+Result<Proof> collect_snapshot_proof(client::Client& client, const ProofVerifier& verifier, ByteView key,
+                                     std::uint64_t timeout_ms) {
+    return collect_key_proof(client, verifier, key, true, timeout_ms);
 }
 
 Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& verifier, const ProofRange& range,
@@ -372,7 +519,7 @@ Result<Proof> collect_range_proof(client::Client& client, const ProofVerifier& v
                 return fail(Errc::invalid_argument, kvstore::needs_format_3_text("a proof of a range"));
             }
             StateCollection collection(client, cluster, verifier);
-            Proof first = TRY(await_first_page(client, cluster, collection, request, deadline));
+            Proof first = TRY(await_first_page(client, cluster, collection, request, range.from_snapshot, deadline));
             has_begun = true;
             return collection.other_pages(std::move(first), range, timeout);
         });

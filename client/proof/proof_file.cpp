@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::string_view magic = "LKVPROOF";
 constexpr std::uint16_t version_plain = 1, version_with_handovers = 2;
-constexpr std::uint16_t version_tree_offset = 2;  // Added to the version in state format 3.
+constexpr std::uint16_t version_tree_offset = 2;      // Added to the version in state format 3.
+constexpr std::uint16_t version_cosigned_offset = 4;  // Added instead for a snapshot with several signatures.
 constexpr std::uint8_t kind_operation = 1;
 constexpr std::uint8_t kind_state = 2;
 constexpr std::size_t checksum_bytes = 32;
@@ -26,8 +27,10 @@ tl::unexpected<Error> damaged(const std::string& why) {
 
 std::uint16_t version_of(const Proof& proof) {
     const auto* state = std::get_if<kvstore::StateProof>(&proof.content);
-    return static_cast<std::uint16_t>((proof.handovers.empty() ? version_plain : version_with_handovers) +
-                                      (state != nullptr && state->tree ? version_tree_offset : 0));
+    const int offset = state == nullptr || !state->tree ? 0
+                       : state->cosigned.empty()        ? version_tree_offset
+                                                        : version_cosigned_offset;
+    return static_cast<std::uint16_t>((proof.handovers.empty() ? version_plain : version_with_handovers) + offset);
 }
 
 Result<Proof> with_matching_version(Proof proof, std::uint16_t version) {
@@ -90,16 +93,16 @@ Result<Proof> decode_proof(ByteView bytes) {
                     "not a proof file; create one with `loyal put|cas|del|get --proof` or `loyal get --proof-state`");
     }
     const auto version = in.number<std::uint16_t>();
-    if (in.ok() && (version < version_plain || version > version_with_handovers + version_tree_offset)) {
+    if (in.ok() && (version < version_plain || version > version_with_handovers + version_cosigned_offset)) {
         return fail(Errc::invalid_argument,
                     "a proof file of version " + std::to_string(version) +
-                        ", but this program supports only versions 1 to 4; use a newer release");
+                        ", but this program supports only versions 1 to 6; use a newer release");
     }
     if (bytes.size() < head_bytes + checksum_bytes) {
         return damaged("it is truncated");
     }
     const bool is_tree = version > version_tree_offset;
-    const bool has_handovers = version - (is_tree ? version_tree_offset : 0) == version_with_handovers;
+    const bool has_handovers = version % 2 == version_with_handovers % 2;
     const std::size_t bytes_max = is_tree ? range_proof_bytes_max : proof_bytes_max;
     if (bytes.size() > bytes_max) {
         return damaged("it is larger than the limit of " + std::to_string(bytes_max) + " bytes");

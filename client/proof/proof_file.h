@@ -10,8 +10,9 @@
 //   kind 2, state       a state proof
 // `replica` is a replica index. After a membership change (epoch 1 or later), the version is 2, and the epoch-change
 // certificates (`handovers u32+bytes`) follow the content (protocol rule G14). A proof of state format 3 has the
-// versions 3 and 4 instead of 1 and 2, so that an older release asks for an upgrade. The checksum only distinguishes
-// accidental corruption from forgery. It gives no security, because anyone can compute it.
+// versions 3 and 4 instead of 1 and 2, and that of a snapshot with several signatures has 5 and 6, so that an older
+// release asks for an upgrade. The checksum only distinguishes accidental corruption from forgery. It gives no
+// security, because anyone can compute it.
 #pragma once
 
 #include <filesystem>

@@ -41,21 +41,28 @@ Result<void> check_certified(const consensus::MessageVerifier& verifier, const k
     return {};
 }
 
+// One of f+1 signers is correct, and has computed the root from its own state (S7).
 Result<void> check_word(const consensus::MessageVerifier& verifier, const kvstore::StateProof& proof,
                         std::vector<consensus::ReplicaId>& signers) {
     const bool crash = verifier.membership().fault_model == consensus::FaultModel::crash;
-    if (!crash && proof.certified) {
+    if (!crash && proof.certified && !proof.vouched && proof.cosigned.empty()) {
         return check_certified(verifier, *proof.certified, signers);
     }
-    if (!crash || !proof.vouched) {
+    if (!proof.vouched || proof.cosigned.size() + 1 != verifier.membership().quorum().w || (!crash && !proof.tree)) {
         return not_proven("its state root is not signed in the way that this cluster's fault model requires");
     }
-    const kvstore::SignedRoot& word = *proof.vouched;
-    signers.push_back(word.replica);
-    return verifier.signature_ok(word.replica, consensus::SignDomain::state_root,
-                                 kvstore::root_content(word.root, word.replica), word.signature)
-               ? Result<void>()
-               : not_proven("the replica's signature on the state root is invalid");
+    for (std::size_t i = 0; i <= proof.cosigned.size(); ++i) {
+        const kvstore::SignedRoot& word = i == 0 ? *proof.vouched : proof.cosigned[i - 1];
+        if (!signers.empty() && !(signers.back() < word.replica)) {
+            return not_proven("the signatures on its state root are duplicated or out of order");
+        }
+        if (!verifier.signature_ok(word.replica, consensus::SignDomain::state_root,
+                                   kvstore::root_content(proof.root(), word.replica), word.signature)) {
+            return not_proven("the replica's signature on the state root is invalid");
+        }
+        signers.push_back(word.replica);
+    }
+    return {};
 }
 
 // ---- Records
@@ -79,7 +86,7 @@ Result<ProvenRecord> linked_record_of(const kvstore::StateProof& proof, const kv
     if (proof.record.table != kvstore::StateTable::keys) {
         return not_proven("its record does not describe a key");
     }
-    ProvenRecord record{proof.record.key, std::nullopt, facts};
+    ProvenRecord record{proof.record.key, std::nullopt, facts, consensus::StateFormat::linked_tables};
     if (proof.record.content) {
         const auto view = kvstore::decode_key_record(*proof.record.content);
         if (!view) {
@@ -208,6 +215,11 @@ Result<Proven> ProofVerifier::check_signed_root(const kvstore::StateProof& proof
     Proven proven;
     TRY(check_word(consensus::MessageVerifier(members, signatures_), proof, proven.signers));
     return in_epoch_of(members, proof.root().height, std::move(proven));
+}
+
+bool ProofVerifier::root_signature_ok(const kvstore::SignedRoot& root) const {
+    return verifier_.signature_ok(root.replica, consensus::SignDomain::state_root,
+                                  kvstore::root_content(root.root, root.replica), root.signature);
 }
 
 bool ProofVerifier::gap_signature_ok(const kvstore::SignedGap& gap) const {

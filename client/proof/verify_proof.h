@@ -35,7 +35,7 @@ struct ProvenRecord {
     Bytes key;
     std::optional<kvstore::Item> item;
     kvstore::StateFacts facts;
-    consensus::StateFormat format = consensus::StateFormat::linked_tables;
+    consensus::StateFormat format = consensus::StateFormat::tree;
     std::optional<ProvenRange> range = {};  // Set if the proof covers a range. `item` then describes its first bound.
     // Permanent IDs of the replicas that signed for a gap, because the client could not read the key next to it.
     std::vector<consensus::ReplicaId> gap_signers = {};
@@ -63,6 +63,8 @@ class ProofVerifier {
     // Returns true if `signature` is a valid signature of the receipt by a replica in this verifier's membership.
     [[nodiscard]] bool signature_ok(const kvstore::Receipt& receipt, const crypto::Digest& executed_digest,
                                     const ReplicaSignature& signature) const;
+    // The same for a replica's signature on a state root.
+    [[nodiscard]] bool root_signature_ok(const kvstore::SignedRoot& root) const;
     // The same for a replica's statement that a gap in a range holds no key.
     [[nodiscard]] bool gap_signature_ok(const kvstore::SignedGap& gap) const;
     // Verifies only the certificate or signature of a state proof's root, and returns its signers.

@@ -23,6 +23,7 @@ using crypto::Digest;
 constexpr std::uint8_t kind_certified = 1;
 constexpr std::uint8_t kind_vouched = 2;
 constexpr std::uint8_t kind_tree_offset = 2;  // Added to the kind in state format 3.
+constexpr std::uint8_t kind_cosigned = 5;
 // From the header that carries the root to the highest one that somebody voted for.
 constexpr std::size_t headers_max = limits::fetch_blocks_max + limits::window_max;
 static_assert(headers_max < 256);
@@ -135,6 +136,18 @@ bool read_certified(CanonicalReader& in, CertifiedRoot& certified) {
     return in.ok();
 }
 
+bool read_cosigned(CanonicalReader& in, StateProof& proof) {
+    const auto count = in.number<std::uint8_t>();
+    if (count == 0 || count >= limits::replicas_max) {
+        return false;
+    }
+    for (std::size_t i = 0; i < count; ++i) {
+        const consensus::ReplicaId replica(in.number<std::uint16_t>());
+        proof.cosigned.push_back({proof.root(), replica, in.signature()});
+    }
+    return in.ok();
+}
+
 // ---- Checking
 
 const Vote* lowest_head(const std::vector<Vote>& votes) {
@@ -169,8 +182,9 @@ Bytes encode_state_proof(const StateProof& proof) {
     LOYAL_ASSERT(proof.certified.has_value() != proof.vouched.has_value(),
                  "a state proof must have either a certificate or a signed root");
     CanonicalWriter out;
-    out.number(static_cast<std::uint8_t>((proof.certified ? kind_certified : kind_vouched) +
-                                         (proof.tree ? kind_tree_offset : 0)));
+    const int kind = (proof.certified ? kind_certified : kind_vouched) + (proof.tree ? kind_tree_offset : 0);
+    const bool is_cosigned = kind == kind_vouched + kind_tree_offset && !proof.cosigned.empty();
+    out.number(is_cosigned ? kind_cosigned : static_cast<std::uint8_t>(kind));
     if (proof.certified) {
         out.number(static_cast<std::uint8_t>(proof.certified->headers.size()));
         for (const Header& header : proof.certified->headers) {
@@ -185,6 +199,12 @@ Bytes encode_state_proof(const StateProof& proof) {
         out.number(word.root.height.value).digest(word.root.root).number(word.replica.value);
         out.signature(word.signature);
     }
+    if (is_cosigned) {
+        out.number(static_cast<std::uint8_t>(proof.cosigned.size()));
+        for (const SignedRoot& word : proof.cosigned) {
+            out.number(word.replica.value).signature(word.signature);
+        }
+    }
     if (proof.tree) {
         return out.raw(encode_tree_proof(*proof.tree)).take();
     }
@@ -198,7 +218,7 @@ Result<StateProof> decode_state_proof(ByteView bytes) {
     StateProof proof;
     const auto stored_kind = in.number<std::uint8_t>();
     const bool is_tree = stored_kind > kind_tree_offset;
-    const int kind = stored_kind - (is_tree ? kind_tree_offset : 0);
+    const int kind = stored_kind == kind_cosigned ? kind_vouched : stored_kind - (is_tree ? kind_tree_offset : 0);
     if (kind == kind_certified) {
         if (!read_certified(in, proof.certified.emplace())) {
             return refuse_proof("the certificate is malformed");
@@ -211,6 +231,9 @@ Result<StateProof> decode_state_proof(ByteView bytes) {
         word.signature = in.signature();
     } else {
         return refuse_proof("the kind of proof is unknown");
+    }
+    if (stored_kind == kind_cosigned && !read_cosigned(in, proof)) {
+        return refuse_proof("the signatures are malformed");
     }
     if (is_tree) {
         TreeProof tree = TRY(decode_tree_proof(in.raw(in.left())));

@@ -10,6 +10,7 @@
 //   kind u8: 1 certified | headers u8+(header)* | view u64 | votes u16+(vote)*
 //            2 signed    | height u64 | root 32 | replica u16 | signature 64       (crash fault model)
 //            3 and 4: like 1 and 2, for state format 3
+//            5 snapshot  | like 4 | further signatures u8+(replica u16 | signature 64)*  (S7; at least one)
 //   record | record of meta (format 2), or a tree proof (format 3)
 //   record = table u8 | key u16+bytes | present u8 | [content u32+bytes] |
 //            neighbours u32+(name 16 | leaf 32)*, ascending |
@@ -53,8 +54,8 @@ struct CertifiedRoot {
     std::vector<consensus::Vote> votes;
     friend bool operator==(const CertifiedRoot&, const CertifiedRoot&) = default;
 };
-// One replica's signature on the root of its own checkpoint. It replaces the certificate in the crash fault model,
-// where messages between replicas are not signed.
+// One replica's signature on the root of its own checkpoint or snapshot. It replaces the certificate in the crash fault
+// model, where messages between replicas are not signed, and for snapshots, whose roots are in no block header.
 struct SignedRoot {
     StateRoot root;
     consensus::ReplicaId replica;
@@ -64,13 +65,15 @@ struct SignedRoot {
 [[nodiscard]] Bytes root_content(const StateRoot& root, consensus::ReplicaId replica);
 
 struct StateProof {
-    // Exactly one of `certified` (Byzantine mode) and `vouched` (crash mode) is set.
+    // Exactly one of `certified` (a checkpoint in Byzantine mode) and `vouched` (crash mode, or a snapshot) is set.
     std::optional<CertifiedRoot> certified;
     std::optional<SignedRoot> vouched;
     RecordProof record;
     RecordProof meta;
     // Set in state format 3. Of `record` and `meta`, only `record.key` is then used, and repeats the range's first key.
     std::optional<TreeProof> tree = {};
+    // The signatures that a snapshot needs besides `vouched` to have f+1, for the same root and by ascending replica.
+    std::vector<SignedRoot> cosigned = {};
     void set_tree(TreeProof proof);
     [[nodiscard]] StateRoot root() const;
     friend bool operator==(const StateProof&, const StateProof&) = default;

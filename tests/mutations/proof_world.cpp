@@ -306,17 +306,29 @@ void ProofWorld::prove_trees(const Built& built) {
 
 void ProofWorld::keep_signed(const Built& built, const kvstore::StateRoot& root, kvstore::StateProof proof) {
     const bool crash = membership_.fault_model == consensus::FaultModel::crash;
+    const auto signed_by = [&](std::uint16_t signer) {
+        const consensus::ReplicaId replica(signer);
+        return kvstore::SignedRoot{
+            root, replica,
+            replicas_[signer].sign(consensus::signed_bytes(membership_.context, consensus::SignDomain::state_root,
+                                                           kvstore::root_content(root, replica)))};
+    };
     for (const auto& voters : signer_sets(crash ? membership_.quorum().w : membership_.quorum().q)) {
         if (crash) {
-            const consensus::ReplicaId replica(voters.front());
-            proof.vouched = kvstore::SignedRoot{
-                root, replica,
-                replicas_[voters.front()].sign(consensus::signed_bytes(
-                    membership_.context, consensus::SignDomain::state_root, kvstore::root_content(root, replica)))};
+            proof.vouched = signed_by(voters.front());
         } else {
             proof.certified = certificate_of(built, root.height, voters);
         }
         keep({membership_.context.cluster_id, proof});
+    }
+    if (!crash && proof.tree) {  // The same state as a snapshot.
+        proof.certified.reset();
+        for (const auto& signers : signer_sets(membership_.quorum().w)) {
+            proof.vouched = signed_by(signers.front());
+            proof.cosigned.clear();
+            std::transform(signers.begin() + 1, signers.end(), std::back_inserter(proof.cosigned), signed_by);
+            keep({membership_.context.cluster_id, proof});
+        }
     }
 }
 

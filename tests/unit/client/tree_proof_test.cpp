@@ -95,6 +95,29 @@ KeyValues proven_keys(const LoadedTree& loaded, const RangeProof& proof) {
     return keys;
 }
 
+TEST(TreeProof, a_snapshot_needs_the_signatures_of_exactly_f_plus_1_different_replicas) {
+    crypto::initialize();
+    const mutations::ProofWorld world;
+    const auto is_of_snapshot = [](const Bytes& file) {
+        const proof::Proof decoded = proof::decode_proof(file).value();
+        const auto* state = std::get_if<StateProof>(&decoded.content);
+        return state != nullptr && !state->cosigned.empty();
+    };
+    const auto file = std::find_if(world.proofs().begin(), world.proofs().end(), is_of_snapshot);
+    ASSERT_NE(file, world.proofs().end());
+    const auto verifies = [&](const auto& change) {
+        proof::Proof changed = proof::decode_proof(*file).value();
+        change(std::get<StateProof>(changed.content));
+        return world.verifier().check(changed).has_value();
+    };
+    EXPECT_TRUE(verifies([](StateProof&) {}));
+    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned.clear(); }));
+    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0] = *state.vouched; }));
+    EXPECT_FALSE(verifies([](StateProof& state) { std::swap(state.cosigned[0], *state.vouched); }));
+    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].signature.bytes[0] ^= 1U; }));
+    EXPECT_FALSE(verifies([](StateProof& state) { state.cosigned[0].replica = consensus::ReplicaId(9); }));
+}
+
 TEST(TreeProof, pages_of_any_size_and_direction_join_to_one_proof_of_the_keys_in_the_range) {
     for (std::uint64_t seed = 0; seed < 12; ++seed) {
         SCOPED_TRACE(seed);
@@ -228,7 +251,7 @@ TEST(TreeProofFile, each_gap_needs_exactly_w_signatures_of_its_own) {
 }
 
 TEST(TreeProofFile, a_proof_of_one_format_does_not_verify_as_the_other) {
-    const mutations::ProofWorld linked_world;
+    const mutations::ProofWorld linked_world(consensus::FaultModel::byzantine, StateFormat::linked_tables);
     const proof::Proof linked = proof::decode_proof(linked_world.proofs().back()).value();
     const proof::Proof tree = proof_with_two_gaps();
     for (const auto& [records, root] : {std::pair(linked, tree), std::pair(tree, linked)}) {
