@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kvstore/transfer/tree_fetch.h"
+#include "kvstore/tree/garbage.h"
 
 namespace loyal::replica {
 namespace {
@@ -393,6 +394,14 @@ Result<void> StateRecovery::replay_step() {
     const auto blocks = execute_again(*next_.machine, log_, options_.replay_witness, replayed_blocks_per_step);
     if (!blocks) {
         return build_failed(blocks.error());
+    }
+    // Each step replaces nodes of the tree. A long replay would fill the disk with them.
+    for (bool has_garbage = next_.machine->format() == kvstore::StateFormat::tree; has_garbage;) {
+        const auto collected = kvstore::collect_garbage(*next_.store, {options_.tree_limits.transaction_bytes});
+        if (!collected) {
+            return build_failed(collected.error());
+        }
+        has_garbage = *collected;
     }
     if (*blocks < replayed_blocks_per_step) {
         checkpoints_.reset();  // install() closes their store

@@ -373,6 +373,19 @@ TEST_F(StateRepair, a_state_without_a_stable_checkpoint_is_emptied_for_the_repla
     EXPECT_EQ(active_generation_, first_generation);
 }
 
+TEST_F(StateRepair, a_long_replay_frees_the_nodes_that_it_replaces) {
+    install_disk(with_corrupt_value(), 0);
+    options_.machine.checkpoints = options_.checkpoints.grid = consensus::CheckpointGrid(1'000);
+    for (consensus::BlockPtr block; !block || block->header.height < Height(300);) {
+        block = kvstore::test::block_on(block, {}, kvstore::test::start_ms + (block ? block->header.height.value : 0));
+        must(log_->append({{{}, {consensus::BlockRecord{block}, consensus::CommitRecord{block->ref(), {}}}}}));
+    }
+    start(StateLoss::damaged, 0);
+    ASSERT_TRUE(run()) << recovery_->status().error;
+    EXPECT_EQ(rebuilt_->state.machine->executed(), Height(300));
+    EXPECT_TRUE(kvstore::test::holds_only_what_is_needed(stores_.at(first_generation)));
+}
+
 TEST_F(StateRepair, a_power_failure_at_any_commit_leaves_a_marked_state_with_a_whole_checkpoint) {
     const MemoryStore behind = state_after(chain_, 14);
     std::size_t commits = 0;
