@@ -270,7 +270,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
            "--mix", choose,
            fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
                        "steady load after the faults; hostile-client adds a client that breaks the protocol; mutate "
-                       "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic",
+                       "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
+                       "erasure adds frequent erasures and snapshots",
                        fmt::join(names, ", ")))
         ->check(CLI::IsMember(names).description(""));
     app.add_option(

@@ -26,6 +26,7 @@ enum Stream : std::uint64_t {
     hostile_stream = 9,
     operations_stream = 31,
     release_stream = 32,
+    recent_release_stream = 3301,
     governed_stream = 3001
 };
 
@@ -235,23 +236,27 @@ void begin_with_old_release(Scenario& s) {
     if (!random.one_in(8) || s.is_reconfigurable()) {
         return;
     }
-    s.core.execution_rules = static_cast<std::uint8_t>(random.below(consensus::execution_rules_newest));
+    // Half of these runs begin with a release that has state format 3.
+    const bool knows_tree = Random(s.seed, recent_release_stream).one_in(2);
+    s.core.execution_rules = static_cast<std::uint8_t>(
+        knows_tree ? random.between(consensus::execution_rules_tree, consensus::execution_rules_newest - 1)
+                   : random.below(consensus::execution_rules_tree));
     if (s.failures != Failures::crash_stop) {
         Planner(s, random, Theme::calm).upgrade_replicas();
     }
 }
 
-// Old releases know only format 2.
+// Releases before 0.3.0 know only format 2.
 void choose_state_format(Scenario& s, const Mix& mix) {
     if (!mix.state_format && (mix.basic || mix.uniform || mix.kind == MixKind::load)) {
         return;
     }
     Random random(s.seed, state_format_stream);
     const bool is_tree = mix.state_format ? mix.state_format == consensus::StateFormat::tree
-                                          : s.core.execution_rules == consensus::execution_rules_newest &&
-                                                random.one_in(s.is_reconfigurable() ? 3 : 2);
+                                          : s.core.execution_rules >= consensus::execution_rules_tree &&
+                                                !random.one_in(s.is_reconfigurable() ? 2 : 4);
     s.state_format = is_tree ? consensus::StateFormat::tree : consensus::StateFormat::linked_tables;
-    s.converts_state = !is_tree && s.changes_of_members > 0 && (mix.state_format || random.one_in(2));
+    s.converts_state = !is_tree && s.changes_of_members > 0 && (mix.state_format || !random.one_in(3));
 }
 
 // The first guest then manages the clients, in place of the first workload client.
@@ -264,6 +269,19 @@ void choose_governance(Scenario& s, const Mix& mix) {
     s.workload.mix.administration = 0;
     s.workload.guest_rights = kvstore::right_read;
     Planner(s, random, Theme::calm).add_hostile_client(4, 24);
+}
+
+// With the shorter intervals, regular and extra checkpoints follow each other in every order.
+void shape_erasure(Scenario& s) {
+    Random random(s.seed, checkpoint_stream);
+    s.checkpoint_interval = random.one_in(4) ? limits::checkpoint_interval_default : random.between(129, 300);
+    s.state_format = consensus::StateFormat::tree;
+    s.converts_state = false;
+    s.core.execution_rules = std::max(s.core.execution_rules, consensus::execution_rules_tree);
+    s.erases_often = true;
+    s.workload.guest_rights = s.workload.guest_rights.value_or(kvstore::right_read);
+    s.workload.mix.any = 70;
+    s.workload.mix.administration = 90;
 }
 
 void choose_adversary(Scenario& s, Random& random, const Mix& mix) {
@@ -424,6 +442,9 @@ const char* conflicting_option(const Mix& mix) {
     if (mix.uniform || mix.too_many_traitors) {
         return mix.uniform ? "--uniform" : "--too-many-traitors";
     }
+    if (mix.kind == MixKind::erasure && mix.state_format == consensus::StateFormat::linked_tables) {
+        return "--state-format 2";
+    }
     if (mix.kind == MixKind::hostile_client && mix.basic) {
         return "--basic";
     }
@@ -456,7 +477,11 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     scenario.compares_settings = mix.kind == MixKind::mutate;
     add_geography(scenario, mix);
     choose_state_format(scenario, mix);
-    choose_governance(scenario, mix);
+    if (mix.kind == MixKind::erasure) {
+        shape_erasure(scenario);
+    } else {
+        choose_governance(scenario, mix);
+    }
     return scenario;
 }
 

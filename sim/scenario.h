@@ -240,7 +240,8 @@ struct Scenario {
     std::size_t n = 4;
     std::uint64_t window = 8;
     std::uint64_t checkpoint_interval = 0;  // Blocks between two checkpoints; 0 disables checkpoints.
-    consensus::StateFormat state_format = consensus::StateFormat::linked_tables;  // The format at genesis.
+    bool erases_often = false;              // If true, the first client often requests erasures and snapshots.
+    consensus::StateFormat state_format = consensus::StateFormat::tree;  // The format at genesis.
     // If true, the cluster starts governed, and its membership changes also change the policy and carry actions.
     bool governed = false;
     bool converts_state = false;  // If true, a random membership change converts the state to format 3.
@@ -322,6 +323,8 @@ enum class MixKind : std::uint8_t {
     hostile_client,
     mutate,  // Short runs in which every Byzantine replica sends randomly altered messages.
     load,    // A measurement: closed-loop callers load a cluster that has the default configuration (see LoadShape).
+    // Runs with faults of all kinds, a long checkpoint interval and frequent erasures, which take extra checkpoints.
+    erasure,
 };
 struct MixName {
     MixKind kind;
@@ -333,6 +336,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::hostile_client, "hostile-client"},
     MixName{MixKind::mutate, "mutate"},
     MixName{MixKind::load, "load"},
+    MixName{MixKind::erasure, "erasure"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 
@@ -378,7 +382,7 @@ struct Mix {
     // - the check for needless view changes.
     bool basic = false;
     // The state format at genesis. With format 2, every run with membership changes converts its state. By default,
-    // the seed chooses, except that `basic` and `uniform` scenarios and measurements use format 2.
+    // the seed chooses, except that `basic` and `uniform` scenarios and measurements use format 3.
     std::optional<consensus::StateFormat> state_format = {};
     std::optional<std::size_t> watches;  // Number of watches per client.
     // How often runs include random membership changes (see random_changes.h): a value of N means one seed in N.

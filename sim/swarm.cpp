@@ -178,6 +178,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.view = std::max(total.view, one.view);
     total.crashes += one.crashes;
     total.checkpoint = std::max(total.checkpoint, one.checkpoint);
+    total.extra_checkpoints += one.extra_checkpoints;
     total.installs += one.installs;
     total.amnesias += one.amnesias;
     total.epochs += one.epochs;

@@ -302,6 +302,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.blocks = chain_.height().value;
     numbers.operations = chain_.operations();
     numbers.crashes = crashes_;
+    numbers.extra_checkpoints = validity_.extra_checkpoints();
     numbers.checkpoint = roots_.empty() ? 0 : roots_.rbegin()->first.value;
     numbers.installs = installs_;
     numbers.amnesias = amnesias_;

@@ -57,6 +57,7 @@ struct RunNumbers {
     std::uint64_t crashes = 0;
     // Height of the latest checkpoint for which a correct replica computed the hash of its state.
     std::uint64_t checkpoint = 0;
+    std::uint64_t extra_checkpoints = 0;  // Number of extra checkpoints that the cluster took (protocol rule S8).
     // Number of times that a replica replaced its state, by state transfer or by rebuilding the initial state.
     std::uint64_t installs = 0;
     // Number of times that a replica detected that it had lost the record of its own votes.

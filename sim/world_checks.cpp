@@ -117,8 +117,9 @@ void World::on_executed(Host& host, const consensus::Block& block, const kvstore
 // The first execution of a height by a correct replica.
 void World::on_committed(const consensus::Block& block, const kvstore::ExecutedBlock& result) {
     const consensus::Epoch epoch = consensus::epoch_of(block.header.view);
-    report(epoch == membership_.epoch() ? validity_.committed(membership_, block, result.digest)
-                                        : validity_.committed(membership_.in(epoch), block, result.digest));
+    report(epoch == membership_.epoch()
+               ? validity_.committed(membership_, block, result.digest, result.is_extra_checkpoint)
+               : validity_.committed(membership_.in(epoch), block, result.digest, result.is_extra_checkpoint));
     if (result.governance && result.governance->decision) {
         epoch_ends_.emplace(result.governance->epoch().value, result.governance->last);
     }

@@ -543,9 +543,10 @@ ReferenceModel::Answer ReferenceModel::apply(const Operation& operation, const c
     if (const auto* compact = std::get_if<Compact>(&operation)) {
         return apply_one(*compact);
     }
-    if (std::holds_alternative<SnapshotTake>(operation)) {
+    if (const auto* take = std::get_if<SnapshotTake>(&operation)) {
         const bool again = snapshot_ && *snapshot_ != now_;
-        if (again && now_.wall_ms() - snapshot_->wall_ms() < limits::snapshot_pause_ms) {
+        const std::uint64_t pause_ms = take->for_proof ? limits::proof_snapshot_pause_ms : limits::snapshot_pause_ms;
+        if (again && now_.wall_ms() - snapshot_->wall_ms() < pause_ms) {
             return {Status::exhausted, {}};
         }
         snapshot_ = now_;

@@ -46,12 +46,23 @@ void ValidityChecker::accept(const ReplicaLog& log, const consensus::Prepared& h
 }
 
 Finding ValidityChecker::committed(const consensus::Membership& membership, const consensus::Block& block,
-                                   const crypto::Digest& digest) {
+                                   const crypto::Digest& digest, bool is_extra_checkpoint) {
     const auto stored = blocks_.find(block.id);
     const char* violated = stored == blocks_.end() || !stored->second.accepted
                                ? "no correct replica accepted it as a proposal"
                                : check_content(membership, block);
     violated = violated != nullptr ? violated : check_position(membership, block.header);
+    if (is_extra_checkpoint) {
+        const consensus::Height height = block.header.height;
+        const bool overlaps =
+            extra_checkpoint_.value != 0 && height <= extra_checkpoint_.plus(consensus::extra_checkpoint_delay);
+        if (overlaps || !membership.grid().fits_extra(height) ||
+            block.header.execution_rules < consensus::execution_rules_extra_checkpoints) {
+            violated = "it must not be an extra checkpoint";
+        }
+        extra_checkpoint_ = height;
+        ++extra_checkpoints_;
+    }
     parent_ = block.header;
     digests_.push_back(digest);
     if (violated == nullptr) {
@@ -103,7 +114,12 @@ const char* ValidityChecker::check_position(const consensus::Membership& members
         return "it does not contain the digest of the state one window below it";
     }
     const consensus::CheckpointGrid grid = membership.grid();
-    const consensus::Height checkpoint = grid.has(header.height) ? grid.before(header.height) : consensus::Height();
+    consensus::Height checkpoint;
+    if (grid.has(header.height)) {
+        checkpoint = std::max(grid.before(header.height), extra_checkpoint_);
+    } else if (header.height == extra_checkpoint_.plus(consensus::extra_checkpoint_delay)) {
+        checkpoint = extra_checkpoint_;
+    }
     if (header.checkpoint != checkpoint || (checkpoint.value == 0 && !header.checkpoint_root.is_zero())) {
         return "it names the wrong checkpoint";
     }

@@ -30,9 +30,10 @@ class ValidityChecker {
     void clock_read(std::uint64_t wall_ms) { latest_clock_ms_ = std::max(latest_clock_ms_, wall_ms); }
 
     // Checks a committed block. Call it once per height, in order. `membership` is the membership of the block's epoch,
-    // and `digest` is the state digest after the block.
+    // and `digest` is the state digest after the block. `is_extra_checkpoint` is what its execution reported (S8).
     [[nodiscard]] Finding committed(const consensus::Membership& membership, const consensus::Block& block,
-                                    const crypto::Digest& digest);
+                                    const crypto::Digest& digest, bool is_extra_checkpoint = false);
+    [[nodiscard]] std::uint64_t extra_checkpoints() const { return extra_checkpoints_; }
 
  private:
     struct Stored {
@@ -62,6 +63,8 @@ class ValidityChecker {
     std::unordered_map<crypto::Digest, Stored> blocks_;
     std::map<std::size_t, ReplicaLog> logs_;
     consensus::Header parent_;  // Header of the last committed block, which is the parent of the next block to check.
+    consensus::Height extra_checkpoint_;  // The height of the last one, or 0.
+    std::uint64_t extra_checkpoints_ = 0;
     // The state digest after each committed block, indexed by height. Entry 0 is unused.
     std::vector<crypto::Digest> digests_{crypto::Digest()};
 };

@@ -96,12 +96,16 @@ void SimClient::issue_any(Call call) {
     kvstore::Operation operation = administers         ? source.administration(context_.scenario.seed)
                                    : random_.one_in(3) ? kvstore::to_operation(source.query())
                                                        : source.write();
-    // The model does not know when a conversion takes effect. Each erasure takes two checkpoint intervals of blocks.
+    // The model does not know when a conversion takes effect. An erasure takes too many blocks for a wide-area run.
     const Scenario& scenario = context_.scenario;
     const bool can_erase = scenario.state_format == consensus::StateFormat::tree &&
                            scenario.checkpoint_interval < limits::checkpoint_interval_default;
     if (can_erase && administers && random_.one_in(6)) {
         operation = kvstore::Compact{kvstore::Revision(1 + random_.below(present.revision.value + 1)), false, true};
+    }
+    if (scenario.erases_often && administers && random_.one_in(2)) {
+        operation = random_.one_in(2) ? kvstore::Operation(kvstore::SnapshotTake{true})
+                                      : kvstore::Compact{kvstore::Revision(1), false, true};
     }
     if (scenario.governed && std::holds_alternative<kvstore::Compact>(operation)) {  // It would be denied.
         operation = kvstore::UsageQuery{};

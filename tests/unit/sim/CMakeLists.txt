@@ -8,7 +8,7 @@ loyal_test(sim_test
 # Runs whole swarms with protocol rules disabled. The checkers must detect each resulting bug.
 loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 # Tests of disks that fail, corrupt data, lose data or revert to an older image, both individually and in a swarm.
-loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp LINK loyal_sim LABELS sim)
+loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp erasure_test.cpp LINK loyal_sim LABELS sim)
 # Runs each Byzantine behavior in a whole cluster. The cluster must withstand up to f Byzantine replicas, and the
 # checkers must detect the violations when there are more.
 loyal_test(sim_traitors_test SOURCES traitors_contained_test.cpp traitors_too_many_test.cpp LINK loyal_sim LABELS unit)
@@ -17,3 +17,8 @@ loyal_test(sim_members_test SOURCES members_test.cpp LINK loyal_sim LABELS sim)
 add_test(NAME sim_refuses_an_unknown_rule
     COMMAND sh -c "\"$0\" run --seed 1 --without no-such-rule; test $? = 2" $<TARGET_FILE:loyal-sim>)
 set_tests_properties(sim_refuses_an_unknown_rule PROPERTIES LABELS sim)
+
+# These tests of code that both state formats share also run on format 2.
+include(../both_formats.cmake)
+loyal_test_on_format_2(sim_disk_faults_test sim Models/*)
+loyal_test_on_format_2(sim_members_test sim -ChangingSwarm.*)
