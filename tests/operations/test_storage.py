@@ -1,0 +1,154 @@
+"""Checkpoints, snapshots and erasure on quiet clusters and on small disks, with the default checkpoint interval unless
+a test needs regular checkpoints."""
+import os
+import shutil
+
+import pytest
+
+import rig
+
+MIB = 2**20
+needs_mounts = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+
+
+def commit_blocks(cluster, count):
+    cluster.loyal("shell", stdin="put tick 1\n" * count)
+
+
+def await_all(cluster, what, holds):
+    rig.soon(lambda: all(row["reachable"] and holds(row) for row in cluster.status().values()), what)
+
+
+def has_reason(row, name):
+    return any(reason["name"] == name for reason in row["reasons"])
+
+
+def replace_disk(cluster, number):
+    cluster.loyal(f"cluster down --only {number}")
+    shutil.rmtree(cluster.folder / f"data/replica-{number}")
+    cluster.loyal(f"cluster up --only {number}", None)
+
+
+def await_voting(cluster, number):
+    top = max(row["executed"] or 0 for row in cluster.status().values())
+
+    def votes():
+        row = cluster.status()[number]
+        return row["reachable"] and row["role"] in ("primary", "backup") and row["executed"] >= top
+    rig.soon(votes, f"the recovery of replica {number}")
+
+
+def on_small_disks(tmp_path, at_end, mib, options=""):
+    """Returns a running cluster in which each replica has a disk of its own, and those disks."""
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, f"--replicas 4 {options}", up=False)
+    disks = [cluster.folder / f"data/replica-{number}" for number in range(4)]
+    for disk in disks:
+        disk.rename(tmp_path / "initialized")
+        disk.mkdir()
+        rig.run(f"mount -t tmpfs -o size={mib}m,mode=700 disk {disk}")
+        at_end.callback(rig.run, f"umount --lazy {disk}")
+        rig.run(f"cp -a {tmp_path}/initialized/. {disk}")
+        shutil.rmtree(tmp_path / "initialized")
+    at_end.callback(cluster.loyal, "cluster down", None)
+    cluster.loyal("cluster up")
+    return cluster, disks
+
+
+def fill(disk, leave_mib):
+    space = os.statvfs(disk)
+    with (disk / "other").open("ab") as other:
+        os.posix_fallocate(other.fileno(), other.tell(), max(1, space.f_bavail * space.f_frsize - leave_mib * MIB))
+
+
+@pytest.mark.parametrize("model", ["--replicas 4", "--replicas 3 --fault-model crash"])
+def test_a_new_idle_cluster_proves_the_latest_write(tmp_path, at_end, model):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, model)
+    cluster.loyal("auth add-client reader --rights r --prefix k/")
+    for value in ("first", "second"):
+        cluster.loyal(f"put k/a {value}")
+        assert cluster.json(f"--as reader get k/a --proof-state {value}")["path"] == "snapshot"
+        proven = cluster.json(f"verify {value}")
+        assert (proven["value"], len(proven["replicas"])) == (value, 1 if "crash" in model else 2)
+    cluster.loyal("--as reader get --prefix k/ --proof-state range")
+    assert [item["value"] for item in cluster.json("verify range")["items"]] == ["second"]
+    cluster.loyal("--as reader get other --proof-state denied", 5)
+
+
+@pytest.mark.parametrize("fault", ["traitor 1 lie-to-clients", "cluster down --only 1"])
+def test_a_snapshot_proves_what_the_checkpoint_lacks_despite_a_faulty_replica(tmp_path, at_end, fault):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --experiments --checkpoint-interval 32")
+    cluster.loyal("put k old")
+    commit_blocks(cluster, 70)
+    cluster.loyal(fault)
+    cluster.loyal("put k new")
+    assert cluster.json("get k --proof-state checkpoint")["value"] == "old"
+    cluster.loyal("get k --proof-state current --snapshot")
+    assert cluster.json("verify current")["value"] == "new"
+
+
+def test_concurrent_readers_share_snapshots_while_others_write(tmp_path, at_end):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4")
+    cluster.loyal("put k v")
+    rig.Running(f"{cluster.command} bench --clients 2 --rate 100 --keys 100 --seconds 600", tmp_path / "load", at_end)
+    readers = [rig.Running(f"{cluster.command} --timeout 60s get k --proof-state {number}.proof",
+                           tmp_path / f"{number}.log", at_end) for number in range(8)]
+    assert [reader.wait() for reader in readers] == [0] * 8
+    assert len({cluster.json(f"verify {number}.proof")["sequence"] for number in range(8)}) <= 4
+
+
+def test_an_extra_checkpoint_ends_an_erasure_and_serves_a_transfer_and_a_backup(tmp_path, at_end):
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 300")
+    cluster.loyal("put secret SECRET-value")
+    commit_blocks(cluster, 305)
+    deleted = cluster.json("del secret")
+    cluster.loyal(f"compact {deleted['revision']} --erase")
+    rows = cluster.status()
+    assert all(400 < row["stable_checkpoint"] < 500 and row["executed"] < 500 for row in rows.values()), rows
+    assert rig.run(f"grep -rl SECRET-value {cluster.folder}/data", 1) == ""
+
+    assert cluster.json("backup --checkpoint extra.lkv")["height"] == rows[0]["stable_checkpoint"]
+    cluster.loyal("backup verify extra.lkv")
+    assert cluster.json("get tick --proof-state state")["path"] == "snapshot"
+
+    # Replica 3 never learns the root of checkpoint 300, and its vote is needed for block 600.
+    replace_disk(cluster, 3)
+    await_voting(cluster, 3)
+    cluster.loyal("cluster down --only 2")
+    commit_blocks(cluster, 480)
+    assert cluster.json("get tick --proof-state regular")["state"]["sequence"] == 600
+
+
+@needs_mounts
+def test_low_disk_space_keeps_the_stable_checkpoint(tmp_path, at_end):
+    cluster, disks = on_small_disks(tmp_path, at_end, 256, "--checkpoint-interval 32")
+    for disk in disks:
+        fill(disk, 40)  # The reserve is 32 MiB, and replicas begin to save space below twice that.
+    commit_blocks(cluster, 100)
+    rig.soon(lambda: all(cluster.metrics(number)["loyal_disk_free_bytes"] < 64 * MIB for number in range(4)))
+    cluster.loyal("backup --checkpoint low.lkv")
+    assert cluster.json("get tick --proof-state state")["path"] == "checkpoint"
+
+
+@needs_mounts
+def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
+    cluster, disks = on_small_disks(tmp_path, at_end, 192)
+    cluster.loyal("import -", stdin="".join(f"big/{number}\t{os.urandom(2**17).hex()}\n" for number in range(160)))
+    cluster.loyal("compact 1 --erase")  # The stable checkpoint now holds all the values.
+    await_all(cluster, "the flush", lambda row: row["db_bytes"] > 40 * MIB)
+
+    def are_full():
+        for disk in disks:
+            fill(disk, 1)
+        return all(row["reachable"] and has_reason(row, "disk_full") for row in cluster.status().values())
+    rig.soon(are_full, "full disks")
+    cluster.loyal("put more 1", 3)
+    for name, option in (("current.lkv", ""), ("checkpoint.lkv", "--checkpoint")):
+        cluster.loyal(f"backup {option} {name}")
+        cluster.loyal(f"backup verify {name}")
+    assert not any(has_reason(row, "checkpoint_evicted") for row in cluster.status().values())
+
+    cluster.loyal(f"compact {cluster.json('del --prefix big/')['revision']}")
+    await_all(cluster, "free space", lambda row: has_reason(row, "checkpoint_evicted") and not has_reason(row, "disk_full"))
+    cluster.loyal("put more 1")
+    cluster.loyal("compact 1 --erase")
+    await_all(cluster, "a new checkpoint", lambda row: not has_reason(row, "checkpoint_evicted"))
