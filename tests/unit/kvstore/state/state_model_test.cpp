@@ -12,10 +12,11 @@
 
 #include "kvstore/tables/kv_tables.h"
 #include "kvstore/tables/linked_table.h"
+#include "kvstore/tree/tree_roots.h"
 #include "sim/checkers/reference_model.h"
 #include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
-#include "tests/unit/kvstore/tree/tree_support.h"
+#include "tests/unit/kvstore/support.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -63,8 +64,10 @@ void check_same_state(Machine& a, Machine& b) {
     a.flush();
     b.flush();
     if (!tests_format_2()) {
-        const crypto::Digest root = test::roots_in(a.store()).current.node.digest;
-        RC_ASSERT(!root.is_zero() && root == test::roots_in(b.store()).current.node.digest);
+        const auto root_of = [](Machine& machine) {
+            return test::must(read_tree_roots(*test::must(machine.store().begin_read()))).current.node.digest;
+        };
+        RC_ASSERT(!root_of(a).is_zero() && root_of(a) == root_of(b));
         return;
     }
     for (const RootedTable& rooted : rooted_tables) {
