@@ -424,7 +424,9 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
     }
     std::optional<kvstore::Revision> revision;  // That of the first response, which covers all earlier writes.
     Result<Proof> proof = fail(Errc::timed_out, "the replicas did not take a snapshot in time");
-    for (auto now = Clock::now(); now < deadline; now = Clock::now()) {
+    // After a membership change, the replicas sign for another epoch than `collection` expects.
+    const auto is_same_epoch = [&] { return epoch_of(client) == cluster.membership().epoch(); };
+    for (auto now = Clock::now(); now < deadline && is_same_epoch(); now = Clock::now()) {
         const auto left_ms = static_cast<std::uint64_t>(std::chrono::ceil<milliseconds>(deadline - now).count());
         const client::WriteResult taken = client.write_sync(kvstore::SnapshotTake{true}, {.timeout_ms = left_ms});
         if (taken.malformed) {
@@ -447,7 +449,7 @@ Result<Proof> await_snapshot_page(client::Client& client, const config::Cluster&
                 return proof;
             }
             std::this_thread::sleep_for(is_too_early ? snapshot_retry : snapshot_poll);
-        } while (Clock::now() < until);
+        } while (Clock::now() < until && is_same_epoch());
     }
     return proof;
 }
@@ -465,7 +467,8 @@ Result<Proof> await_first_page(client::Client& client, const config::Cluster& cl
             proof = collection.first_page(request, deadline);
         }
     }
-    if (proof ? !collection.lacks_checkpoint() : !is_unavailable(proof)) {
+    const bool may_be_replayed = collection.lacks_checkpoint() && cluster.membership().quorum().fb > 0;
+    if (proof ? !may_be_replayed : !is_unavailable(proof)) {
         return proof;
     }
     auto current = await_snapshot_page(client, cluster, collection, request, deadline);
