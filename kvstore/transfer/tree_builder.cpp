@@ -78,8 +78,10 @@ Result<bool> TreeBuilder::can_repair_in_place(Store& store) {
             return false;
         }
     }
+    // A repair that has emptied the store for a replay leaves only the roots, and the file is as large as before.
     const auto node = TRY(txn->seek(tree_nodes.index, {}));
-    return node.has_value();
+    const auto roots = TRY(txn->seek(tree_roots.index, {}));
+    return node || roots;
 }
 
 Result<void> TreeBuilder::check_has_no_tree(Store& store) {

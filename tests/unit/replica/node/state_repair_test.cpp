@@ -373,6 +373,14 @@ TEST_F(StateRepair, a_state_without_a_stable_checkpoint_is_emptied_for_the_repla
     EXPECT_EQ(active_generation_, first_generation);
 }
 
+TEST_F(StateRepair, a_store_that_was_emptied_for_the_replay_can_be_repaired_again) {
+    install_disk(with_corrupt_value(), 0);
+    start(StateLoss::damaged, 0);
+    ASSERT_TRUE(run());
+    rebuilt_.reset();
+    EXPECT_TRUE(must(kvstore::TreeBuilder::can_repair_in_place(stores_.at(first_generation))));
+}
+
 TEST_F(StateRepair, a_long_replay_frees_the_nodes_that_it_replaces) {
     install_disk(with_corrupt_value(), 0);
     options_.machine.checkpoints = options_.checkpoints.grid = consensus::CheckpointGrid(1'000);
