@@ -40,7 +40,7 @@ struct Membership {
     std::shared_ptr<const Roster> founders = {};
     // The certificates that prove each membership change so far. Entry i proves the change from epoch i to epoch i+1.
     std::vector<std::shared_ptr<const Handover>> handovers = {};
-    std::vector<crypto::PublicKey> leavers = {};  // Public keys of the members removed in the last epoch change.
+    std::vector<crypto::PublicKey> leavers = {};         // Public keys of the members removed in the last epoch change.
     StateFormat first_state_format = StateFormat::tree;  // The format of the state at genesis.
 
     [[nodiscard]] Quorum quorum() const { return Quorum::of(fault_model, replicas.size()); }

@@ -32,7 +32,7 @@ struct BackupFacts {
     std::uint64_t value_bytes = 0;
     std::uint64_t file_bytes = 0;
     consensus::StateFormat format = consensus::StateFormat::tree;  // Known from the first record on.
-    std::vector<crypto::PublicKey> recipients;  // The keys to which the file is encrypted, if any.
+    std::vector<crypto::PublicKey> recipients;                     // The keys to which the file is encrypted, if any.
     [[nodiscard]] kvstore::StateRoot root() const { return snapshot ? snapshot->state() : proof.root(); }
     [[nodiscard]] std::size_t signatures() const {
         return snapshot ? snapshot->words.size() : proof.commit ? proof.commit->votes.size() : 0;

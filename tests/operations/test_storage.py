@@ -148,7 +148,8 @@ def test_fill_back_up_delete_compact_and_write_on_full_disks(tmp_path, at_end):
     assert not any(has_reason(row, "checkpoint_evicted") for row in cluster.status().values())
 
     cluster.loyal(f"compact {cluster.json('del --prefix big/')['revision']}")
-    await_all(cluster, "free space", lambda row: has_reason(row, "checkpoint_evicted") and not has_reason(row, "disk_full"))
+    await_all(cluster, "free space",
+              lambda row: has_reason(row, "checkpoint_evicted") and not has_reason(row, "disk_full"))
     cluster.loyal("put more 1")
     cluster.loyal("compact 1 --erase")
     await_all(cluster, "a new checkpoint", lambda row: not has_reason(row, "checkpoint_evicted"))
