@@ -33,9 +33,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const mutations::ProofWorld& world = is_tree    ? (is_crash ? tree_crash : tree_byzantine)
                                          : is_crash ? crash
                                                     : byzantine;
+    const bool is_snapshot = is_tree && (data[0] & 1U) != 0 && size > 1 && data[1] == 5;  // See state_proof.h.
     crypto::CanonicalWriter file;
     file.raw(view_of("LKVPROOF"))
-        .number(static_cast<std::uint16_t>(is_tree ? 3 : 1))
+        .number(static_cast<std::uint16_t>(is_snapshot ? 5
+                                           : is_tree   ? 3
+                                                       : 1))
         .number(static_cast<std::uint8_t>(1 + (data[0] & 1U)));
     file.digest(world.verifier().membership().context.cluster_id).sized(ByteView(data, size).subspan(1));
     const Bytes stored = mutations::with_fresh_checksum(file.digest({}).take());
