@@ -401,3 +401,22 @@ def test_the_released_cluster_takes_part_in_its_first_change(tmp_path, at_end, w
             assert len(now) == len(then) and all(a.items() <= b.items() for a, b in zip(then, now)), line
     old.loyal("put written in-epoch-1")
     assert old.loyal("get written").strip() == new.loyal("get written").strip() == "in-epoch-1"
+
+
+def test_a_released_client_is_served_only_regular_checkpoints(tmp_path, at_end):
+    new = rig.Cluster(tmp_path / "cluster", at_end, "--replicas 4 --checkpoint-interval 200")
+    old = rig.Cluster(new.folder, at_end, up=False, programs=programs_of("0.3.0"))
+    new.loyal("put k v")
+    new.loyal("compact 1 --erase")
+    assert new.json("backup --checkpoint extra.lkv")["height"] % 200 != 0
+    assert "does not verify" not in old.loyal("backup --checkpoint early.lkv", 3)
+    assert "invalid proof" not in old.loyal("get k --proof-state early", 3)
+    old.loyal("backup current.lkv")
+    old.loyal("backup verify current.lkv")
+    new.loyal("get k --proof-state snapshot")
+    assert "use a newer release" in old.loyal("verify snapshot", 2)
+
+    old.loyal("shell", stdin="put tick 1\n" * 280)
+    assert old.json("backup --checkpoint regular.lkv")["height"] == 200
+    old.loyal("get k --proof-state regular")
+    assert old.json("verify regular")["value"] == "v"
