@@ -65,8 +65,7 @@ std::string recovery_remedy(const TransferStatus& transfer) {
     }
     if (transfer.has_no_source) {
         return "start the replicas that are down, and free disk space on those that have evicted their checkpoints; "
-               "the "
-               "transfer continues when a peer serves this checkpoint or a newer one";
+               "the transfer continues when a peer serves this checkpoint or a newer one";
     }
     return transfer.error.empty() ? "the replica rejoins automatically"
                                   : "the replica retries; if the error persists, remove its cause";
