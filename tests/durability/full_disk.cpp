@@ -317,14 +317,16 @@ class FullDisks {
         }
     }
 
-    // Replica 3 has a state of more than 12 MiB, and 6 MiB of free space.
+    // Replica 3 has 6 MiB of free space, and a larger state.
     void no_space_for_a_copy() {
         constexpr std::uint16_t id = 3;
         const std::string needle = "the value that gets corrupted";
         const std::uint16_t port = fleet_->cluster().replicas[id].http_port;
         const auto client = fleet_->open_client("default", 10'000);
         (void)client->write_sync(kvstore::Put{bytes_of("needle"), bytes_of(needle)});
-        for (int i = 0; i < 48; ++i) {
+        // Format 2 takes more space for the same values, and its copy must fit once the ballast is gone.
+        const int values = Fleet::state_format == consensus::StateFormat::tree ? 48 : 16;
+        for (int i = 0; i < values; ++i) {
             (void)client->write_sync(kvstore::Put{bytes_of(fmt::format("hay/{:02}", i)), Bytes(256U << 10U, 'h')});
         }
         const auto tick = [&] { (void)client->write_sync(kvstore::Put{bytes_of("after"), {}}); };
@@ -349,7 +351,7 @@ class FullDisks {
             const bool repaired = system_test::eventually(is_repaired, 60s);
             report_.check(repaired && fleet_->settle().empty() && state_file(id) == before,
                           "a flipped bit is repaired in place if the disk has no space for a copy " +
-                              (repaired ? "" : fleet_->last_words(id)));
+                              (repaired ? "" : fleet_->describe()));
             ballast_[id].drop();
         }
         restart([](const fs::path& path) {
@@ -363,7 +365,7 @@ class FullDisks {
         ballast_[id].drop();
         const bool resumed = system_test::eventually(is_repaired, 60s);
         report_.check(resumed && fleet_->settle().empty(),
-                      "the copy continues when there is space " + (resumed ? "" : fleet_->last_words(id)));
+                      "the copy continues when there is space " + (resumed ? "" : fleet_->describe()));
     }
 
     void puts_are_refused() {
