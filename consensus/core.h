@@ -69,8 +69,9 @@ struct Options {
     // The newest cluster feature version that this replica supports. A lower value emulates an older release.
     std::uint8_t execution_rules = execution_rules_newest;
     UpgradeStance upgrade = {};
-    // Maximum bytes that one client may have waiting to be ordered. Tests lower it to fill the pool quickly.
-    std::size_t pool_bytes_of_client = limits::envelope_pool_bytes_of_client_max;
+    // The capacity of the pool of envelopes that wait to be ordered, all of which a client that is alone may use. Tests
+    // lower it to fill the pool quickly.
+    std::size_t pool_bytes_of_client = limits::envelope_pool_bytes_max;
     // Names of protocol rules to disable, so that a test can show that its scenario fails without the rule.
     std::vector<std::string> rules_off;
 };

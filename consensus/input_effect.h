@@ -10,6 +10,7 @@
 
 #include "consensus/evidence.h"
 #include "consensus/messages.h"
+#include "consensus/principal.h"
 #include "crypto/verified.h"
 
 namespace loyal::consensus {
@@ -27,6 +28,8 @@ struct Submitted {
     // The backup replica that forwarded the request to this replica (protocol rule C2); nullopt if it came directly
     // from the client.
     std::optional<ReplicaId> relayed_by = {};
+    // The principal that is charged for the request. By default its client is a party of its own.
+    std::optional<Principal> principal = {};
 };
 // The result of repeating the admission checks for a pending request batch (envelope), which the core requested with a
 // Readmit effect.
@@ -172,6 +175,11 @@ struct Execute {
 struct Readmit {
     Envelope envelope;
 };
+// Reports that the pool of pending requests was full, and refused or evicted a request of this principal.
+struct CrowdedOut {
+    Principal principal;
+    std::optional<Envelope> refused = {};  // Set if the request has just come from its client, and was refused.
+};
 // Requests that committed blocks be read from the log and sent to a peer, in response to its FETCH.
 struct ServeCommitted {
     ReplicaId to;
@@ -216,8 +224,8 @@ struct ViewEntered {
 struct Trace {
     std::string text;
 };
-using Effect = std::variant<Persist, Send, Execute, Readmit, ServeCommitted, Stable, FetchState, Accuse, Rejected,
-                            ViewEntered, Trace>;
+using Effect = std::variant<Persist, Send, Execute, Readmit, CrowdedOut, ServeCommitted, Stable, FetchState, Accuse,
+                            Rejected, ViewEntered, Trace>;
 using Effects = std::vector<Effect>;
 
 // The data that a starting replica reads from its log and its state store, and passes to the core.

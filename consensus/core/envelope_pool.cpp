@@ -9,47 +9,62 @@ namespace {
 
 constexpr std::size_t relays_at_once_max = 32;
 constexpr std::size_t small_envelopes_bytes_max = 8U << 10U;
+constexpr std::size_t postponed_max = 64;  // A shortened batch looks no further for small envelopes.
+// A correct peer never has this many relays waiting for priority.
+constexpr std::size_t waiting_relays_max = 2 * EnvelopePool::relayed_envelopes_max;
+
+// The principal under which all requests with priority queue a second time. It is the only one of its kind, so it gets
+// half of the blocks however many parties there are.
+constexpr Principal all_backups{{Party::Kind::member, {}}, {}};
+
+// A block is limited in bytes and in operations, and an envelope costs the larger of its two parts of a block.
+std::uint64_t block_cost(const Envelope& envelope) {
+    return std::max(envelope.bytes.size(), envelope.count * (limits::body_bytes_target / limits::block_ops_target));
+}
+
+// The same for the three limits of the relay quota.
+std::uint64_t relay_cost(const Envelope& envelope, std::size_t operations_max) {
+    constexpr std::size_t whole = EnvelopePool::relayed_bytes_max;
+    return std::max({envelope.bytes.size(), envelope.count * (whole / operations_max),
+                     whole / EnvelopePool::relayed_envelopes_max});
+}
 
 }  // namespace
 
-bool EnvelopePool::has_room(const Envelope& envelope) const {
-    const auto share = shares_.find(envelope.client);
-    return all_.has_room(envelope, limits::envelope_pool_max, limits::envelope_pool_bytes_max) &&
-           (share == shares_.end() ||
-            share->second.has_room(envelope, limits::envelope_pool_of_client_max, bytes_of_client_max_));
-}
-
-// Checks the pool's total size and each peer's relay quota. The per-client limit is enforced in add().
 bool EnvelopePool::within_bounds() const {
-    Share relayed;
-    for (const auto& [peer, share] : relayed_) {
-        relayed.envelopes += share.envelopes;
-        relayed.bytes += share.bytes;
-        if (share.envelopes > relayed_envelopes_max || share.bytes > relayed_bytes_max) {
-            return false;
-        }
-    }
-    return all_.envelopes <= limits::envelope_pool_max + relayed.envelopes &&
-           all_.bytes <= limits::envelope_pool_bytes_max + relayed.bytes;
+    const auto is_within_quota = [](const auto& of_peer) {
+        return of_peer.second.envelopes <= relayed_envelopes_max && of_peer.second.bytes <= relayed_bytes_max;
+    };
+    return !holdings_.is_overfull() && std::ranges::all_of(relayed_, is_within_quota) &&
+           std::ranges::all_of(relay_queues_, is_within_quota);
 }
 
-// A backup replica times out if the primary does not propose what it relayed. A client that fills its own quota must
-// therefore not be able to block or delay the envelopes that it sent to backup replicas. Each backup replica has a
+// A backup replica times out if the primary does not propose what it relayed. Clients that fill the pool must therefore
+// not be able to block, evict or delay the envelopes that were sent to backup replicas. Each backup replica has a
 // separate relay quota, which a correct one never exceeds.
 bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_leader,
-                       std::optional<MemberIndex> relayed_by) {
+                       std::optional<MemberIndex> relayed_by, const std::optional<Principal>& principal) {
     if (const auto known = by_digest_.find(envelope.digest); known != by_digest_.end()) {
         if (relayed_by) {
             queue_relay(known->second, *relayed_by);
         }
         return false;
     }
-    const bool fits = has_room(envelope);
-    if (!fits && (!relayed_by || !relayed_[*relayed_by].has_room(envelope, relayed_envelopes_max, relayed_bytes_max))) {
+    const Principal owner = principal.value_or(Principal::alone(envelope.client));
+    const bool is_reserved =
+        relayed_by && relayed_[*relayed_by].has_room(envelope, relayed_envelopes_max, relayed_bytes_max);
+    const auto make_way = [this](const Principal& victim, Place place) { evict(victim, place); };
+    // A session cannot have more operations pending than its window, and executed() scans a session's envelopes.
+    const auto session = by_session_.find({envelope.client, envelope.session});
+    const bool is_session_full = session != by_session_.end() && session->second.size() >= limits::session_window;
+    if (!is_reserved && (is_session_full || !holdings_.make_room(owner, envelope.bytes.size(), make_way))) {
+        crowded_out_.push_back({owner, relayed_by ? std::nullopt : std::optional(envelope)});
         return false;
     }
     Entry entry;
     entry.envelope = envelope;
+    entry.owner = owner;
+    entry.number = ++numbers_;
     entry.arrived_tick = entry.here_tick = entry.timed_from = entry.admitted_tick = tick;
     entry.admitted_after = blocks_executed_;
     if (at_leader) {
@@ -58,44 +73,80 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
     for (std::size_t i = 0; i < envelope.count; ++i) {
         entry.open.set(i);
     }
-    if (!fits) {
-        entry.room_of = relayed_by;
-        relayed_[*relayed_by].add(envelope);
-    }
-    all_.add(envelope);
-    shares_.try_emplace(envelope.client, ClientShare{{}, ++relay_turns_}).first->second.add(envelope);
     entries_.push_back(std::move(entry));
     const Place place = std::prev(entries_.end());
     by_digest_.emplace(envelope.digest, place);
     by_session_[{envelope.client, envelope.session}].push_back(place);
+    enqueue(place);
     if (relayed_by) {
         queue_relay(place, *relayed_by);
     }
     return true;
 }
 
-std::optional<std::uint64_t> EnvelopePool::oldest_tick() const {
-    const auto oldest = std::min_element(entries_.begin(), entries_.end(), [](const Entry& a, const Entry& b) {
-        return a.arrived_tick < b.arrived_tick;
-    });
-    return oldest == entries_.end() ? std::nullopt : std::optional(oldest->arrived_tick);
+void EnvelopePool::enqueue(Place place) {
+    holdings_.add(place->owner, place->number, place->envelope.bytes.size(), place);
+    block_turns_.add({place->owner, place->number, block_cost(place->envelope), place});
 }
 
-void EnvelopePool::queue_relay(Place place, MemberIndex member) {
-    const ReplicaId peer = member;
-    if (!place->relayed && !place->in_chain && !place->waits_with.test(peer.value)) {
-        place->waits_with.set(peer.value);
-        relay_queues_[peer].waiting.push_back(place);
-        grant_priority();
+void EnvelopePool::leave_turns(Queue& turns, const Entry& entry) {
+    if (entry.priority_of) {
+        turns.remove({entry.owner.party, {}}, entry.priority_number);
+        turns.remove(all_backups, entry.priority_number);
+    } else {
+        turns.remove(entry.owner, entry.number);
     }
 }
 
-// Takes an envelope out of every peer's queue and frees the priority quota that it used.
+// Takes an envelope out of all queues and quotas.
+void EnvelopePool::dequeue(Place place) {
+    holdings_.remove(place->owner, place->number);
+    leave_turns(block_turns_, *place);
+    if (next_in_line_ && next_in_line_->value == place) {
+        next_in_line_.reset();
+    }
+    relay_turns_.remove(place->owner, place->number);
+    leave_relay_queues(place);
+}
+
+void EnvelopePool::evict(const Principal& victim, Place place) {
+    crowded_out_.push_back({victim});
+    remove(place);
+}
+
+std::optional<std::uint64_t> EnvelopePool::oldest_tick() const {
+    return entries_.empty() ? std::nullopt : std::optional(entries_.front().arrived_tick);
+}
+
+// An envelope beyond both quotas of the peer stays evictable, or a Byzantine peer could pin the whole pool.
+void EnvelopePool::queue_relay(Place place, MemberIndex member) {
+    const ReplicaId peer = member;
+    if (place->priority_of || place->in_chain) {
+        return;
+    }
+    if (Share& reserve = relayed_[peer];
+        !place->room_of && reserve.has_room(place->envelope, relayed_envelopes_max, relayed_bytes_max)) {
+        place->room_of = peer;
+        reserve.add(place->envelope);
+        protect(*place);
+    }
+    std::deque<Place>& waiting = relay_queues_[peer].waiting;
+    if (!place->waits_with.test(peer.value) && (place->room_of == peer || waiting.size() < waiting_relays_max)) {
+        place->waits_with.set(peer.value);
+        waiting.push_back(place);
+    }
+    grant_priority();
+}
+
+// Takes an envelope out of every peer's queue and frees the quota that it used.
 void EnvelopePool::leave_relay_queues(Place place) {
     if (const auto peer = std::exchange(place->priority_of, std::nullopt)) {
         RelayQueue& queue = relay_queues_.at(*peer);
         queue.remove(place->envelope);
         queue.operations -= place->envelope.count;
+    }
+    if (const auto peer = std::exchange(place->room_of, std::nullopt)) {
+        relayed_.at(*peer).remove(place->envelope);
     }
     if (place->waits_with.none()) {
         return;
@@ -119,41 +170,21 @@ void EnvelopePool::grant_priority() {
                 queue.operations + place->envelope.count > relayed_operations_max_) {
                 break;
             }
-            leave_relay_queues(place);
+            dequeue(place);
             place->priority_of = peer;
+            place->priority_number = ++numbers_;
             queue.add(place->envelope);
             queue.operations += place->envelope.count;
-            put_first(place);
+            for (const Principal& owner : {Principal{place->owner.party, {}}, all_backups}) {
+                block_turns_.add({owner, place->priority_number, block_cost(place->envelope), place});
+            }
         }
     }
 }
 
-// Moves a relayed envelope ahead of the same client's unrelayed envelopes, but behind its earlier relayed ones. Other
-// clients keep their turns.
-void EnvelopePool::put_first(Place place) {
-    place->relayed = true;
-    const auto behind = std::find_if(entries_.begin(), entries_.end(), [&](const Entry& entry) {
-        return &entry == &*place || (!entry.relayed && entry.envelope.client == place->envelope.client);
-    });
-    entries_.splice(behind, entries_, place);
-}
-
 void EnvelopePool::remove(Place place) {
     const Envelope& envelope = place->envelope;
-    leave_relay_queues(place);
-    all_.remove(envelope);
-    if (place->room_of) {
-        relayed_[*place->room_of].remove(envelope);
-    }
-    const auto share = shares_.find(envelope.client);
-    share->second.remove(envelope);
-    if (place->readmitting) {
-        // The envelope held relay quota while it was being checked again, so it has used up its client's turn.
-        share->second.relay_turn = ++relay_turns_;
-    }
-    if (share->second.envelopes == 0) {
-        shares_.erase(share);
-    }
+    dequeue(place);
     by_digest_.erase(envelope.digest);
     const auto session = by_session_.find({envelope.client, envelope.session});
     std::erase(session->second, place);
@@ -202,54 +233,24 @@ void EnvelopePool::expire(Hlc committed) {
     grant_priority();
 }
 
-// Returns the entries that are not in a block yet, round-robin by client: the first of each client, then the second of
-// each, and so on. Stops at the end of the round in which `most` is reached.
-std::vector<const EnvelopePool::Entry*> EnvelopePool::in_turns(std::size_t most, Order order) const {
-    std::vector<std::vector<const Entry*>> queues;
-    std::map<ClientId, std::size_t> places;
-    std::size_t found = 0;
-    for (const Entry& entry : entries_) {
-        if (entry.in_chain) {
-            continue;
-        }
-        const auto place = places.try_emplace(entry.envelope.client, queues.size()).first->second;
-        if (place == queues.size()) {
-            queues.emplace_back();
-        }
-        queues[place].push_back(&entry);
-        if (++found == most && shares_.size() == 1) {
-            break;
-        }
-    }
-    if (order == Order::by_relay_turn) {
-        const auto turn_of = [&](const auto& queue) { return shares_.at(queue.front()->envelope.client).relay_turn; };
-        std::sort(queues.begin(), queues.end(), [&](const auto& a, const auto& b) { return turn_of(a) < turn_of(b); });
-    }
-    std::vector<const Entry*> ordered;
-    ordered.reserve(std::min(found, most));
-    for (std::size_t turn = 0; ordered.size() < std::min(found, most); ++turn) {
-        for (const auto& queue : queues) {
-            if (turn < queue.size()) {
-                ordered.push_back(queue[turn]);
-            }
-        }
-    }
-    return ordered;
-}
-
 // The backup replicas' timers assume that the blocks ahead of a relayed envelope are full (T2, T7), so `bytes_target`
 // does not apply while one waits. Otherwise small envelopes get a budget of their own, so that one client's backlog of
 // large ones does not delay them.
 std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
-    const std::vector<const Entry*> entries = in_turns(limits::block_envelopes_max, Order::by_arrival);
-    if (bytes_target < limits::body_bytes_target &&
-        std::ranges::any_of(entries, [](const Entry* each) { return each->relayed; })) {
+    if (std::ranges::any_of(relay_queues_, [](const auto& of_peer) { return of_peer.second.envelopes > 0; })) {
         bytes_target = limits::body_bytes_target;
     }
     std::vector<Envelope> batch;
     std::set<ClientId> postponed;
     std::size_t bytes = 0, extra_bytes = 0, operations = 0;
-    for (const Entry* entry : entries) {
+    Queue turns = block_turns_;  // mark_in_chain() repeats these steps on the original.
+    for (std::size_t taken = 0; !turns.empty() && taken < batch.size() + postponed_max; ++taken) {
+        const Queue::Item turn = taken == 0 && next_in_line_ ? *next_in_line_ : turns.next();
+        const Place entry = turn.value;
+        turns.serve(turn);
+        if (entry->priority_of) {
+            leave_turns(turns, *entry);
+        }
         const std::size_t size = 4 + entry->envelope.bytes.size();
         if (!batch.empty() && bytes + size > limits::body_bytes_target) {
             break;
@@ -278,42 +279,58 @@ bool EnvelopePool::needs_readmission(const Entry& entry, std::uint64_t tick, con
            tick - entry.admitted_tick >= *policy.admission_lasts;
 }
 
-// Connections can break, so an envelope that is still not proposed after a while is relayed again. A large envelope
-// that exceeds the relay quota blocks all new relays behind it; otherwise smaller envelopes could starve it.
-EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& policy) {
+// Gives the free relay quota to the envelopes that are due, in turns. An envelope whose turn has come and that exceeds
+// the quota blocks those behind it; otherwise smaller envelopes could starve it. Returns all envelopes that hold quota
+// and are not in a block.
+std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t tick, const RelayPolicy& policy) {
+    std::vector<Place> chosen;
     Share open;
     std::size_t operations = 0;
-    const auto reserve = [&](const Envelope& envelope) {
-        open.add(envelope);
-        operations += envelope.count;
+    const auto reserve = [&](Place place) {
+        open.add(place->envelope);
+        operations += place->envelope.count;
+        if (!place->in_chain) {
+            chosen.push_back(place);
+        }
     };
-    for (const Entry& entry : entries_) {
-        if (entry.at_leader_tick) {
-            reserve(entry.envelope);
+    // Limit how much time before the relay counts as ordering latency, because until then the client alone decides when
+    // the primary gets the envelope.
+    const std::uint64_t counts_from = tick - std::min({tick, policy.patience, policy.counted_max});
+    for (auto place = entries_.begin(); place != entries_.end(); ++place) {
+        if (place->at_leader_tick || (place->has_relay_slot && !place->in_chain)) {
+            reserve(place);
+        } else if (!place->in_chain && !place->held_back) {
+            place->timed_from = std::max(place->timed_from, counts_from);
+            if (tick - place->here_tick >= policy.patience + place->envelope.bytes.size() / policy.bytes_per_tick) {
+                place->held_back = true;
+                relay_turns_.add(
+                    {place->owner, place->number, relay_cost(place->envelope, policy.operations_max), place});
+            }
         }
     }
+    while (!relay_turns_.empty()) {
+        const Queue::Item turn = relay_turns_.next();
+        const Envelope& envelope = turn.value->envelope;
+        if (policy.bounded && (!open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
+                               operations + envelope.count > policy.operations_max)) {
+            break;
+        }
+        relay_turns_.serve(turn);
+        turn.value->has_relay_slot = true;
+        protect(*turn.value);
+        reserve(turn.value);
+    }
+    return chosen;
+}
+
+// Connections can break, so an envelope that is still not proposed after a while is relayed again.
+EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& policy) {
     Due due;
-    bool full = false;
-    for (const Entry* next : in_turns(entries_.size(), Order::by_relay_turn)) {
-        Entry& entry = *by_digest_.at(next->envelope.digest);
+    for (const Place place : give_relay_slots(tick, policy)) {
+        Entry& entry = *place;
         const Envelope& envelope = entry.envelope;
         const std::uint64_t transfer = envelope.bytes.size() / policy.bytes_per_tick;
         const bool is_new = !entry.at_leader_tick;
-        if (is_new) {
-            // Limit how much time before the relay counts as ordering latency, because until then the client alone
-            // decides when the primary gets the envelope.
-            entry.timed_from = std::max(entry.timed_from, tick - std::min({tick, policy.patience, policy.counted_max}));
-            if (tick - entry.here_tick < policy.patience + transfer) {
-                continue;
-            }
-            entry.held_back = true;
-            full = full || !open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
-                   operations + envelope.count > policy.operations_max;
-            if (policy.bounded && full) {
-                continue;
-            }
-            reserve(envelope);
-        }
         if (needs_readmission(entry, tick, policy)) {
             if (!std::exchange(entry.readmitting, true)) {
                 due.readmit.push_back(envelope);
@@ -325,7 +342,6 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
         if (due.relay.size() < relays_at_once_max && (is_new || tick - entry.relayed_tick >= policy.again + transfer)) {
             if (is_new) {
                 entry.at_leader_tick = tick;
-                shares_.at(envelope.client).relay_turn = ++relay_turns_;
             }
             entry.held_back = false;
             entry.relayed_tick = tick;
@@ -353,7 +369,7 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
         return false;
     }
     newest.at_leader_tick = newest.relayed_tick = tick;
-    shares_.at(newest.envelope.client).relay_turn = ++relay_turns_;
+    protect(newest);
     return true;
 }
 
@@ -416,10 +432,6 @@ const EnvelopePool::Entry* EnvelopePool::find(const crypto::Digest& digest) cons
     return found == by_digest_.end() ? nullptr : &*found->second;
 }
 
-bool EnvelopePool::has_unproposed() const {
-    return std::any_of(entries_.begin(), entries_.end(), [](const Entry& entry) { return !entry.in_chain; });
-}
-
 bool EnvelopePool::has_full_batch() const {
     std::size_t bytes = 0, operations = 0;
     return std::any_of(entries_.begin(), entries_.end(), [&](const Entry& entry) {
@@ -429,32 +441,53 @@ bool EnvelopePool::has_full_batch() const {
     });
 }
 
-void EnvelopePool::mark_in_chain(const Block& block, bool in_chain) {
+void EnvelopePool::mark_in_chain(const Block& block) {
     for (const Envelope& envelope : block.envelopes) {
         const auto found = by_digest_.find(envelope.digest);
-        if (found != by_digest_.end()) {
-            found->second->in_chain = in_chain;
-            leave_relay_queues(found->second);
+        if (found == by_digest_.end() || found->second->in_chain) {
+            continue;
         }
+        if (const Queue::Item turn = next_in_line_ ? *next_in_line_ : block_turns_.next();
+            turn.value == found->second) {
+            block_turns_.serve(turn);
+        }
+        found->second->in_chain = true;
+        dequeue(found->second);
     }
     grant_priority();
+    if (!next_in_line_ && !block_turns_.empty()) {
+        next_in_line_ = block_turns_.next();
+    }
 }
 
 void EnvelopePool::clear_in_chain() {
-    for (Entry& entry : entries_) {
-        entry.in_chain = false;
+    for (auto place = entries_.begin(); place != entries_.end(); ++place) {
+        if (std::exchange(place->in_chain, false)) {
+            enqueue(place);
+        }
     }
+    next_in_line_.reset();
 }
 
+// The envelopes that had limits of their own return to the shared capacity, which may not hold them all. No timer
+// depends on them any more.
 void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
     relay_queues_.clear();
-    for (Entry& entry : entries_) {
-        entry.priority_of.reset();
-        entry.waits_with.reset();
-        entry.here_tick = entry.timed_from = tick;
-        entry.relayed = entry.held_back = false;
-        entry.at_leader_tick = at_leader ? std::optional(tick) : std::nullopt;
+    relayed_.clear();
+    block_turns_ = {};
+    relay_turns_ = {};
+    next_in_line_.reset();
+    for (auto place = entries_.begin(); place != entries_.end(); ++place) {
+        place->priority_of = place->room_of = std::nullopt;
+        place->waits_with.reset();
+        place->here_tick = place->timed_from = tick;
+        place->has_relay_slot = place->held_back = false;
+        place->at_leader_tick = at_leader ? std::optional(tick) : std::nullopt;
+        if (!place->in_chain) {
+            enqueue(place);
+        }
     }
+    holdings_.trim([this](const Principal& victim, Place place) { evict(victim, place); });
 }
 
 }  // namespace loyal::consensus

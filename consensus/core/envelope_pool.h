@@ -1,7 +1,10 @@
 // EnvelopePool holds the client request batches (envelopes) that wait to be ordered, in order of arrival (protocol.md
-// C2, T1). The comments below call an envelope a "request". The pool is limited in count and bytes, both in total and
-// per client. Envelopes are taken round-robin by client, so one client cannot starve the others. This applies both when
-// the primary proposes them and when a backup replica forwards them to the primary.
+// C2, T1). The comments below call an envelope a "request". The pool is limited in count and bytes. When it is full,
+// the largest holder makes room for a smaller one (Holdings). Principals take turns (Turns), both when the primary
+// proposes requests and when a backup replica forwards them to the primary.
+//
+// Requests that a timer depends on are never evicted, and have limits of their own instead: those in a block, those
+// that this replica has forwarded, and those that a backup replica has forwarded to it within that replica's quotas.
 //
 // An envelope is removed when all its operations have been executed, or when it expires. A backup replica also repeats
 // the admission checks for an envelope that has been waiting, and removes the envelope if they fail.
@@ -14,11 +17,15 @@
 #include <map>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "base/limits.h"
 #include "consensus/core/member_index.h"
+#include "consensus/holdings.h"
+#include "consensus/input_effect.h"
 #include "consensus/messages.h"
+#include "consensus/turns.h"
 
 namespace loyal::consensus {
 
@@ -26,12 +33,14 @@ class EnvelopePool {
  public:
     // A backup replica forwards (relays) pending client requests to the primary. The next two constants limit the
     // number and the total size of the requests that it has forwarded and that are not executed yet. The primary
-    // reserves this much pool capacity for each backup replica, in addition to the per-client limits.
+    // reserves this much pool capacity for each backup replica, in addition to the shared capacity.
     static constexpr std::size_t relayed_envelopes_max = 64;
     static constexpr std::size_t relayed_bytes_max = 2 * limits::envelope_bytes_max;
 
     struct Entry {
         Envelope envelope;
+        Principal owner;
+        std::uint64_t number = 0;  // Higher for a request that arrived later.
         std::uint64_t arrived_tick = 0;
         // Tick at which the request started waiting in the current view. This is its arrival, or the start of the view
         // if it arrived earlier.
@@ -45,21 +54,17 @@ class EnvelopePool {
         std::optional<std::uint64_t> at_leader_tick;
         // True if forwarding this request to the primary is postponed because too many forwarded requests are pending.
         bool held_back = false;
+        // True once the request has had its turn to be forwarded, and counts against this replica's relay quota.
+        bool has_relay_slot = false;
         std::uint64_t relayed_tick = 0;  // Tick at which this replica last forwarded the request to the primary.
-        // True if the request has been given priority because a backup replica forwarded (relayed) it to this replica,
-        // the primary. It has then been moved ahead of the same client's requests that were not forwarded.
-        bool relayed = false;
-        // On the primary, a request that a backup replica forwards gets priority: it moves ahead of the same client's
-        // other requests. Each backup replica has a quota of such requests. This field names the replica whose quota
-        // the request counts against, until the request is proposed.
+        // On the primary, a request that a backup replica forwards gets priority. Each backup replica has a quota of
+        // such requests. This field names the replica whose quota the request counts against, until it is proposed.
         std::optional<ReplicaId> priority_of;
-        // On the primary, a forwarded request moves ahead of the same client's other requests, but only within a quota
-        // for each forwarding replica. This field holds the replicas that forwarded this request while their quota was
-        // full. The request moves ahead as soon as one of those quotas has space for it.
+        std::uint64_t priority_number = 0;  // Higher for a request that got priority later.
+        // The replicas that forwarded this request while their priority quota was full. The request gets priority as
+        // soon as one of those quotas has space for it.
         std::bitset<limits::replicas_max> waits_with;
-        // The primary reserves pool capacity for each backup replica, for requests that the replica forwards when the
-        // normal capacity is full. If this request occupies such reserved capacity, this is the replica that forwarded
-        // it.
+        // The replica whose reserved capacity the request occupies while it waits for priority.
         std::optional<ReplicaId> room_of;
         // True if the request is in a block that this replica has accepted but not executed yet.
         bool in_chain = false;
@@ -73,17 +78,18 @@ class EnvelopePool {
 
     // `relayed_operations_max` is the maximum number of pending operations that a correct backup replica forwards to
     // the primary (RelayPolicy::operations_max).
-    explicit EnvelopePool(std::size_t bytes_of_client_max = limits::envelope_pool_bytes_of_client_max,
+    explicit EnvelopePool(std::size_t bytes_max = limits::envelope_pool_bytes_max,
                           std::size_t relayed_operations_max = SIZE_MAX)
-        : bytes_of_client_max_(bytes_of_client_max), relayed_operations_max_(relayed_operations_max) {}
+        : relayed_operations_max_(relayed_operations_max), holdings_(limits::envelope_pool_max, bytes_max) {}
 
     // Adds a client request batch (envelope). Returns false if it is already in the pool or does not fit. `at_leader`
     // is true if this replica is the primary. `relayed_by` is the backup replica that forwarded the envelope to the
-    // primary, if any. A forwarded envelope has two advantages, each limited by a quota per backup replica:
-    // - It moves ahead of the same client's envelopes that were not forwarded, as soon as the quota allows.
-    // - If the pool is full or the client has reached its limit, it can use capacity reserved for that backup replica.
+    // primary, if any. Within that replica's quotas, a forwarded envelope always fits and gets priority. `principal` is
+    // as in Submitted.
     bool add(const Envelope& envelope, std::uint64_t tick, bool at_leader,
-             std::optional<MemberIndex> relayed_by = std::nullopt);
+             std::optional<MemberIndex> relayed_by = std::nullopt, const std::optional<Principal>& principal = {});
+    // Returns the refusals and evictions since the last call.
+    [[nodiscard]] std::vector<CrowdedOut> take_crowded_out() { return std::exchange(crowded_out_, {}); }
     // Marks the block's operations as executed, and removes each request batch (envelope) whose operations have all
     // been executed. Operations are matched by session and sequence number, so a batch is removed even if its
     // operations were executed as part of a different batch. With `by_sequence` = false, which only tests use, a batch
@@ -92,16 +98,17 @@ class EnvelopePool {
     // Removes the requests whose expiry time is before `committed`, the timestamp of the newest committed block.
     void expire(Hlc committed);
 
-    // Returns the pending requests for the next block, up to the target block size. It takes them round-robin by
-    // client. Within one client, requests that got priority by being forwarded come first, and then the others, oldest
-    // first. A lower `bytes_target` shortens the batch unless a forwarded request waits. It keeps the first request,
-    // and a few small ones.
+    // Returns the pending requests for the next block, up to the target block size. Parties, and then their keys, get
+    // equal parts of the blocks, in bytes or operations. Requests with priority go first within their party, and
+    // together get at least half of the blocks. A lower `bytes_target` shortens the batch unless a forwarded request
+    // waits. It keeps the first request, and a few small ones.
     [[nodiscard]] std::vector<Envelope> next_batch(std::size_t bytes_target = limits::body_bytes_target) const;
-    [[nodiscard]] bool has_unproposed() const;
+    [[nodiscard]] bool has_unproposed() const { return !block_turns_.empty(); }
     // Returns true if the unproposed requests fill a block.
     [[nodiscard]] bool has_full_batch() const;
 
-    void mark_in_chain(const Block& block, bool in_chain);
+    // Records that the block was accepted. On the primary, this uses up the turns of its requests.
+    void mark_in_chain(const Block& block);
     void clear_in_chain();
     // Restarts the timers of all pending requests when a new view begins. A backup replica will then forward the
     // requests again, to the new primary.
@@ -177,47 +184,44 @@ class EnvelopePool {
             bytes -= envelope.bytes.size();
         }
     };
-    struct ClientShare : Share {
-        // The client's position in the round-robin order in which requests are forwarded to the primary. The client
-        // with the lowest value was served longest ago, and goes next.
-        std::uint64_t relay_turn = 0;
-    };
     // Tracks the requests that one backup replica has forwarded to this replica (the primary) and that are not proposed
-    // yet. Such a request gets priority, which means that it moves ahead of the same client's other requests. Each
-    // backup replica has a quota of prioritized requests, and the counters in this struct hold how much of it is in
-    // use.
+    // yet. The counters in this struct hold how much of that replica's priority quota is in use.
     struct RelayQueue : Share {
         std::size_t operations = 0;
         // Requests that the peer forwarded while its quota of prioritized requests was full, oldest first. They get
         // priority when the quota has space again.
         std::deque<Place> waiting;
     };
-    // Requests are taken from the pool round-robin by client. This selects which client goes first: the one with the
-    // oldest request (`by_arrival`), or the one that has waited longest to have a request forwarded to the primary
-    // (`by_relay_turn`).
-    enum class Order : std::uint8_t { by_arrival, by_relay_turn };
-    [[nodiscard]] bool has_room(const Envelope& envelope) const;
+    using Queue = Turns<Place>;
+
+    void enqueue(Place place);
+    static void leave_turns(Queue& turns, const Entry& entry);
+    void dequeue(Place place);
+    void protect(const Entry& entry) { holdings_.remove(entry.owner, entry.number); }
+    void evict(const Principal& victim, Place place);
     void queue_relay(Place place, MemberIndex member);
     void leave_relay_queues(Place place);
     void grant_priority();
-    void put_first(Place place);
     void remove(Place place);
-    [[nodiscard]] std::vector<const Entry*> in_turns(std::size_t most, Order order) const;
+    [[nodiscard]] std::vector<Place> give_relay_slots(std::uint64_t tick, const RelayPolicy& policy);
     [[nodiscard]] bool needs_readmission(const Entry& entry, std::uint64_t tick, const RelayPolicy& policy) const;
 
-    std::size_t bytes_of_client_max_;
     std::size_t relayed_operations_max_;
     std::list<Entry> entries_;
     std::unordered_map<crypto::Digest, Place> by_digest_;
     std::map<std::pair<ClientId, SessionId>, std::vector<Place>> by_session_;
-    std::map<ClientId, ClientShare> shares_;
-    // The pool reserves extra capacity for each peer, for requests that the peer forwards when the normal capacity is
-    // full. This map holds how much of that reserve each peer is using.
+    Holdings<Place> holdings_;  // The requests that use the shared capacity, and may be evicted.
+    Queue block_turns_;         // The requests that are not in a block.
+    // The request whose turn had come when the last block was closed. It starts the next block, because a large request
+    // fits nowhere else.
+    std::optional<Queue::Item> next_in_line_;
+    Queue relay_turns_;  // The requests that are due to be forwarded, and wait for the relay quota.
+    // How much of its reserved capacity each peer is using, for forwarded requests that wait for priority.
     std::map<ReplicaId, Share> relayed_;
     std::map<ReplicaId, RelayQueue> relay_queues_;
-    Share all_;
+    std::vector<CrowdedOut> crowded_out_;
     std::uint64_t blocks_executed_ = 0;
-    std::uint64_t relay_turns_ = 0;
+    std::uint64_t numbers_ = 0;
 };
 
 }  // namespace loyal::consensus

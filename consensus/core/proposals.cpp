@@ -241,7 +241,17 @@ std::vector<BlockPtr> Proposals::chain_on(const BlockRef& head) const {
     return chain;
 }
 
-// ---- Relaying envelopes (C2)
+// ---- Pooling and relaying envelopes (C2)
+
+bool Proposals::submit(const Envelope& envelope, std::uint64_t tick, bool at_leader,
+                       std::optional<MemberIndex> relayed_by, const std::optional<Principal>& principal, Outbox& out) {
+    const bool is_new =
+        pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt, principal);
+    for (CrowdedOut& each : pool_.take_crowded_out()) {
+        out.emit(std::move(each));
+    }
+    return is_new;
+}
 
 EnvelopePool::Due Proposals::to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
                                       std::uint64_t bytes_per_ms) {
@@ -283,7 +293,7 @@ bool Proposals::take_sample(const Envelope& envelope, ReplicaId primary, std::ui
 // ---- Block and view events
 
 void Proposals::accepted(const Block& block) {
-    pool_.mark_in_chain(block, true);
+    pool_.mark_in_chain(block);
     held_.erase(block.header.height);
 }
 

@@ -12,6 +12,7 @@
 #include "consensus/core/checkpoints.h"
 #include "consensus/core/distances.h"
 #include "consensus/core/envelope_pool.h"
+#include "consensus/core/outbox.h"
 #include "consensus/core/pipeline.h"
 #include "consensus/core/setup.h"
 
@@ -105,10 +106,9 @@ class Proposals {
     [[nodiscard]] std::vector<BlockPtr> chain_on(const BlockRef& head) const;
 
     // ---- Pending client request batches (envelopes)
-    // Returns true if the envelope is new and fits into the pool.
-    bool submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<MemberIndex> relayed_by) {
-        return pool_.add(envelope, tick, at_leader, setup_.rules.has("C2-room") ? relayed_by : std::nullopt);
-    }
+    // Returns true if the envelope is new and fits into the pool. Reports refusals and evictions to `out`.
+    bool submit(const Envelope& envelope, std::uint64_t tick, bool at_leader, std::optional<MemberIndex> relayed_by,
+                const std::optional<Principal>& principal, Outbox& out);
     [[nodiscard]] EnvelopePool::Due to_relay(std::uint64_t tick, std::uint64_t patience, std::uint64_t again,
                                              std::uint64_t bytes_per_ms);
     // Returns true if `envelope`, which was just submitted to this backup replica, should be relayed to `primary`

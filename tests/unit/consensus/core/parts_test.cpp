@@ -1,6 +1,8 @@
 // The small parts: quorums, block tree, vote set, envelope pool, hlc, the choice of a base.
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "consensus/core/block_tree.h"
 #include "consensus/core/envelope_pool.h"
 #include "consensus/core/vote_set.h"
@@ -151,6 +153,92 @@ TEST(Votes, of_two_views_at_most) {
     EXPECT_TRUE(has_the_newest()) << "an old view does not push out a new one";
 }
 
+// ---- Shares and turns
+
+Principal key_of(const std::string& organization, std::uint8_t key) {
+    ClientId client;
+    client.bytes[0] = key;
+    client.bytes[1] = 1;
+    return Principal::in_organization(organization, client);
+}
+
+// Parties with up to 200 keys take and release holdings at random, and one modest key then asks for its part.
+TEST(Shares, a_key_gets_its_part_whatever_the_others_did) {
+    constexpr std::size_t capacity = 400, amount_max = 4;
+    for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+        SCOPED_TRACE(seed);
+        std::mt19937_64 random(seed);
+        const std::size_t parties = 1 + random() % 4, keys = 1 + random() % 200;
+        Shares shares;
+        std::map<Principal, std::size_t> model;
+        const auto take = [&](const Principal& newcomer, std::size_t amount) {
+            while (shares.total() + amount > capacity) {
+                const auto victim = shares.victim_for(newcomer, amount);
+                if (!victim) {
+                    return false;
+                }
+                EXPECT_NE(*victim, newcomer);
+                if (victim->party == newcomer.party) {
+                    EXPECT_GE(model[*victim], 2 * (model[newcomer] + amount));
+                } else {
+                    EXPECT_GE(shares.held(victim->party), 2 * (shares.held(newcomer.party) + amount));
+                }
+                shares.remove(*victim);
+                --model[*victim];
+            }
+            shares.add(newcomer, amount);
+            model[newcomer] += amount;
+            return true;
+        };
+        const auto others_act = [&](int steps) {
+            for (int step = 0; step < steps; ++step) {
+                const Principal who =
+                    key_of(std::to_string(random() % parties), static_cast<std::uint8_t>(random() % keys));
+                const std::size_t amount = 1 + random() % amount_max;
+                if (random() % 4 == 0 && model[who] >= amount) {
+                    shares.remove(who, amount);
+                    model[who] -= amount;
+                } else if (const bool fits = shares.total() + amount <= capacity; !take(who, amount)) {
+                    EXPECT_FALSE(fits) << "free capacity is never refused";
+                }
+            }
+        };
+        others_act(400);
+        const Principal modest = key_of("modest", 1);
+        const std::size_t part = capacity / (2 * (parties + 1)) - amount_max;
+        for (std::size_t i = 0; i < part; ++i) {
+            ASSERT_TRUE(take(modest, 1));
+            others_act(5);
+        }
+        EXPECT_EQ(shares.held(modest), part) << "nothing of it was evicted";
+        std::size_t total = 0;
+        for (const auto& [holder, amount] : model) {
+            EXPECT_EQ(shares.held(holder), amount);
+            total += amount;
+        }
+        EXPECT_EQ(shares.total(), total);
+        EXPECT_LE(total, capacity);
+    }
+}
+
+TEST(Turns, parties_get_equal_service_whatever_their_keys_and_costs) {
+    constexpr std::uint64_t cost_max = 1'000;
+    std::mt19937_64 random(1);
+    Turns<std::size_t> turns;
+    for (std::uint64_t id = 0; id < 3'000; ++id) {
+        turns.add({key_of("many keys", static_cast<std::uint8_t>(id)), id, 1 + random() % cost_max, 0});
+        turns.add({key_of("large", 1), id, cost_max, 1});
+        turns.add({key_of("small", 1), id, 20, 2});
+    }
+    std::array<std::uint64_t, 3> served{};
+    while (served[2] < 50'000) {
+        const auto turn = turns.next();
+        turns.serve(turn);
+        served.at(turn.value) += turn.cost;
+        ASSERT_LE(std::ranges::max(served) - std::ranges::min(served), 2 * cost_max);
+    }
+}
+
 // ---- Envelope pool
 
 Envelope envelope_of(std::uint64_t seq0, std::uint16_t count, std::size_t bytes = 8, std::uint64_t session = 1,
@@ -187,56 +275,183 @@ TEST(Pool, an_envelope_leaves_when_its_last_operation_is_executed) {
 }
 
 Envelope of_client(std::uint8_t client, std::uint64_t seq, std::size_t bytes = 8) {
-    return envelope_of(seq, 1, bytes, 1, Hlc(1000, 0), client);
+    return envelope_of(seq, 1, bytes, 1 + seq / limits::session_window, Hlc(1000, 0), client);
 }
 
-TEST(Pool, is_bounded_in_count_and_bytes_also_of_each_client) {
+// Adds an envelope of a client that belongs to an organization.
+bool add_for(EnvelopePool& pool, const std::string& organization, const Envelope& envelope, bool at_leader = true,
+             std::optional<MemberIndex> relayed_by = std::nullopt) {
+    return pool.add(envelope, 0, at_leader, relayed_by, Principal::in_organization(organization, envelope.client));
+}
+
+// Proposes and executes one block.
+std::vector<Envelope> order_block(EnvelopePool& pool) {
+    const Block block = block_with(pool.next_batch());
+    pool.mark_in_chain(block);
+    pool.executed(block);
+    return block.envelopes;
+}
+
+TEST(Pool, a_party_alone_may_fill_it_and_makes_room_for_another) {
     EnvelopePool pool;
-    for (std::uint8_t client = 0; client < 4; ++client) {
-        for (std::uint64_t seq = 1; seq <= limits::envelope_pool_of_client_max; ++seq) {
-            ASSERT_TRUE(pool.add(of_client(client, seq), 0, false));
-        }
-        EXPECT_FALSE(pool.add(of_client(client, limits::envelope_pool_of_client_max + 1), 0, false)) << "its share";
+    std::uint64_t seq = 0;
+    const auto flood = [&] {
+        ++seq;
+        return add_for(pool, "many", of_client(static_cast<std::uint8_t>(seq % 128), seq));
+    };
+    while (flood()) {
     }
     EXPECT_EQ(pool.size(), limits::envelope_pool_max);
-    EXPECT_FALSE(pool.add(of_client(4, 1), 0, false));
-    pool.executed(block_with({of_client(0, 1)}));
-    EXPECT_TRUE(pool.add(of_client(4, 1), 0, false));
+    EXPECT_TRUE(pool.take_crowded_out().at(0).refused);
+    for (std::uint64_t i = 1; i <= 100; ++i) {
+        ASSERT_TRUE(pool.add(of_client(200, i), 0, true));
+        const std::vector<CrowdedOut> evicted = pool.take_crowded_out();
+        ASSERT_EQ(evicted.size(), 1U);
+        EXPECT_EQ(evicted[0].principal.party, key_of("many", 0).party);
+        EXPECT_FALSE(evicted[0].refused);
+    }
+    EXPECT_FALSE(flood());
+    EXPECT_TRUE(add_for(pool, "many", of_client(201, 1))) << "the keys of a party share its part";
+    EXPECT_NE(pool.find(of_client(200, 100).digest), nullptr);
+    EXPECT_EQ(pool.size(), limits::envelope_pool_max);
+}
 
-    EnvelopePool fat;
-    std::vector<std::size_t> taken(5);
-    for (std::uint8_t client = 0; client < 5; ++client) {
+TEST(Pool, a_session_has_no_more_envelopes_than_its_window) {
+    EnvelopePool pool;
+    for (std::uint64_t variant = 1; pool.add(envelope_of(1, 1, 8, 1, Hlc(variant, 0)), 0, true); ++variant) {
+    }
+    EXPECT_EQ(pool.size(), limits::session_window);
+    EXPECT_TRUE(pool.add(envelope_of(2, 1), 0, true, member_at(2)));
+}
+
+TEST(Pool, bytes_are_shared_too) {
+    EnvelopePool pool(64'000);
+    std::vector<std::size_t> taken(2);
+    for (std::uint8_t client = 0; client < 2; ++client) {
         for (std::uint64_t seq = 1; seq <= 20; ++seq) {
-            taken[client] += fat.add(of_client(client, seq, 1U << 20U), 0, false) ? 1 : 0;
+            taken[client] += pool.add(of_client(client, seq, 5'000), 0, false) ? 1 : 0;
         }
     }
-    EXPECT_EQ(taken, (std::vector<std::size_t>{15, 15, 15, 15, 3}));
+    EXPECT_EQ(taken, (std::vector<std::size_t>{12, 4}));
+    EXPECT_EQ(pool.size(), 12U);
 }
 
 TEST(Pool, what_backups_relay_has_room_of_its_own_and_goes_first) {
-    EnvelopePool pool;
+    constexpr std::size_t quota = EnvelopePool::relayed_envelopes_max;
+    EnvelopePool pool(10'000);
     std::uint64_t seq = 0;
     while (pool.add(of_client(1, ++seq), 0, true)) {
     }
-    ASSERT_EQ(pool.size(), limits::envelope_pool_of_client_max);
-    for (std::size_t i = 0; i < EnvelopePool::relayed_envelopes_max; ++i) {
+    for (std::size_t i = 0; i < 2 * quota; ++i) {  // The second half waits for priority.
         ASSERT_TRUE(pool.add(of_client(1, seq + i), 0, true, member_at(2)));
     }
-    const std::uint64_t last = seq + EnvelopePool::relayed_envelopes_max;
+    const std::uint64_t last = seq + 2 * quota;
     EXPECT_FALSE(pool.add(of_client(1, last), 0, true, member_at(2))) << "a liar fills its own room only";
     EXPECT_TRUE(pool.add(of_client(1, last), 0, true, member_at(3)));
     EXPECT_FALSE(pool.add(of_client(1, 7), 0, true, member_at(3))) << "it is here";
     const std::vector<Envelope> batch = pool.next_batch();
     EXPECT_EQ(batch[0].seq0, Seq(seq));
-    EXPECT_EQ(batch[EnvelopePool::relayed_envelopes_max].seq0, Seq(last));
-    EXPECT_EQ(batch[EnvelopePool::relayed_envelopes_max + 1].seq0, Seq(7));
-    EXPECT_EQ(batch[EnvelopePool::relayed_envelopes_max + 2].seq0, Seq(1));
+    EXPECT_EQ(batch[quota].seq0, Seq(last));
+    EXPECT_EQ(batch[quota + 1].seq0, Seq(7));
+    EXPECT_EQ(batch[quota + 2].seq0, Seq(1));
     pool.executed(block_with({of_client(1, seq)}));
     EXPECT_TRUE(pool.add(of_client(1, last + 1), 0, true, member_at(2)));
+    EXPECT_TRUE(pool.within_bounds());
+    pool.restart_timers(1, false);
+    EXPECT_EQ(pool.size(), seq - 1) << "a new view ends the reservations";
+}
+
+// The primary would be blamed for a relayed envelope that it evicts. A backup replica that evicts one would relay more
+// than the primary has reserved.
+TEST(Pool, a_relayed_envelope_is_never_evicted) {
+    for (const bool at_leader : {true, false}) {
+        EnvelopePool pool(10'000);
+        const Envelope relayed = of_client(1, 1, 9'000);
+        ASSERT_TRUE(pool.add(relayed, 0, at_leader));
+        if (at_leader) {
+            pool.add(relayed, 0, true, member_at(2));
+        } else {
+            ASSERT_EQ(pool.to_relay(10, {5, 1'000}).relay.size(), 1U);
+        }
+        for (std::uint8_t client = 2; client < 100; ++client) {
+            pool.add(of_client(client, 1), 10, at_leader);
+        }
+        EXPECT_NE(pool.find(relayed.digest), nullptr) << at_leader;
+    }
+}
+
+TEST(Pool, a_byzantine_backup_cannot_pin_the_pool_by_relaying_all_of_it) {
+    EnvelopePool pool(10'000);
+    for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
+    }
+    EXPECT_TRUE(pool.add(of_client(2, 1), 0, true));
+}
+
+TEST(Pool, parties_get_equal_parts_of_the_blocks_in_bytes_or_operations) {
+    EnvelopePool pool;
+    for (std::uint8_t key = 10; key < 50; ++key) {
+        add_for(pool, "bytes", of_client(key, 1, 262'000));  // A quarter of a block.
+        add_for(pool, "operations", envelope_of(1, 250, 8, 1, Hlc(1000, 0), static_cast<std::uint8_t>(key + 100)));
+    }
+    for (std::uint64_t seq = 1; seq <= 5'000; ++seq) {
+        add_for(pool, "small", of_client(1, seq));
+    }
+    std::size_t small = 0, large = 0, operations = 0;
+    while (small < 2'000) {
+        for (const Envelope& envelope : order_block(pool)) {
+            small += envelope.key.bytes[0] == 1 ? 1 : 0;
+            large += envelope.bytes.size() > 100'000 ? 1 : 0;
+            operations += envelope.count > 1 ? envelope.count : 0;
+        }
+    }
+    EXPECT_NEAR(static_cast<double>(large * 500), static_cast<double>(small), 500);
+    EXPECT_NEAR(static_cast<double>(operations), static_cast<double>(small), 250);
+}
+
+TEST(Pool, a_trickle_of_small_envelopes_does_not_starve_one_that_needs_a_whole_block) {
+    EnvelopePool pool;
+    const Envelope large = of_client(1, 1, 1'500'000);
+    pool.add(large, 0, true);
+    for (std::uint64_t seq = 1; seq <= 2; ++seq) {
+        pool.add(of_client(2, seq), 0, true);
+        (void)order_block(pool);
+    }
+    EXPECT_EQ(pool.find(large.digest), nullptr);
+}
+
+// The backup replicas' timers allow for the relays of all of them, but not for any number of keys or parties.
+TEST(Pool, a_relayed_envelope_does_not_wait_for_many_keys_or_parties) {
+    for (const bool is_one_party : {true, false}) {
+        EnvelopePool pool;
+        const auto full = [](std::uint8_t key, std::uint64_t seq) {
+            return envelope_of(seq, 250, 8, 1, Hlc(1000, 0), key);
+        };
+        for (std::uint8_t key = 1; key <= 100; ++key) {
+            add_for(pool, is_one_party ? "0" : std::to_string(key), full(key, 1));
+        }
+        add_for(pool, "0", full(101, 1), true, member_at(2));
+        add_for(pool, "0", full(101, 251), true, member_at(2));
+        (void)order_block(pool);
+        EXPECT_EQ(pool.find(full(101, 251).digest), nullptr) << is_one_party;
+    }
+}
+
+TEST(Pool, more_keys_gain_a_party_no_relay_turns) {
+    EnvelopePool pool;
+    for (std::uint8_t key = 10; key < 210; ++key) {
+        add_for(pool, "many", of_client(key, 1), false);
+    }
+    for (std::uint64_t seq = 1; seq <= 100; ++seq) {
+        add_for(pool, "one", of_client(1, seq), false);
+    }
+    const std::vector<Envelope> relayed = pool.to_relay(10, {5, 1'000}).relay;
+    const auto of_one = std::ranges::count_if(relayed, [](const Envelope& each) { return each.key.bytes[0] == 1; });
+    EXPECT_EQ(2 * of_one, std::ssize(relayed));
+    EXPECT_GT(of_one, 0);
 }
 
 TEST(Pool, priority_is_limited_for_each_peer_and_no_peer_can_take_it_away) {
-    EnvelopePool pool(limits::envelope_pool_bytes_of_client_max, 256);
+    EnvelopePool pool(limits::envelope_pool_bytes_max, 256);
     const auto full = [](std::uint64_t session) { return envelope_of(1, 256, 8, session); };
     const auto first_sessions = [&] {
         const std::vector<Envelope> batch = pool.next_batch();
@@ -251,7 +466,7 @@ TEST(Pool, priority_is_limited_for_each_peer_and_no_peer_can_take_it_away) {
 
     // R1 relays its next envelope before the primary has proposed or executed the previous one.
     pool.add(full(200), 0, true, member_at(1));
-    pool.mark_in_chain(block_with({full(1), full(100)}), true);
+    pool.mark_in_chain(block_with({full(1), full(100)}));
     EXPECT_EQ(first_sessions(), Sessions(200, 2));
 
     pool.executed(block_with({full(2), full(3), full(200)}));
@@ -289,7 +504,7 @@ TEST(Pool, relays_are_bounded_in_operations_and_clients_take_turns) {
     policy.operations_max = 500;
     const std::vector<Envelope> relayed = pool.to_relay(10, policy).relay;
     ASSERT_EQ(relayed.size(), 3U);
-    EXPECT_EQ(relayed[1].digest, other.digest);
+    EXPECT_EQ(relayed[0].digest, other.digest);
 }
 
 TEST(Pool, a_client_whose_every_envelope_fills_the_relays_does_not_keep_them) {
@@ -297,7 +512,7 @@ TEST(Pool, a_client_whose_every_envelope_fills_the_relays_does_not_keep_them) {
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, false);
     }
-    const Envelope other = of_client(2, 1);
+    const Envelope other = envelope_of(1, 256, 8, 1, Hlc(1000, 0), 2);
     pool.add(other, 0, false);
     EnvelopePool::RelayPolicy policy{5, 1'000};
     policy.operations_max = 256;
@@ -310,7 +525,7 @@ TEST(Pool, a_client_whose_envelopes_fail_readmission_loses_its_relay_turn) {
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session), 0, false);
     }
-    const Envelope other = of_client(2, 1);
+    const Envelope other = envelope_of(1, 256, 8, 1, Hlc(1000, 0), 2);
     pool.add(other, 0, false);
     pool.executed(block_with({}));
     EnvelopePool::RelayPolicy policy{5, 1'000};
@@ -329,7 +544,7 @@ TEST(Pool, a_client_whose_envelopes_expire_during_readmission_loses_its_relay_tu
     for (std::uint64_t session = 1; session <= 10; ++session) {
         pool.add(envelope_of(1, 256, 8, session, Hlc(session, 0)), 0, false);
     }
-    const Envelope other = of_client(2, 1);
+    const Envelope other = envelope_of(1, 256, 8, 1, Hlc(1000, 0), 2);
     pool.add(other, 0, false);
     pool.executed(block_with({}));
     EnvelopePool::RelayPolicy policy{5, 1'000};
@@ -353,17 +568,13 @@ TEST(Pool, the_time_before_a_relay_counts_against_the_primary_for_no_longer_than
     EXPECT_EQ(pool.given_ticks(block_with({large})), std::vector<std::uint64_t>{45});
 }
 
-TEST(Pool, what_is_relayed_passes_its_own_client_only) {
+TEST(Pool, relays_cannot_keep_another_party_out_of_a_block) {
     EnvelopePool pool;
-    pool.add(of_client(1, 1), 0, true);
-    pool.add(of_client(2, 1), 0, true);
-    pool.add(of_client(2, 2), 0, true, member_at(3));
-    pool.add(of_client(3, 1), 0, true, member_at(3));
-    std::vector<std::pair<int, std::uint64_t>> order;
-    for (const Envelope& envelope : pool.next_batch()) {
-        order.emplace_back(envelope.key.bytes[0], envelope.seq0.value);
+    for (std::uint64_t session = 1; session <= 20; ++session) {
+        pool.add(envelope_of(1, 256, 8, session), 0, true, member_at(3));
     }
-    EXPECT_EQ(order, (std::vector<std::pair<int, std::uint64_t>>{{1, 1}, {2, 2}, {3, 1}, {2, 1}}));
+    pool.add(of_client(2, 1), 0, true);
+    EXPECT_EQ(pool.next_batch().front().key.bytes[0], 2);
 }
 
 // The leader orders one of the other client's each time, and never so many that the long one fits.
@@ -390,7 +601,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
 
 TEST(Pool, batches_are_filled_in_turns_of_the_clients) {
     EnvelopePool pool;
-    for (std::uint64_t seq = 1; seq <= 3'000 && seq <= limits::envelope_pool_of_client_max; ++seq) {
+    for (std::uint64_t seq = 1; seq <= 3'000; ++seq) {
         pool.add(of_client(1, seq), 0, true);
     }
     pool.add(of_client(2, 1), 0, true);
@@ -413,9 +624,10 @@ TEST(Pool, a_shorter_batch_keeps_its_first_envelope_and_small_ones_unless_one_wa
     EXPECT_EQ(pool.next_batch(0).size(), 1U);
     EXPECT_EQ(pool.next_batch(2 * large + 1'000).size(), 2U);
     pool.add(of_client(4, 2), 0, true);
-    pool.add(of_client(5, 1), 0, true);
-    ASSERT_EQ(pool.next_batch(0).size(), 2U);
-    EXPECT_EQ(pool.next_batch(0).back().key.bytes[0], 5) << "client 4's small envelope must follow its large one";
+    pool.mark_in_chain(block_with({}));
+    pool.add(of_client(6, 1), 0, true);
+    ASSERT_EQ(pool.next_batch(0).size(), 2U) << "client 4's small envelope must follow its large one";
+    EXPECT_EQ(pool.next_batch(0).back().key.bytes[0], 6);
     pool.add(of_client(3, 1, large), 0, true, member_at(2));
     EXPECT_EQ(pool.next_batch(0).size(), 6U);
 }
@@ -428,7 +640,7 @@ TEST(Pool, a_batch_is_within_one_body) {
     std::vector<Envelope> batch = pool.next_batch();
     ASSERT_EQ(batch.size(), 1U);
     EXPECT_LE(make_body(batch).size(), limits::body_bytes_max);
-    pool.mark_in_chain(block_with(batch), true);
+    pool.mark_in_chain(block_with(batch));
     batch = pool.next_batch();
     ASSERT_EQ(batch.size(), 1U);
     EXPECT_EQ(batch.front().seq0, Seq(2));

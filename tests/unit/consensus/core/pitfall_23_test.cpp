@@ -9,6 +9,7 @@ namespace loyal::consensus::test::pitfall_23 {
 namespace {
 
 const Members everybody{0, 1, 2, 3};
+constexpr std::size_t backlog = 2'048;  // More envelopes than a primary can order within its timeouts.
 
 bool deposed(const TimedCluster& timed) {
     return timed.highest_view() > View(0);
@@ -30,11 +31,13 @@ TEST(Pitfall23, a_client_that_sends_to_two_backups_only) {
         {"C2"});
 }
 
-// It keeps its share of the leader's pool full, and gives one more to the backups only.
+// It keeps the leader's pool full, and gives one more to the backups only.
 TEST(Pitfall23, a_client_that_fills_its_share_at_the_leader) {
     expect_rule_matters(
         [](const std::vector<std::string>& off) {
-            TimedCluster timed(shape_of(off, {}));
+            Shape shape = shape_of(off, {});
+            shape.tune = [](Options& options) { options.pool_bytes_of_client = backlog * 160; };
+            TimedCluster timed(shape);
             timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
             timed.run(500);
             const std::uint16_t operations = 200;  // ten envelopes fill a block
@@ -42,7 +45,9 @@ TEST(Pitfall23, a_client_that_fills_its_share_at_the_leader) {
             const auto greedy = [&](std::uint64_t ms) {
                 return timed.run_until(
                     [&] {
-                        while (timed.cluster.status(0).pending_envelopes < limits::envelope_pool_of_client_max) {
+                        const auto pending = [&] { return timed.cluster.status(0).pending_envelopes; };
+                        for (std::size_t before = SIZE_MAX; before != pending();) {
+                            before = pending();
                             timed.cluster.submit(0, timed.cluster.envelope("greedy", seq, 1, operations));
                             seq += operations;
                         }
@@ -67,7 +72,7 @@ TEST(Pitfall23, a_byzantine_backup_that_relays_a_backlog) {
     timed.network = [](const Packet&) { return std::optional<std::uint64_t>(10); };
     timed.run(500);
     const std::uint16_t operations = limits::envelope_ops_max;
-    for (std::uint64_t i = 0; i + 1 < limits::envelope_pool_of_client_max; ++i) {
+    for (std::uint64_t i = 0; i + 1 < backlog; ++i) {
         ASSERT_TRUE(timed.cluster.inject(3, 0, Relay{timed.cluster.envelope("x", 1 + i * operations, 1, operations)}));
     }
     timed.cluster.submit(1, "one more", 1, 2);
@@ -163,7 +168,7 @@ TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_after_they_were_rel
 
 // Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
 TEST(Pitfall23, a_client_that_fills_the_backups_with_envelopes_that_become_inadmissible) {
-    EXPECT_FALSE(deposed_by_inadmissible({}, limits::envelope_pool_of_client_max, 0));
+    EXPECT_FALSE(deposed_by_inadmissible({}, backlog, 0));
 }
 
 // After three fast tenures, one envelope per tick goes to the backups only. Some relay is always on its way.
