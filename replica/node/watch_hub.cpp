@@ -12,11 +12,22 @@ namespace {
 using kvstore::Change;
 using kvstore::ChangeId;
 
-// Budget for one round of catching up lagging watches. A round runs on every tick and after every block.
-constexpr std::size_t turn_looks = 1'024, turn_runs = 256, turn_bytes = 2U << 20, turn_changes = 50'000;
-// If one block produces more events than this, all watches fall back to catching up in rounds.
-constexpr std::size_t block_events_max = 1'000'000;
-constexpr std::size_t gone_max = 1'024;  // Slack for queue entries whose watch has been removed.
+// Costs of work (WatchBounds::work_per_ms). Looking at one change or match costs 1.
+constexpr std::size_t message_cost = 40, event_cost = 8, lookup_cost = 8, bytes_per_cost = 32;
+constexpr std::size_t read_cost = 4 * message_cost;
+constexpr std::size_t lane_turn_work = 16 * message_cost;  // A lane keeps its turn until it has done this much.
+// Each block allows some work in proportion to its own cost, so that a party with few events never waits for a tick.
+constexpr std::size_t block_work = 64 * message_cost, change_work = 2 * message_cost;
+// A party's watches in the shared index may cost this much in a block. Beyond that they fall back if the hub is busy.
+constexpr std::size_t shared_work_of_party = 8'192;
+// Limits on one block's matches in the shared index, of one party and in total. Beyond them, watches move to lanes.
+constexpr std::size_t shared_matches_of_party = 4'096, shared_matches_max = 1U << 16U;
+// Limits on one step: the changes that one watch scans, and the changes and matches in the slice of a lane. A large
+// lane gets several changes per watch into a slice, because they then share a message.
+constexpr std::size_t scan_changes_max = 8'192, slice_changes_max = 1'024;
+constexpr std::size_t slice_matches_max = 1U << 16U, slice_matches_per_watch = 8;
+// Number of watches that one call removes after a disconnection, or whose permission it checks.
+constexpr std::size_t chores_max = 256;
 constexpr std::uint64_t heartbeat_ms = 1'000;
 constexpr std::uint64_t read_retry_ms = 100;
 
@@ -34,6 +45,24 @@ bool covers(const wire::Watch& asked, const Bytes& key) {
         return key == asked.begin;
     }
     return asked.begin <= key && (asked.end->empty() || key < *asked.end);
+}
+
+consensus::Principal lane_of(const consensus::Party& party) {
+    consensus::Principal lane{party, {}};
+    lane.key.bytes.fill(UINT8_MAX);
+    return lane;
+}
+
+kvstore::ChangeQuery query_of(const wire::Watch& asked) {
+    kvstore::ChangeQuery query;
+    query.begin = asked.begin;
+    query.end = asked.end;
+    return query;
+}
+
+// The matches of each watch are in the order of their changes already.
+void sort_by_watch(auto& matches) {
+    std::stable_sort(matches.begin(), matches.end(), [](const auto& a, const auto& b) { return a.watch < b.watch; });
 }
 
 // Collects changes for one WatchEvents message, up to the message's size limit.
@@ -56,6 +85,9 @@ class Run {
             told.author = change.author;
         }
     }
+    [[nodiscard]] std::size_t cost() const {
+        return message_cost + changes.size() * event_cost + bytes / bytes_per_cost;
+    }
     std::vector<Change> changes;
     std::size_t bytes = 0;
 
@@ -66,12 +98,20 @@ class Run {
 }  // namespace
 
 WatchHub::WatchHub(WatchPort& port, std::uint64_t seed, WatchBounds bounds)
-    : port_(port), bounds_(bounds), index_(seed) {}
+    : port_(port),
+      bounds_(bounds),
+      seed_(seed),
+      holdings_(bounds.total, bounds.long_key_bytes),
+      shared_index_(seed),
+      work_left_(bounds.work_max) {}
 WatchHub::~WatchHub() = default;
 
 // ---- Watch requests
 
 void WatchHub::ask(std::uint64_t link, wire::Watch request) {
+    if (!closed_.empty()) {
+        remove_closed(*closed_.begin(), 1);  // A client that reconnects must not be refused for its old watches.
+    }
     LinkState& state = links_[link];
     const auto known = state.watches.find(request.id.value);
     if (known != state.watches.end()) {
@@ -81,40 +121,60 @@ void WatchHub::ask(std::uint64_t link, wire::Watch request) {
             return;  // A newer request for this watch has already arrived.
         }
         if (request.begin == watch.asked.begin && request.end == watch.asked.end) {
-            reads_.erase(std::exchange(watch.ticket, 0));
+            watch.ticket = watch.retry_at = 0;
             watch.told = request.after;
-            watch.live = false;
-            watch.retry_at = 0;
+            set_live(watch, false);
             watch.asked = std::move(request);
-            if (!watch.queued && watch.allowed) {
-                queue(old, watch);
-            } else if (!watch.queued) {
-                queue_read(old, watch);
+            if (!watch.waits) {
+                queue(old, watch, watch.allowed ? for_work : for_read);
             }
             return begin_reads();
         }
         remove(old);
     }
-    const std::size_t long_key_bytes = long_key_bytes_of(request);
-    if (state.watches.size() >= bounds_.per_link || watches_.size() >= bounds_.total ||
-        state.long_key_bytes + long_key_bytes > bounds_.long_key_bytes_per_link ||
-        long_key_bytes_ + long_key_bytes > bounds_.long_key_bytes) {
+    if (state.watches.empty()) {
+        state.owner = port_.principal_of(link);
+    }
+    const auto evict = [this](const consensus::Principal& victim, Handle handle) {
+        port_.throttled(victim);
+        end(handle, wire::WatchEndReason::too_many);
+    };
+    if (!holdings_.make_room(state.owner, long_key_bytes_of(request), evict)) {
         ++counters_.refused;
+        port_.throttled(state.owner);
         wire::WatchEnd refusal{request.id, request.nonce, ++state.sent, wire::WatchEndReason::too_many, {}};
         state.told_since = true;
         return port_.tell(link, refusal);
     }
+    add(link, std::move(request));
+    begin_reads();
+}
+
+void WatchHub::add(std::uint64_t link, wire::Watch request) {
+    LinkState& state = links_.at(link);
     const Handle handle = next_handle_++;
-    long_key_bytes_ += long_key_bytes;
-    state.long_key_bytes += long_key_bytes;
-    index_.add(handle, request.begin, request.end);
+    Watch& watch = watches_[handle];
+    holdings_.add(state.owner, handle, long_key_bytes_of(request), handle);
     state.watches[request.id.value] = handle;
-    Watch watch;
     watch.link = link;
     watch.told = request.after;
     watch.asked = std::move(request);
-    queue_read(handle, watches_.emplace(handle, std::move(watch)).first->second);
-    begin_reads();
+    watch.checked = rechecks_;
+    if (in_shared_index_.held(state.owner.party) < bounds_.shared_per_party ||
+        in_shared_index_.held(state.owner) == 0) {
+        in_shared_index_.add(state.owner);
+        shared_index_.add(handle, watch.asked.begin, watch.asked.end);
+    } else {
+        add_to_lane(handle, watch);
+    }
+    queue(handle, watch, for_read);
+}
+
+void WatchHub::add_to_lane(Handle handle, Watch& watch) {
+    Lane& lane = lanes_.try_emplace(links_.at(watch.link).owner.party, seed_ + handle).first->second;
+    lane.index.add(handle, watch.asked.begin, watch.asked.end);
+    lane.watches.insert(handle);
+    watch.in_lane = true;
 }
 
 void WatchHub::unwatch(std::uint64_t link, const wire::Unwatch& request) {
@@ -129,43 +189,83 @@ void WatchHub::unwatch(std::uint64_t link, const wire::Unwatch& request) {
 }
 
 void WatchHub::drop_link(std::uint64_t link) {
-    const auto state = links_.find(link);
-    if (state == links_.end()) {
-        return;
+    if (const auto state = links_.find(link); state != links_.end()) {
+        state->second.closed = true;
+        closed_.insert(link);
+        remove_closed(link, chores_max);
     }
-    std::vector<Handle> handles;
-    for (const auto& [id, handle] : state->second.watches) {
-        handles.push_back(handle);
-    }
-    for (const Handle handle : handles) {
-        remove(handle);
-    }
-    links_.erase(state);
 }
 
+void WatchHub::remove_closed(std::uint64_t link, std::size_t most) {
+    const LinkState& state = links_.at(link);
+    for (; most > 0 && !state.watches.empty(); --most) {
+        remove(state.watches.begin()->second);
+    }
+    if (state.watches.empty()) {
+        links_.erase(link);
+        closed_.erase(link);
+    }
+}
+
+// An empty lane stays until the next tick, because it may be in the middle of a step.
 void WatchHub::remove(Handle handle) {
     const auto found = watches_.find(handle);
     LOYAL_ASSERT(found != watches_.end(), "a watch must not be removed twice");
-    const Watch& watch = found->second;
-    reads_.erase(watch.ticket);
+    Watch& watch = found->second;
     LinkState& state = links_.at(watch.link);
-    long_key_bytes_ -= long_key_bytes_of(watch.asked);
-    state.long_key_bytes -= long_key_bytes_of(watch.asked);
-    index_.remove(handle, watch.asked.begin, watch.asked.end);
+    leave_queue(watch);
+    set_live(watch, false);
+    holdings_.remove(state.owner, handle);
+    if (watch.in_lane) {
+        Lane& lane = lanes_.at(state.owner.party);
+        lane.index.remove(handle, watch.asked.begin, watch.asked.end);
+        lane.watches.erase(handle);
+    } else {
+        in_shared_index_.remove(state.owner);
+        shared_index_.remove(handle, watch.asked.begin, watch.asked.end);
+    }
     state.watches.erase(watch.asked.id.value);
     watches_.erase(found);
-    drop_gone(behind_);
-    drop_gone(to_read_);
 }
 
-// Purges removed watches, so that a client that keeps creating and canceling watches cannot grow the queue.
-void WatchHub::drop_gone(std::deque<Handle>& queue) const {
-    if (queue.size() > 2 * watches_.size() + gone_max) {
-        std::erase_if(queue, [this](Handle handle) { return !watches_.contains(handle); });
+// ---- Permissions
+
+void WatchHub::recheck(Permission may) {
+    may_ = std::move(may);
+    ++rechecks_;
+    passes_left_ = check_from_ == 0 ? 1 : 2;
+    check_permissions();
+}
+
+// Returns false, and removes the watch, if its client has lost the permission.
+bool WatchHub::confirm(Handle handle, Watch& watch) {
+    if (std::exchange(watch.checked, rechecks_) == rechecks_ || !may_ || may_(watch.link, query_of(watch.asked))) {
+        return true;
+    }
+    end(handle, wire::WatchEndReason::denied);
+    return false;
+}
+
+// Continues where the last call stopped, so that frequent changes of permissions cannot keep it from reaching a watch.
+void WatchHub::check_permissions() {
+    for (std::size_t left = chores_max; left > 0 && passes_left_ > 0; --left) {
+        const auto next = watches_.lower_bound(check_from_);
+        if (next == watches_.end()) {
+            check_from_ = 0;
+            --passes_left_;
+        } else {
+            check_from_ = next->first + 1;
+            (void)confirm(next->first, next->second);
+        }
     }
 }
 
 // ---- Sending events
+
+void WatchHub::set_live(Watch& watch, bool live) {
+    live_ = live_ - (watch.live ? 1 : 0) + (live ? 1 : 0);
+    watch.live = live;
+}
 
 void WatchHub::tell(Watch& watch, std::vector<Change> changes, const ChangeId& upto, bool live) {
     LinkState& link = links_.at(watch.link);
@@ -180,7 +280,7 @@ void WatchHub::tell(Watch& watch, std::vector<Change> changes, const ChangeId& u
     counters_.events += events.changes.size();
     ++counters_.runs;
     watch.told = events.upto;
-    watch.live = live;
+    set_live(watch, live);
     link.told_since = true;
     port_.tell(watch.link, events);
 }
@@ -211,9 +311,21 @@ void WatchHub::executed(const kvstore::ExecutedBlock& block) {
     remember(block, before);
     newest_ = upto;
     if (!empty) {
-        tell_live(*block.changes, before);
+        allow_work(block_work + block.changes->size() * (change_work + lanes_.size() * lookup_cost));
+        tell_shared(*block.changes, before);
+        for (auto& [party, lane] : lanes_) {
+            if (lane.turn == 0) {
+                lane.slice.after = before;
+                lane.turn = join_turns(for_work, lane_of(party), 0);
+            }
+        }
     }
     feed();
+    while (recent_bytes_ > bounds_.recent_bytes && !recent_.empty()) {
+        recent_after_ = recent_.front().upto;
+        recent_bytes_ -= recent_.front().bytes;
+        recent_.pop_front();
+    }
 }
 
 void WatchHub::remember(const kvstore::ExecutedBlock& block, const ChangeId& before) {
@@ -229,59 +341,112 @@ void WatchHub::remember(const kvstore::ExecutedBlock& block, const ChangeId& bef
     }
     recent_bytes_ += recent.bytes;
     recent_.push_back(std::move(recent));
-    while (recent_bytes_ > bounds_.recent_bytes && !recent_.empty()) {
-        recent_after_ = recent_.front().upto;
-        recent_bytes_ -= recent_.front().bytes;
-        recent_.pop_front();
+}
+
+// Passes the recent changes after a position to `visit`, until that returns false for one, which then does not count.
+// Returns the position reached.
+template <class Visit>
+ChangeId WatchHub::visit_recent(const ChangeId& after, const Visit& visit) const {
+    ChangeId reached = after;
+    auto block = std::ranges::partition_point(recent_, [&](const Recent& each) { return each.upto <= after; });
+    for (; block != recent_.end(); ++block) {
+        const std::vector<Change>& changes = *block->changes;
+        auto change = std::ranges::partition_point(changes, [&](const Change& each) { return each.now.id <= after; });
+        for (; change != changes.end(); ++change) {
+            if (!visit(*change)) {
+                return reached;
+            }
+            reached = change->now.id;
+        }
+    }
+    return std::max(after, *newest_);
+}
+
+// Moves the matched watches of the parties with too many matches out of the shared index, and drops their matches. The
+// lanes then match the whole block again, in turns.
+void WatchHub::move_to_lanes(std::vector<Match>& matches) {
+    std::map<Handle, std::size_t> of_watch;
+    for (const Match& match : matches) {
+        ++of_watch[match.watch];
+    }
+    const auto owner_of = [this](Handle handle) { return links_.at(watches_.at(handle).link).owner; };
+    consensus::Shares counts;
+    for (const auto& [handle, count] : of_watch) {
+        counts.add(owner_of(handle), count);
+    }
+    std::set<Handle> moved;
+    for (const auto& [handle, count] : of_watch) {
+        if (counts.total() > shared_matches_max || counts.held(owner_of(handle).party) > shared_matches_of_party) {
+            Watch& watch = watches_.at(handle);
+            in_shared_index_.remove(owner_of(handle));
+            shared_index_.remove(handle, watch.asked.begin, watch.asked.end);
+            add_to_lane(handle, watch);
+            moved.insert(handle);
+        }
+    }
+    std::erase_if(matches, [&](const Match& match) { return moved.contains(match.watch); });
+}
+
+void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& before) {
+    Slice slice{before, *newest_, {}, 0};
+    std::vector<Handle> found;
+    std::size_t check_at = shared_matches_of_party;
+    for (const Change& change : changes) {
+        found.clear();
+        shared_index_.match(change.key, found);
+        for (const Handle handle : found) {
+            slice.matches.push_back({handle, &change});
+        }
+        if (slice.matches.size() > check_at) {
+            move_to_lanes(slice.matches);
+            check_at = std::max(check_at, 2 * slice.matches.size());
+        }
+    }
+    sort_by_watch(slice.matches);
+    std::map<consensus::Party, std::size_t> costs;
+    while (slice.sent < slice.matches.size()) {
+        std::size_t& of_party = costs[links_.at(watches_.at(slice.matches[slice.sent].watch).link).owner.party];
+        if (of_party < shared_work_of_party) {
+            of_party += tell_next(slice, true);
+        } else {
+            work_left_ -= std::min(work_left_, tell_next(slice, work_left_ > bounds_.work_max / 2));
+        }
     }
 }
 
-void WatchHub::tell_live(const std::vector<Change>& changes, const ChangeId& before) {
-    std::vector<std::pair<Handle, std::size_t>> matches;
-    std::vector<Handle> found;
-    for (std::size_t i = 0; i < changes.size() && matches.size() <= block_events_max; ++i) {
-        found.clear();
-        index_.match(changes[i].key, found);
-        for (const Handle handle : found) {
-            matches.emplace_back(handle, i);
+// Sends the next watch in the slice its changes. If that is not possible now, the watch falls back.
+std::size_t WatchHub::tell_next(Slice& slice, bool may_send) {
+    const auto first = slice.matches.begin() + static_cast<std::ptrdiff_t>(slice.sent);
+    const Handle handle = first->watch;
+    const auto last = std::find_if(first, slice.matches.end(), [&](const Match& each) { return each.watch != handle; });
+    slice.sent += static_cast<std::size_t>(last - first);
+    const auto found = watches_.find(handle);
+    if (found == watches_.end() || !found->second.live || std::prev(last)->change->now.id <= found->second.told) {
+        return lookup_cost;
+    }
+    Watch& watch = found->second;
+    if (!confirm(handle, watch)) {
+        return message_cost;
+    }
+    if (!may_send || congested(watch.link)) {
+        fall_back(handle, watch, slice.after);
+        return message_cost;
+    }
+    Run run(watch.asked);
+    auto match = first;
+    for (; match != last && !run.full(); ++match) {
+        if (match->change->now.id > watch.told) {
+            run.add(*match->change);
         }
     }
-    if (matches.size() > block_events_max) {
-        for (auto& [handle, watch] : watches_) {
-            if (watch.live) {
-                fall_back(handle, watch, before);
-            }
-        }
-        return;
+    const bool cut = match != last;
+    const std::size_t cost = run.cost();
+    const ChangeId upto = cut ? run.changes.back().now.id : slice.upto;
+    tell(watch, std::move(run.changes), upto, !cut);
+    if (cut) {
+        queue(handle, watch, for_work);
     }
-    std::sort(matches.begin(), matches.end());
-    for (std::size_t i = 0; i < matches.size();) {
-        const Handle handle = matches[i].first;
-        Watch& watch = watches_.at(handle);
-        const bool is_slow = watch.live && congested(watch.link);
-        if (is_slow) {
-            fall_back(handle, watch, before);
-        }
-        Run run(watch.asked);
-        bool cut = false;
-        for (; i < matches.size() && matches[i].first == handle; ++i) {
-            const Change& change = changes[matches[i].second];
-            if (!watch.live || change.now.id <= watch.told) {
-                continue;
-            }
-            cut = cut || run.full();
-            if (!cut) {
-                run.add(change);
-            }
-        }
-        if (watch.live && !run.changes.empty()) {
-            const ChangeId upto = cut ? run.changes.back().now.id : *newest_;
-            tell(watch, std::move(run.changes), upto, !cut);
-            if (cut) {
-                queue(handle, watch);
-            }
-        }
-    }
+    return cost;
 }
 
 // Notifies the client immediately that the watch is not live, because WatchProgress does not cover it from here on. The
@@ -289,39 +454,145 @@ void WatchHub::tell_live(const std::vector<Change>& changes, const ChangeId& bef
 void WatchHub::fall_back(Handle handle, Watch& watch, const ChangeId& position) {
     ++counters_.fell_back;
     tell(watch, {}, position, false);
-    queue(handle, watch);
+    queue(handle, watch, for_work);
 }
 
-// ---- Lagging watches
+// ---- Lanes
 
-void WatchHub::queue(Handle handle, Watch& watch) {
-    watch.queued = true;
-    behind_.push_back(handle);
+std::size_t WatchHub::match_next(Lane& lane) {
+    Slice& slice = lane.slice;
+    const std::size_t most =
+        std::min(slice_matches_max, slice_changes_max + slice_matches_per_watch * lane.watches.size());
+    std::size_t lookups = 0;
+    std::vector<Handle> found;
+    slice.upto = visit_recent(slice.after, [&](const Change& change) {
+        if (lookups == slice_changes_max || slice.matches.size() >= most) {
+            return false;
+        }
+        ++lookups;
+        found.clear();
+        lane.index.match(change.key, found);
+        for (const Handle handle : found) {
+            slice.matches.push_back({handle, &change});
+        }
+        return true;
+    });
+    sort_by_watch(slice.matches);
+    return lookups * lookup_cost + 2 * slice.matches.size();
 }
 
-void WatchHub::queue_read(Handle handle, Watch& watch) {
-    watch.queued = true;
-    to_read_.push_back(handle);
+std::size_t WatchHub::advance(Lane& lane) {
+    Slice& slice = lane.slice;
+    if (!lane.falls_back_from && slice.after < recent_after_) {
+        slice = {slice.after, *newest_, {}, 0};
+        lane.falls_back_from = 0;
+    }
+    std::size_t cost = 0;
+    if (!lane.falls_back_from) {
+        cost = slice.matches.empty() ? match_next(lane) : tell_next(slice, true);
+    } else if (const auto next = lane.watches.lower_bound(*lane.falls_back_from); next != lane.watches.end()) {
+        lane.falls_back_from = *next + 1;
+        if (Watch& watch = watches_.at(*next); watch.live && watch.told < slice.upto) {
+            fall_back(*next, watch, slice.after);
+        }
+        return message_cost;
+    }
+    if (slice.sent == slice.matches.size()) {
+        slice = {slice.upto, slice.upto, {}, 0};
+        lane.falls_back_from.reset();
+    }
+    return cost;
 }
 
-// Runs one round: serves each lagging watch at most once, until the budget is used up.
+ChangeId WatchHub::position_of(const consensus::Party& party) const {
+    const auto lane = lanes_.find(party);
+    return lane != lanes_.end() && lane->second.turn != 0 ? lane->second.slice.after : *newest_;
+}
+
+// ---- Turns
+
+std::uint64_t WatchHub::join_turns(Wait wait, const consensus::Principal& owner, std::uint64_t link) {
+    turns_[wait].add({owner, next_turn_, message_cost, link});
+    return next_turn_++;
+}
+
+// A party may always have one history read, because a party that holds all others also decides when they finish.
+void WatchHub::queue(Handle handle, Watch& watch, Wait wait) {
+    LinkState& state = links_.at(watch.link);
+    if (wait == for_read && reading_.held(state.owner.party) == 0) {
+        return begin_read(handle, watch);
+    }
+    Queue& line = state.queues[wait];
+    if (line.watches.empty()) {
+        line.turn = join_turns(wait, state.owner, watch.link);
+    }
+    watch.waits = wait;
+    watch.place = line.watches.insert(line.watches.end(), handle);
+}
+
+void WatchHub::leave_queue(Watch& watch) {
+    if (const auto wait = std::exchange(watch.waits, std::nullopt)) {
+        LinkState& state = links_.at(watch.link);
+        Queue& line = state.queues[*wait];
+        line.watches.erase(watch.place);
+        if (line.watches.empty()) {
+            turns_[*wait].remove(state.owner, std::exchange(line.turn, 0));
+        }
+    }
+}
+
+void WatchHub::allow_work(std::size_t work) {
+    work_left_ = std::min(work_left_ + work, bounds_.work_max);
+}
+
+// A connection or lane with more work joins the turns again before its present turn is charged, so that its principal
+// keeps its place.
 void WatchHub::feed() {
-    Budget budget{turn_looks, turn_runs, turn_bytes, turn_changes};
-    for (std::size_t left = std::min(behind_.size(), budget.looks); left > 0; --left) {
-        if (budget.runs == 0 || budget.bytes == 0 || budget.changes == 0) {
-            break;
-        }
-        const Handle handle = behind_.front();
-        behind_.pop_front();
-        if (const auto found = watches_.find(handle); found != watches_.end()) {
-            found->second.queued = false;
-            if (!feed_one(handle, found->second, budget)) {
-                queue(handle, found->second);
-            }
-        }
+    while (work_left_ > 0 && !turns_[for_work].empty()) {
+        Turns::Item turn = turns_[for_work].next();
+        const bool is_lane = turn.owner == lane_of(turn.owner.party);
+        turn.cost = 1 + (is_lane ? feed_lane(turn.owner.party) : feed_link(turn.value));
+        turns_[for_work].serve(turn);
+        work_left_ -= std::min<std::size_t>(work_left_, turn.cost);
     }
     begin_reads();
 }
+
+std::size_t WatchHub::feed_lane(const consensus::Party& party) {
+    Lane& lane = lanes_.at(party);
+    std::size_t cost = 0;
+    while (cost < lane_turn_work && lane.slice.after < *newest_) {
+        cost += 1 + advance(lane);
+    }
+    lane.turn = lane.slice.after < *newest_ ? join_turns(for_work, lane_of(party), 0) : 0;
+    return cost;
+}
+
+// Serves the connection's first watch. If that is not possible now, the connection pauses until the next tick.
+std::size_t WatchHub::feed_link(std::uint64_t link) {
+    LinkState& state = links_.at(link);
+    Queue& line = state.queues[for_work];
+    line.turn = 0;  // feed() removes the present turn.
+    const Handle handle = line.watches.front();
+    Watch& watch = watches_.at(handle);
+    const bool is_recent = watch.allowed && newest_ && watch.told >= recent_after_;
+    if (congested(link) || now_ms_ < watch.retry_at ||
+        (is_recent && watch.told >= *newest_ && is_behind_progress(link))) {
+        line.watches.splice(line.watches.end(), line.watches, watch.place);
+        return lookup_cost;
+    }
+    leave_queue(watch);
+    if (!line.watches.empty()) {
+        line.turn = join_turns(for_work, state.owner, link);
+    }
+    if (!is_recent) {
+        queue(handle, watch, for_read);
+        return read_cost;
+    }
+    return confirm(handle, watch) ? feed_recent(handle, watch) : message_cost;
+}
+
+// ---- Lagging watches
 
 // Returns true if the replica has returned to a state older than a progress report that it sent on the connection. No
 // watch becomes live meanwhile, because clients of releases 0.1.0 and 0.2.0 would apply that report to it and skip the
@@ -330,84 +601,79 @@ bool WatchHub::is_behind_progress(std::uint64_t link) const {
     return *newest_ < links_.at(link).progress;
 }
 
-// Returns false if the watch must stay in the queue.
-bool WatchHub::feed_one(Handle handle, Watch& watch, Budget& budget) {
-    if (congested(watch.link) || now_ms_ < watch.retry_at) {
-        return false;
-    }
-    if (watch.allowed && newest_ && watch.told >= recent_after_) {
-        if (watch.told >= *newest_ && is_behind_progress(watch.link)) {
+std::size_t WatchHub::feed_recent(Handle handle, Watch& watch) {
+    Run run(watch.asked);
+    std::size_t scanned = 0;
+    const ChangeId upto = visit_recent(watch.told, [&](const Change& change) {
+        if (run.full() || scanned == scan_changes_max) {
             return false;
         }
-        feed_recent(watch, budget);
-        return watch.live;
+        ++scanned;
+        if (covers(watch.asked, change.key)) {
+            run.add(change);
+        }
+        return true;
+    });
+    const std::size_t cost = scanned + run.cost();
+    tell(watch, std::move(run.changes), upto, upto >= *newest_ && !is_behind_progress(watch.link));
+    if (!watch.live) {
+        queue(handle, watch, for_work);
     }
-    queue_read(handle, watch);
-    return true;
+    return cost;
 }
 
 void WatchHub::begin_reads() {
-    while (!to_read_.empty() && reads_.size() < bounds_.reads) {
-        const Handle handle = to_read_.front();
-        to_read_.pop_front();
-        if (const auto found = watches_.find(handle); found != watches_.end()) {
-            found->second.queued = false;
-            begin_read(handle, found->second);
-        }
+    while (!turns_[for_read].empty() && reads_.size() < bounds_.reads) {
+        const Turns::Item turn = turns_[for_read].next();
+        Queue& line = links_.at(turn.value).queues[for_read];
+        line.turn = line.watches.size() > 1 ? join_turns(for_read, turn.owner, turn.value) : 0;
+        turns_[for_read].serve(turn);
+        const Handle handle = line.watches.front();
+        Watch& watch = watches_.at(handle);
+        leave_queue(watch);
+        begin_read(handle, watch);
     }
-}
-
-void WatchHub::feed_recent(Watch& watch, Budget& budget) {
-    Run run(watch.asked);
-    ChangeId upto = std::max(watch.told, *newest_);
-    bool cut = false;
-    auto block = std::partition_point(recent_.begin(), recent_.end(),
-                                      [&watch](const Recent& each) { return each.upto <= watch.told; });
-    for (; block != recent_.end() && !cut; ++block) {
-        for (const Change& change : *block->changes) {
-            if (change.now.id <= watch.told) {
-                continue;
-            }
-            if (run.full() || budget.changes == 0) {
-                cut = true;
-                break;
-            }
-            --budget.changes;
-            upto = change.now.id;
-            if (covers(watch.asked, change.key)) {
-                run.add(change);
-            }
-        }
-    }
-    if (!cut) {
-        upto = *newest_;
-    }
-    --budget.runs;
-    budget.bytes -= std::min(budget.bytes, run.bytes);
-    tell(watch, std::move(run.changes), upto, !cut && !is_behind_progress(watch.link));
 }
 
 void WatchHub::begin_read(Handle handle, Watch& watch) {
     ++counters_.reads;
     watch.ticket = next_ticket_++;
-    reads_[watch.ticket] = handle;
-    kvstore::ChangeQuery query;
+    const consensus::Principal& owner = links_.at(watch.link).owner;
+    reads_[watch.ticket] = {handle, owner};
+    reading_.add(owner);
+    kvstore::ChangeQuery query = query_of(watch.asked);
     query.after = watch.told;
-    query.begin = watch.asked.begin;
-    query.end = watch.asked.end;
     query.changes_max = limits::watch_run_changes_max;
     query.bytes_max = limits::watch_read_bytes_max;
     port_.read_changes(watch.link, watch.ticket, std::move(query));
 }
 
-void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePage>& page, kvstore::Revision revision) {
-    const auto read = reads_.find(ticket);
-    if (read == reads_.end()) {
-        return;  // The watch was removed or requested again, or the state was replaced.
+void WatchHub::end_read(const consensus::Principal& owner) {
+    reading_.remove(owner);
+    if (reads_.size() < bounds_.reads || reading_.held(owner.party) > 0) {
+        return;
     }
-    const Handle handle = read->second;
-    reads_.erase(read);
-    Watch& watch = watches_.at(handle);
+    for (const auto& [link, state] : links_) {
+        if (const auto& waiting = state.queues[for_read].watches;
+            state.owner.party == owner.party && !waiting.empty()) {
+            const Handle handle = waiting.front();
+            leave_queue(watches_.at(handle));
+            return begin_read(handle, watches_.at(handle));
+        }
+    }
+}
+
+void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePage>& page, kvstore::Revision revision) {
+    const auto read = reads_.extract(ticket);
+    const auto found = read.empty() ? watches_.end() : watches_.find(read.mapped().first);
+    if (!read.empty()) {
+        end_read(read.mapped().second);
+    }
+    if (found == watches_.end() || found->second.ticket != ticket) {
+        return begin_reads();  // The watch was removed or requested again, or the state was replaced.
+    }
+    const Handle handle = found->first;
+    Watch& watch = found->second;
     watch.ticket = 0;
     if (!page && page.error().code == Errc::permission) {
         end(handle, wire::WatchEndReason::denied);
@@ -415,7 +681,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         end(handle, wire::WatchEndReason::invalid);
     } else if (!page) {
         watch.retry_at = now_ms_ + read_retry_ms;
-        queue(handle, watch);
+        queue(handle, watch, for_work);
     } else if (page->compacted) {
         end(handle, wire::WatchEndReason::compacted, *page->compacted);
     } else {
@@ -438,35 +704,21 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         // Executions and reads are answered in one order: the state that was read is the newest one here.
         tell(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
         if (!watch.live) {
-            queue(handle, watch);
+            queue(handle, watch, for_work);
         }
     }
     feed();
 }
 
-void WatchHub::recheck(const std::function<bool(std::uint64_t link, const kvstore::ChangeQuery& watched)>& may) {
-    std::vector<Handle> denied;
-    for (const auto& [handle, watch] : watches_) {
-        kvstore::ChangeQuery watched;
-        watched.begin = watch.asked.begin;
-        watched.end = watch.asked.end;
-        if (!may(watch.link, watched)) {
-            denied.push_back(handle);
-        }
-    }
-    for (const Handle handle : denied) {
-        end(handle, wire::WatchEndReason::denied);
-    }
-}
-
 void WatchHub::restart() {
+    may_ = nullptr;
+    reads_.clear();
+    reading_ = {};
     for (auto& [handle, watch] : watches_) {
         watch.allowed = false;  // A block that the new state skipped may have revoked the permission.
-    }
-    for (const auto& [ticket, handle] : std::exchange(reads_, {})) {
-        Watch& watch = watches_.at(handle);
-        watch.ticket = 0;
-        queue(handle, watch);
+        if (std::exchange(watch.ticket, 0) != 0) {
+            queue(handle, watch, for_work);
+        }
     }
     forget_recent();
 }
@@ -475,8 +727,13 @@ void WatchHub::restart() {
 void WatchHub::forget_recent() {
     for (auto& [handle, watch] : watches_) {
         if (watch.live) {
-            fall_back(handle, watch, newest_ ? *newest_ : watch.told);
+            fall_back(handle, watch, newest_ ? position_of(links_.at(watch.link).owner.party) : watch.told);
         }
+    }
+    for (auto& [party, lane] : lanes_) {
+        turns_[for_work].remove(lane_of(party), std::exchange(lane.turn, 0));
+        lane.slice = {};
+        lane.falls_back_from.reset();
     }
     newest_.reset();
     recent_.clear();
@@ -486,7 +743,17 @@ void WatchHub::forget_recent() {
 // ---- Time
 
 void WatchHub::tick(std::uint64_t now_ms) {
-    now_ms_ = now_ms;
+    allow_work((now_ms - std::exchange(now_ms_, now_ms)) * bounds_.work_per_ms);
+    if (!closed_.empty()) {
+        remove_closed(*closed_.begin(), chores_max);
+    }
+    check_permissions();
+    std::erase_if(lanes_, [](const auto& each) { return each.second.watches.empty() && each.second.turn == 0; });
+    for (auto& [link, state] : links_) {
+        if (Queue& line = state.queues[for_work]; line.turn == 0 && !line.watches.empty()) {
+            line.turn = join_turns(for_work, state.owner, link);
+        }
+    }
     feed();
     for (auto& [link, state] : links_) {
         tell_progress(link, state);
@@ -498,14 +765,15 @@ void WatchHub::tell_progress(std::uint64_t link, LinkState& state) {
         now_ms_ < state.progress_at + limits::watch_progress_ms) {
         return;
     }
-    const bool news = state.told_since || state.progress < *newest_;
+    const ChangeId position = position_of(state.owner.party);
+    const bool news = state.told_since || state.progress < position;
     if ((!news && now_ms_ < state.progress_at + heartbeat_ms) || congested(link)) {
         return;
     }
     state.told_since = false;
-    state.progress = std::max(state.progress, *newest_);
+    state.progress = std::max(state.progress, position);
     state.progress_at = now_ms_;
-    port_.tell(link, wire::WatchProgress{*newest_, state.sent});
+    port_.tell(link, wire::WatchProgress{position, state.sent});
 }
 
 }  // namespace loyal::replica

@@ -86,7 +86,7 @@ WatchIndex::NodePtr WatchIndex::join(NodePtr before, NodePtr rest) {
 void WatchIndex::add(Handle handle, ByteView begin, const std::optional<Bytes>& end) {
     ++size_;
     if (!end) {
-        keys_[string_of(begin)].push_back(handle);
+        keys_[string_of(begin)].insert(handle);
         return;
     }
     auto node = std::make_unique<Node>();
@@ -110,8 +110,7 @@ void WatchIndex::add(Handle handle, ByteView begin, const std::optional<Bytes>& 
 void WatchIndex::remove(Handle handle, ByteView begin, const std::optional<Bytes>& end) {
     if (!end) {
         const auto found = keys_.find(string_of(begin));
-        LOYAL_ASSERT(found != keys_.end() && std::erase(found->second, handle) == 1,
-                     "a removed watch must be in the index");
+        LOYAL_ASSERT(found != keys_.end() && found->second.erase(handle) == 1, "a removed watch must be in the index");
         if (found->second.empty()) {
             keys_.erase(found);
         }

@@ -1,14 +1,15 @@
-// WatchIndex finds the watches that match a key. Single-key watches are in a hash table. Range and prefix watches are
+// WatchIndex finds the watches that match a key. Single-key watches are in a sorted map. Range and prefix watches are
 // in an interval tree (Cormen et al., "Introduction to Algorithms", 14.3): a treap ordered by start key, in which each
 // node tracks the greatest end key in its subtree. Finding the k matches among n watches takes about k + log n steps,
 // however the ranges overlap. Single-threaded.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "base/bytes.h"
@@ -46,7 +47,7 @@ class WatchIndex {
     static void match(const Node* tree, ByteView key, std::vector<Handle>& found);
 
     std::uint64_t random_;
-    std::unordered_map<std::string, std::vector<Handle>> keys_;
+    std::map<std::string, std::set<Handle>> keys_;  // Not hashed, because clients choose the keys.
     NodePtr ranges_;
     std::size_t size_ = 0;
 };

@@ -16,7 +16,7 @@ using wire::WatchEvents;
 using wire::WatchId;
 using wire::WatchProgress;
 
-constexpr std::uint64_t link = 5;
+constexpr std::uint64_t link = 5, other_party = 105;
 
 wire::Watch watch_of(std::uint64_t id, const std::string& begin, std::optional<std::string> end = {},
                      std::uint64_t behind = 0, std::uint64_t nonce = 1) {
@@ -155,19 +155,22 @@ TEST(WatchHub, watches_that_come_and_go_leave_nothing_behind) {
         world.hub.unwatch(link, {WatchId(id), 1'000'000});
     }
     EXPECT_EQ(world.hub.size(), 1U);
-    EXPECT_LT(world.hub.behind(), 2'000U);
+    EXPECT_EQ(world.hub.behind(), 1U);
+    world.answer_reads();
+    EXPECT_EQ(world.hub.counters().reads, 1U);
 }
 
 TEST(WatchHub, compacted_denied_and_too_many_are_told) {
     const Committed log = some_writes(10);
     WatchBounds bounds;
-    bounds.per_link = 2;
+    bounds.total = 2;
     HubWorld world(log, bounds);
     world.execute_all();
     world.compacted = Revision(6);
     world.hub.ask(link, watch_of(1, "a", {}, 5));
     world.hub.ask(link, watch_of(2, "a", {}, 6));
     world.hub.ask(link, watch_of(3, "a", {}, 6));
+    world.answer_reads();
     world.denied.insert(link + 1);
     world.hub.ask(link + 1, watch_of(1, "a", {}, 6));
     world.answer_reads();
@@ -265,21 +268,227 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].reason, WatchEndReason::too_many);
 }
 
-TEST(WatchHub, one_connection_cannot_take_all_memory_for_long_keys) {
+TEST(WatchHub, a_party_that_holds_all_memory_for_long_keys_makes_room) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
     bounds.long_key_bytes = 8'000;
-    bounds.long_key_bytes_per_link = 4'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
     world.hub.ask(link, watch_of(1, key));
     world.hub.ask(link, watch_of(2, key));
-    world.hub.ask(link + 1, watch_of(1, key));
-    world.hub.unwatch(link, {WatchId(1), 1});
-    world.hub.ask(link, watch_of(3, key));
+    world.hub.ask(link, watch_of(3, "short"));
+    world.hub.ask(other_party, watch_of(1, key));
     ASSERT_EQ(world.told_of<WatchEnd>(link).size(), 1U);
     EXPECT_EQ(world.told_of<WatchEnd>(link)[0].id, WatchId(2));
-    EXPECT_TRUE(world.told_of<WatchEnd>(link + 1).empty());
+    EXPECT_TRUE(world.told_of<WatchEnd>(other_party).empty());
+}
+
+TEST(WatchHub, a_party_that_holds_all_watches_makes_room_and_is_told) {
+    const Committed log = some_writes(1);
+    WatchBounds bounds;
+    bounds.total = 90;
+    HubWorld world(log, bounds);
+    for (std::uint64_t i = 0; i < 90; ++i) {
+        world.hub.ask(i, watch_of(1, "a", {}, 0, 7));
+    }
+    EXPECT_TRUE(world.throttles.empty());
+    for (std::uint64_t id = 1; id <= 30; ++id) {
+        world.hub.ask(other_party, watch_of(id, "a"));
+    }
+    EXPECT_EQ(world.hub.size(), 90U);
+    ASSERT_EQ(world.told.size(), 30U);
+    for (const auto& [to, message] : world.told) {
+        EXPECT_LT(to, 90U);
+        EXPECT_EQ(std::get<WatchEnd>(message).reason, WatchEndReason::too_many);
+        EXPECT_EQ(std::get<WatchEnd>(message).nonce, 7U);
+    }
+    ASSERT_EQ(world.throttles.size(), 30U);
+    EXPECT_EQ(world.throttles.back().party, world.principal_of(0).party);
+    world.hub.ask(99, watch_of(1, "a"));
+    EXPECT_EQ(world.told_of<WatchEnd>(99).size(), 1U) << "another key and connection gain nothing";
+}
+
+TEST(WatchHub, parties_take_turns_for_history_reads) {
+    const Committed log = some_writes(1);
+    WatchBounds bounds;
+    bounds.reads = 2;
+    HubWorld world(log, bounds);
+    for (std::uint64_t nonce = 1; nonce <= 5; ++nonce) {
+        world.hub.ask(link, watch_of(1, "a", {}, 0, nonce));
+    }
+    EXPECT_EQ(world.reads.size(), 2U) << "a read counts although its request was replaced";
+    for (std::uint64_t i = 10; i < 99; ++i) {
+        world.hub.ask(i, watch_of(1, "a"));
+    }
+    for (std::uint64_t id = 1; id <= 9; ++id) {
+        world.hub.ask(other_party, watch_of(id, "a"));
+    }
+    std::deque<HubWorld::Read> slow = std::exchange(world.reads, {});
+    ASSERT_EQ(slow.back().link, other_party);
+    world.reads.push_back(slow.back());
+    slow.pop_back();
+    for (int i = 0; i < 3; ++i) {
+        world.answer_read();
+    }
+    EXPECT_EQ(world.told_of<WatchEvents>(other_party).size(), 3U) << "it need not wait for the first party's reads";
+    world.reads.insert(world.reads.end(), slow.begin(), slow.end());
+    for (int i = 0; i < 20; ++i) {
+        world.answer_read();
+    }
+    EXPECT_EQ(world.told_of<WatchEvents>(other_party).size(), 9U);
+}
+
+TEST(WatchHub, a_party_with_many_matches_in_a_block_makes_no_other_fall_back) {
+    Committed log = some_writes(1);
+    HubWorld world(log);
+    world.execute_all();
+    for (std::uint64_t id = 0; id < 32; ++id) {
+        world.hub.ask(link, watch_of(id, "", "", 1));
+    }
+    world.hub.ask(other_party, watch_of(1, "k8999", {}, 1));
+    world.answer_reads();
+    for (int i = 0; i < 9'000; ++i) {
+        log.change("k" + std::to_string(i), "v");
+    }
+    log.block();
+    world.execute();
+    EXPECT_LT(world.hub.counters().events, 20'000U);
+    EXPECT_EQ(world.changes_told(other_party, WatchId(1)).size(), 1U);
+    EXPECT_EQ(world.told_of<WatchEvents>(other_party).size(), 2U);
+    for (int i = 0; i < 100; ++i) {
+        world.told.clear();
+        world.tick();
+    }
+    EXPECT_EQ(world.hub.counters().events, 32 * 9'000U + 1);
+    EXPECT_EQ(world.hub.behind(), 0U);
+}
+
+// One party has many watches on a key, and another party has enough to get a lane too.
+class CrowdedKey : public ::testing::Test {
+ protected:
+    static constexpr std::uint64_t many = 2'000, few = 40;
+    void start(std::size_t recent_bytes = limits::watch_recent_bytes_max) {
+        WatchBounds bounds;
+        bounds.recent_bytes = recent_bytes;
+        bounds.work_max = 8'000;  // 200 messages.
+        world_.emplace(log_, bounds);
+        world_->execute_all();
+        for (std::uint64_t id = 0; id < many; ++id) {
+            world_->hub.ask(link, watch_of(id, "a", {}, 1));
+        }
+        for (std::uint64_t id = 0; id < few; ++id) {
+            world_->hub.ask(other_party, watch_of(id, "a", {}, 1));
+        }
+        world_->answer_reads();
+        world_->told.clear();
+    }
+    void write() {
+        log_.change("a", "x");
+        log_.block();
+        world_->execute();
+    }
+    // Ticks until the hub is idle. Checks that no progress message covers a change that a live watch has not had.
+    void finish() {
+        for (int i = 0; i < 200; ++i) {
+            world_->tick(100);
+            world_->answer_reads();
+        }
+        struct Stream {
+            std::uint64_t revision = 1;
+            bool live = true;
+        };
+        std::map<WatchId, Stream> streams;
+        for (std::uint64_t id = 0; id < many; ++id) {
+            streams[WatchId(id)] = {};
+        }
+        for (const auto& [to, message] : world_->told) {
+            if (to != link) {
+                continue;
+            }
+            if (const auto* events = std::get_if<WatchEvents>(&message)) {
+                for (const kvstore::Change& change : events->changes) {
+                    ASSERT_EQ(change.now.id.revision.value, ++streams.at(events->id).revision);
+                }
+                streams.at(events->id).live = events->live;
+            } else {
+                const std::uint64_t claimed = std::get<WatchProgress>(message).upto.revision.value;
+                ASSERT_TRUE(std::ranges::all_of(
+                    streams, [&](const auto& each) { return !each.second.live || each.second.revision >= claimed; }));
+            }
+        }
+        for (const auto& [id, stream] : streams) {
+            ASSERT_EQ(stream.revision, log_.blocks().size());
+        }
+        EXPECT_EQ(world_->hub.behind(), 0U);
+    }
+
+    Committed log_ = some_writes(1);
+    std::optional<HubWorld> world_;
+};
+
+TEST_F(CrowdedKey, a_block_costs_bounded_work_and_the_other_party_does_not_wait) {
+    start();
+    for (std::size_t block = 1; block <= 5; ++block) {
+        const std::size_t before = world_->told.size();
+        write();
+        EXPECT_LT(world_->told.size() - before, 300U);
+        EXPECT_EQ(world_->changes_told(other_party, WatchId(0)).size(), block);
+        world_->tick();
+        EXPECT_EQ(world_->changes_told(other_party, WatchId(few - 1)).size(), block);
+    }
+    finish();
+    EXPECT_EQ(world_->hub.counters().fell_back, 0U);
+}
+
+TEST_F(CrowdedKey, a_party_that_lags_beyond_the_recent_changes_catches_up_from_the_history) {
+    start(150);
+    for (int block = 0; block < 5; ++block) {
+        write();
+        world_->tick(100);
+    }
+    finish();
+    EXPECT_GT(world_->hub.counters().fell_back, many / 2);
+}
+
+TEST_F(CrowdedKey, a_lagging_party_misses_nothing_when_the_state_is_replaced) {
+    start();
+    write();
+    world_->hub.restart();
+    write();
+    finish();
+}
+
+TEST_F(CrowdedKey, permissions_are_checked_in_steps_but_before_any_event) {
+    start();
+    std::size_t checks = 0;
+    world_->hub.recheck([&](std::uint64_t of, const kvstore::ChangeQuery&) {
+        ++checks;
+        return of == link;
+    });
+    EXPECT_LT(checks, 300U);
+    write();
+    for (int i = 0; i < 20; ++i) {
+        world_->tick();
+    }
+    EXPECT_TRUE(world_->told_of<WatchEvents>(other_party).empty());
+    EXPECT_EQ(world_->hub.size(), many);
+    world_->hub.recheck([](std::uint64_t, const kvstore::ChangeQuery&) { return false; });
+    for (int i = 0; i < 20; ++i) {
+        world_->tick();
+    }
+    EXPECT_EQ(world_->told_of<WatchEnd>(link).size(), many) << "also without an event";
+}
+
+TEST_F(CrowdedKey, the_watches_of_a_closed_connection_are_removed_in_steps) {
+    start();
+    write();
+    world_->hub.drop_link(link);
+    EXPECT_GT(world_->hub.size(), many - 300);
+    for (int i = 0; i < 20; ++i) {
+        write();
+        world_->tick();
+    }
+    EXPECT_EQ(world_->hub.size(), few);
 }
 
 TEST(WatchHub, a_watch_from_a_revision_to_come_is_told_nothing_earlier) {

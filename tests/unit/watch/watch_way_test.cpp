@@ -31,6 +31,10 @@ class Way {
           book_(consensus::Quorum::of(consensus::FaultModel::byzantine, replicas), small_bounds()) {
         replica::WatchBounds bounds;
         bounds.recent_bytes = random_() % 2 == 0 ? 500 : 1U << 20U;
+        if (seed % 3 != 0) {  // Some watches are in a lane, which lags.
+            bounds.shared_per_party = seed % 3;
+            bounds.work_max = seed % 2 == 0 ? 1 : 100;
+        }
         for (std::size_t i = 0; i < replicas; ++i) {
             hubs_.push_back(std::make_unique<HubWorld>(log_, bounds));
         }

@@ -54,6 +54,12 @@ class HubWorld final : public replica::WatchPort {
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         reads.push_back({link, ticket, std::move(query)});
     }
+    // Connections below 100 belong to one organization, those below 200 to the next, and so on. Each has its own key.
+    [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override {
+        return consensus::Principal::in_organization(std::to_string(link / 100),
+                                                     {{static_cast<std::uint8_t>(link), 1}});
+    }
+    void throttled(const consensus::Principal& principal) override { throttles.push_back(principal); }
 
     // Executes the next block; false: there is none.
     bool execute();
@@ -86,6 +92,7 @@ class HubWorld final : public replica::WatchPort {
     kvstore::Revision compacted;
     std::set<std::uint64_t> slow, denied;
     std::deque<Read> reads;
+    std::vector<consensus::Principal> throttles;
     std::vector<std::pair<std::uint64_t, wire::ReplicaMessage>> told;
     std::uint64_t now_ms = 1'000;
     replica::WatchHub hub;
