@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "kvstore/operation/principals.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::sim {
@@ -632,6 +633,11 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
 // Occasionally reports a congested connection, which makes its watches catch up from the stored history.
 std::size_t SimReplica::client_backlog(LinkId /*link*/) {
     return random_.one_in(64) ? 2 * limits::watch_backlog_bytes_max : 0;
+}
+
+consensus::Principal SimReplica::principal_of(const consensus::ClientId& client) {
+    return state_.machine ? kvstore::principal_of(client, state_.machine->clients()->find(client))
+                          : consensus::Principal::alone(client);
 }
 
 // ---- NodePort: the rest

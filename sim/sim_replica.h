@@ -181,6 +181,7 @@ class SimReplica final : private replica::NodePort,
     void read(replica::LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(replica::LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(replica::LinkId link) override;
+    consensus::Principal principal_of(const consensus::ClientId& client) override;
     void serve_committed(const consensus::ServeCommitted& request) override;
     // These four NodePort methods handle stable checkpoints and state transfer. They are implemented in
     // sim_recovery.cpp.

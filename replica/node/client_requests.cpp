@@ -12,6 +12,7 @@ namespace {
 // Maximum number of sessions whose reply connection is remembered. Replies for an evicted session go to all connections
 // of its client.
 constexpr std::size_t routes_max = std::size_t{64} << 10U;
+constexpr std::size_t outcome_overhead_bytes = 64;  // The approximate size of an outcome without its result.
 // If the last block's timestamp is older than this, Welcome and Reply messages carry the local clock instead.
 constexpr std::uint64_t stale_hlc_ms = 1'000;
 // While writes are refused, the refusal is also sent after each Welcome. The client then does not submit the write at
@@ -23,6 +24,10 @@ constexpr const char* other_epoch_now =
 constexpr const char* only_deletes_now =
     "this replica is low on disk space or over a quota, and accepts only writes that free space (del, compact, lease "
     "revoke)";
+
+std::size_t admission_bytes_of(const consensus::Envelope& envelope) {
+    return std::max(envelope.bytes.size(), ClientRequests::admission_bytes_min);
+}
 
 wire::RefusalCode refusal_of(kvstore::Admission verdict) {
     switch (verdict) {
@@ -72,13 +77,15 @@ ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core&
       fault_(fault),
       rejected_(rejected),
       port_(port),
-      routes_(routes_max),
+      routes_(routes_max,
+              [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::replies); }),
       reads_(
           pending_reads_max(standing.options), read_wait_ticks(standing.options),
           [this](LinkId link, wire::Read request, consensus::Height lock) { read_now(link, std::move(request), lock); },
           [this](LinkId link, const wire::Read& request, const std::string& why) {
               refuse_read(link, request, why.c_str());
-          }),
+          },
+          [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::reads); }),
       receipts_(standing.membership.context, standing.self),
       watches_(*this, crypto::random_u64()) {}
 
@@ -98,6 +105,10 @@ void ClientRequests::send(LinkId link, const wire::ReplicaMessage& message) {
     if (const auto client = routes_.client_of(link)) {
         send(link, *client, message);
     }
+}
+
+consensus::Principal ClientRequests::principal_of(std::uint64_t link) const {
+    return port_.principal_of(routes_.client_of(link).value());
 }
 
 consensus::Hlc ClientRequests::current_hlc() const {
@@ -128,7 +139,7 @@ void ClientRequests::welcome_all() {
 }
 
 void ClientRequests::connected(LinkId link, const consensus::ClientId& client) {
-    routes_.connected(link, client);
+    routes_.connected(link, client, port_.principal_of(client));
     welcome(link, client);
 }
 
@@ -166,7 +177,7 @@ void ClientRequests::envelope(LinkId link, crypto::Verified<consensus::Envelope>
         refuse(link, *envelope, wire::RefusalCode::busy, recovering_now);
         return;
     }
-    if (!admitting_[client].take(*envelope)) {
+    if (!begin_admission(link, *envelope, port_.principal_of(client))) {
         refuse(link, *envelope, wire::RefusalCode::busy,
                "this client has too many writes pending on this replica; try again later");
         return;
@@ -176,7 +187,8 @@ void ClientRequests::envelope(LinkId link, crypto::Verified<consensus::Envelope>
 
 // Each peer has its own quota of waiting envelopes, so one peer cannot crowd out the relays of another.
 void ClientRequests::relayed(consensus::ReplicaId from, crypto::Verified<consensus::Envelope> envelope) {
-    if (!wants_relayed(*envelope) || !core_.serving() || !relays_admitting_[from].take(*envelope)) {
+    if (!wants_relayed(*envelope) || !core_.serving() ||
+        !begin_admission(relay_from(from), *envelope, consensus::Principal::member(from))) {
         rejected_.add("relay not wanted");
         return;
     }
@@ -188,42 +200,35 @@ bool ClientRequests::wants_relayed(const consensus::Envelope& envelope) const {
     return is_primary() || (!standing_.is_guest() && kvstore::ready_in(envelope));
 }
 
-bool ClientRequests::Admitting::take(const consensus::Envelope& envelope) {
-    if (envelopes >= limits::client_outstanding_envelopes_max ||
-        bytes + envelope.bytes.size() > limits::client_outstanding_bytes_max) {
+// A check that the executor has queued cannot be evicted, so each party has a fixed limit.
+bool ClientRequests::begin_admission(LinkId link, const consensus::Envelope& envelope,
+                                     const consensus::Principal& owner) {
+    if (admission_bytes_.held(owner.party) + admission_bytes_of(envelope) > admission_bytes_max) {
+        port_.throttled(owner, consensus::Resource::writes);
         return false;
     }
-    ++envelopes;
-    bytes += envelope.bytes.size();
+    admission_bytes_.add(owner, admission_bytes_of(envelope));
+    admitting_.emplace(std::pair(link, envelope.digest), owner);
     return true;
 }
 
-// Saturates at zero: restart() clears the counts, but results of earlier admission checks can still arrive.
-void ClientRequests::Admitting::release(const consensus::Envelope& envelope) {
-    envelopes -= std::min<std::size_t>(envelopes, 1);
-    bytes -= std::min(bytes, envelope.bytes.size());
-}
-
-template <class Key>
-void ClientRequests::release(std::map<Key, Admitting>& all, const Key& of, const consensus::Envelope& envelope) {
-    if (const auto found = all.find(of); found != all.end()) {
-        found->second.release(envelope);
-        if (found->second.envelopes == 0) {
-            all.erase(found);
-        }
+// restart() forgets the charges, but results of earlier admission checks can still arrive.
+void ClientRequests::end_admission(LinkId link, const consensus::Envelope& envelope) {
+    if (const auto found = admitting_.find({link, envelope.digest}); found != admitting_.end()) {
+        admission_bytes_.remove(found->second, admission_bytes_of(envelope));
+        admitting_.erase(found);
     }
 }
 
 std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
     LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result) {
-    if (const auto from = relayed_by(link)) {
-        release(relays_admitting_, *from, *envelope);
+    end_admission(link, *envelope);
+    if (relayed_by(link)) {
         if (accepts(result) && wants_relayed(*envelope)) {
             return envelope;
         }
         return std::nullopt;
     }
-    release(admitting_, envelope->client, *envelope);
     if (result.verdict == kvstore::Admission::already_executed) {
         ++counters_.replies_cached;
         if (!result.replies.outcomes.empty()) {  // If empty, the client has already acknowledged them all.
@@ -233,12 +238,22 @@ std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
         refuse(link, *envelope, refusal_of(result.verdict), refusal_text_of(result.verdict));
     } else if (!takes(result)) {
         refuse(link, *envelope, *writes_refused_, takes_deletes_ ? only_deletes_now : no_writes_now);
-    } else if (core_.stance().pending_envelopes >= limits::envelope_pool_max) {
-        refuse(link, *envelope, wire::RefusalCode::busy, "too many writes are waiting to be ordered; try again later");
     } else {
         return envelope;
     }
     return std::nullopt;
+}
+
+// An evicted envelope gets no response, and its client sends it again (C2).
+void ClientRequests::crowded_out(const consensus::CrowdedOut& effect) {
+    port_.throttled(effect.principal, consensus::Resource::writes);
+    if (!effect.refused) {
+        return;
+    }
+    if (const auto link = routes_.link_of(effect.refused->client, effect.refused->session)) {
+        refuse(*link, *effect.refused, wire::RefusalCode::busy,
+               "too many writes are waiting to be ordered; try again later");
+    }
 }
 
 // Rule P1; in the crash model the leader alone replies (8e).
@@ -247,7 +262,11 @@ void ClientRequests::reply(const kvstore::Replies& replies) {
     if (crash_model && !is_primary()) {
         return;
     }
-    const std::vector<LinkId> links = routes_.links(replies.client, replies.session);
+    std::size_t bytes = 0;
+    for (const kvstore::Outcome& outcome : replies.outcomes) {
+        bytes += outcome_overhead_bytes + outcome.result.size();
+    }
+    const std::vector<LinkId> links = routes_.links(replies.client, replies.session, bytes);
     if (links.empty()) {
         return;
     }
@@ -436,9 +455,9 @@ void ClientRequests::reply(const kvstore::ExecutedBlock& block) {
 
 void ClientRequests::executed(const kvstore::ExecutedBlock& block) {
     if (block.clients) {
-        watches_.recheck([&](LinkId link, const kvstore::ChangeQuery& watched) {
+        watches_.recheck([this, clients = block.clients](LinkId link, const kvstore::ChangeQuery& watched) {
             const auto client = routes_.client_of(link);
-            const kvstore::ClientRecord* record = client ? block.clients->find(*client) : nullptr;
+            const kvstore::ClientRecord* record = client ? clients->find(*client) : nullptr;
             return record != nullptr && kvstore::allows(*record, kvstore::Query(kvstore::range_of(watched)));
         });
     }
@@ -448,6 +467,7 @@ void ClientRequests::executed(const kvstore::ExecutedBlock& block) {
 
 void ClientRequests::tick(std::uint64_t monotonic_ms) {
     monotonic_ms_ = monotonic_ms;
+    routes_.tick(monotonic_ms);
     reads_.tick();
     watches_.tick(monotonic_ms);
 }
@@ -456,7 +476,7 @@ void ClientRequests::restart() {
     watches_.restart();
     receipts_.clear();
     admitting_.clear();
-    relays_admitting_.clear();
+    admission_bytes_ = {};
 }
 
 ClientCounters ClientRequests::counters() const {

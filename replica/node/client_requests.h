@@ -13,8 +13,10 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "consensus/core.h"
+#include "consensus/shares.h"
 #include "faults/fault_model.h"
 #include "kvstore/checkpoint/state_proof.h"
 #include "replica/node/node_port.h"
@@ -36,6 +38,10 @@ struct ClientCounters {  // Counters of client requests, for metrics. They only 
 
 class ClientRequests final : private ReadView, private WatchPort {
  public:
+    // Limit on the envelopes of one party or peer that wait for the admission check. An envelope counts with at least
+    // `admission_bytes_min`. loyald stops reading from a party before it reaches this limit.
+    static constexpr std::size_t admission_bytes_max = 16U << 20U, admission_bytes_min = 8U << 10U;
+
     // All references must outlive this object. `standing` is the node's shared state, and `signer` signs receipts and
     // state proofs. `fault` is the Byzantine behavior injected for an experiment, or null while the replica is honest.
     ClientRequests(const NodeState& standing, const consensus::Core& core, const crypto::Signer& signer,
@@ -65,6 +71,8 @@ class ClientRequests final : private ReadView, private WatchPort {
     // already executed, with its stored results.
     [[nodiscard]] std::optional<crypto::Verified<consensus::Envelope>> admitted(
         LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
+    // Handles a refusal or eviction in the consensus core's pool.
+    void crowded_out(const consensus::CrowdedOut& effect);
     // Returns true if consensus may order a client's request batch that another replica forwarded. Two conditions must
     // hold: `result` shows that the batch passed the check for duplicates and expiry, and this replica is not currently
     // refusing writes of its kind.
@@ -107,26 +115,25 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] const WatchHub& watches() const { return watches_; }
 
  private:
-    struct Admitting {
-        std::size_t envelopes = 0, bytes = 0;
-        // Counts one more request batch (envelope) as waiting for the admission check. Returns false if the number or
-        // the total size of the waiting batches would then exceed its limit.
-        [[nodiscard]] bool take(const consensus::Envelope& envelope);
-        void release(const consensus::Envelope& envelope);
-    };
-    template <class Key>
-    static void release(std::map<Key, Admitting>& all, const Key& of, const consensus::Envelope& envelope);
+    // Charges `owner` for an envelope until its admission check returns. Returns false if the party's share is used up.
+    [[nodiscard]] bool begin_admission(LinkId link, const consensus::Envelope& envelope,
+                                       const consensus::Principal& owner);
+    void end_admission(LinkId link, const consensus::Envelope& envelope);
 
     [[nodiscard]] crypto::Signature sign_root(const kvstore::StateRoot& root) const;
-    // The next three methods implement ReadView, through which the read queue checks consensus progress.
+    // The next four methods implement ReadView, through which the read queue checks consensus progress.
     [[nodiscard]] consensus::ReadTarget target() const override;
     [[nodiscard]] bool contains(const consensus::BlockRef& block) const override;
     [[nodiscard]] consensus::Height executed() const override { return standing_.executed_height; }
-    // The next three methods implement WatchPort, through which watches send messages and read the history.
+    [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override;  // Also of WatchPort.
+    // The next four methods implement WatchPort, through which watches send messages and read the history.
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         port_.read_changes(link, ticket, std::move(query));
+    }
+    void throttled(const consensus::Principal& principal) override {
+        port_.throttled(principal, consensus::Resource::watches);
     }
 
     void send(LinkId link, const consensus::ClientId& client, const wire::ReplicaMessage& message);
@@ -160,10 +167,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     }
     std::optional<wire::RefusalCode> writes_refused_;
     bool takes_deletes_ = false;
-    // Number and total size of the request batches (envelopes) that wait for the admission check. The first map counts
-    // them per client, and the second per replica that forwarded them.
-    std::map<consensus::ClientId, Admitting> admitting_;
-    std::map<consensus::ReplicaId, Admitting> relays_admitting_;
+    // The request batches (envelopes) that wait for the admission check, and the principals that were charged for them.
+    std::multimap<std::pair<LinkId, crypto::Digest>, consensus::Principal> admitting_;
+    consensus::Shares admission_bytes_;
     std::set<LinkId> old_clients_;
     ClientCounters counters_;
     std::uint64_t monotonic_ms_ = 0;

@@ -1,9 +1,24 @@
 #include "replica/node/epoch_entry.h"
 
+#include <utility>
+
 namespace loyal::replica {
 namespace {
 
-constexpr std::size_t held_inputs_max = 32;
+constexpr std::size_t held_inputs_max = 32, held_bytes_max = 16U << 20U;
+
+// Returns the size of the block bodies in a message.
+std::size_t body_bytes_in(const consensus::PeerMessage& message) {
+    std::size_t bytes = 0;
+    if (const auto* proposal = std::get_if<consensus::Propose>(&message)) {
+        bytes = proposal->block->header.body_bytes;
+    } else if (const auto* response = std::get_if<consensus::Blocks>(&message)) {
+        for (const consensus::BlockPtr& block : response->blocks) {
+            bytes += block->header.body_bytes;
+        }
+    }
+    return bytes;
+}
 
 // Returns true if the epoch-change certificate that added this key names a different data directory, and this directory
 // holds no votes from after that change.
@@ -63,24 +78,57 @@ consensus::Recovered in_epoch(consensus::Recovered recovered, const consensus::M
     return recovered;
 }
 
+EpochEntryCheck::EpochEntryCheck(const consensus::Quorum& quorum)
+    : missing_(quorum.q - 1), answered_(quorum.n), holdings_(held_inputs_max, held_bytes_max) {}
+
 bool EpochEntryCheck::answer(consensus::ReplicaId from) {
     missing_ -= answered_.at(from.value) ? 0 : 1;
     answered_[from.value] = true;
     return missing_ == 0;
 }
 
-void EpochEntryCheck::hold(const consensus::Input& input) {
+std::optional<consensus::Principal> EpochEntryCheck::hold(const consensus::Input& input) {
     if (std::holds_alternative<consensus::LogDamaged>(input)) {  // each names all that is damaged
-        std::erase_if(held_, [](const auto& each) { return std::holds_alternative<consensus::LogDamaged>(each); });
+        std::erase_if(held_,
+                      [](const auto& each) { return std::holds_alternative<consensus::LogDamaged>(each.second); });
     }
-    const bool comes_once = std::holds_alternative<consensus::CheckpointReady>(input) ||
-                            std::holds_alternative<consensus::LogDamaged>(input) ||
-                            std::holds_alternative<consensus::StateLost>(input);
-    const bool is_said =
-        std::holds_alternative<consensus::Received>(input) || std::holds_alternative<consensus::Submitted>(input);
-    if (comes_once || (is_said && held_.size() < held_inputs_max)) {
-        held_.push_back(input);
+    consensus::Principal sender;
+    std::size_t bytes = 0;
+    if (const auto* received = std::get_if<consensus::Received>(&input)) {
+        sender = consensus::Principal::member(received->from);
+        bytes = body_bytes_in(*received->message);
+    } else if (const auto* submitted = std::get_if<consensus::Submitted>(&input)) {
+        sender = submitted->principal.value_or(consensus::Principal::alone(submitted->envelope->client));
+        bytes = submitted->envelope->bytes.size();
+    } else {
+        if (std::holds_alternative<consensus::CheckpointReady>(input) ||
+            std::holds_alternative<consensus::LogDamaged>(input) ||
+            std::holds_alternative<consensus::StateLost>(input)) {  // These inputs are not repeated.
+            held_.emplace(next_id_++, input);
+        }
+        return std::nullopt;
     }
+    std::optional<consensus::Principal> loser;
+    const auto evict = [&](const consensus::Principal& victim, std::uint64_t id) {
+        holdings_.remove(victim, id);
+        held_.erase(id);
+        loser = victim;
+    };
+    if (!holdings_.make_room(sender, bytes, evict)) {
+        return sender;
+    }
+    holdings_.add(sender, next_id_, bytes, next_id_);
+    held_.emplace(next_id_++, input);
+    return loser;
+}
+
+std::vector<consensus::Input> EpochEntryCheck::take_held() {
+    std::vector<consensus::Input> inputs;
+    for (auto& [id, input] : std::exchange(held_, {})) {
+        inputs.push_back(std::move(input));
+    }
+    holdings_ = {held_inputs_max, held_bytes_max};
+    return inputs;
 }
 
 }  // namespace loyal::replica

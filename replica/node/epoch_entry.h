@@ -2,9 +2,12 @@
 // runs the Node (loyald or the simulator) stores the epoch-change certificates and creates a new Node for each epoch.
 #pragma once
 
+#include <map>
 #include <optional>
+#include <vector>
 
 #include "consensus/governance.h"
+#include "consensus/holdings.h"
 #include "consensus/membership.h"
 #include "kvstore/log/consensus_log.h"
 #include "replica/node/node_state.h"
@@ -38,20 +41,22 @@ namespace loyal::replica {
 // that responded form a quorum. Until then, this class buffers the core's inputs.
 class EpochEntryCheck {
  public:
-    explicit EpochEntryCheck(const consensus::Quorum& quorum) : missing_(quorum.q - 1), answered_(quorum.n) {}
+    explicit EpochEntryCheck(const consensus::Quorum& quorum);
 
     // Records that a peer has sent back the latest messages that it holds from this replica. Returns true once enough
     // peers have done so for the consensus core to start.
     [[nodiscard]] bool answer(consensus::ReplicaId from);
-    // Buffers an input until the core starts. The buffer is bounded: excess messages from peers and clients are
-    // dropped, because their senders retransmit them.
-    void hold(const consensus::Input& input);
-    [[nodiscard]] std::vector<consensus::Input> take_held() { return std::move(held_); }
+    // Buffers an input until the core starts. Peers and clients share a bounded buffer. Their excess messages are
+    // dropped, because the senders retransmit them. Returns the principal that lost a message, if any.
+    std::optional<consensus::Principal> hold(const consensus::Input& input);
+    [[nodiscard]] std::vector<consensus::Input> take_held();
 
  private:
     std::size_t missing_;
     std::vector<bool> answered_;
-    std::vector<consensus::Input> held_;
+    std::map<std::uint64_t, consensus::Input> held_;  // In order of arrival.
+    consensus::Holdings<std::uint64_t> holdings_;
+    std::uint64_t next_id_ = 0;
 };
 
 }  // namespace loyal::replica

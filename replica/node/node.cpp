@@ -85,7 +85,11 @@ void Node::restart(const consensus::Recovered& recovered, const std::vector<cons
 
 void Node::step(const consensus::Input& input) {
     if (standing_.calls_the_roll) {
-        return entry_check_.hold(input);
+        // Peers overfill the buffer with ordinary heartbeats, which is no reason to report them.
+        if (const auto loser = entry_check_.hold(input); loser && loser->party.kind == consensus::Party::Kind::client) {
+            port_.throttled(*loser, consensus::Resource::writes);
+        }
+        return;
     }
     consensus::Effects effects;
     core_->step(input, effects);
@@ -250,7 +254,13 @@ bool Node::on_roll_call(consensus::ReplicaId from, const crypto::Verified<consen
         return is_echo;
     }
     if (const auto* asked = std::get_if<consensus::Recover>(&*message); asked != nullptr && asked->nonce == 0) {
-        send_echo(from);
+        // An ECHO is far larger than the request. A correct member sends one request per heartbeat interval.
+        if (std::uint64_t& next_ms = next_echo_ms_[from]; monotonic_ms_ >= next_ms) {
+            next_ms = monotonic_ms_ + standing_.options.core.heartbeat_ms / 2;
+            send_echo(from);
+        } else {
+            rejected_.add("too many echo requests");
+        }
         return true;
     }
     if (!is_echo || !standing_.calls_the_roll) {
@@ -342,12 +352,13 @@ void Node::admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope,
 
 void Node::submit(crypto::Verified<consensus::Envelope> envelope, std::optional<consensus::ReplicaId> relayed_by) {
     ++envelopes_admitted_;
+    const consensus::Principal principal = port_.principal_of(envelope->client);
     if (!fault_) {
-        step(consensus::Submitted{std::move(envelope), relayed_by});
+        step(consensus::Submitted{std::move(envelope), relayed_by, principal});
         return;
     }
     for (auto& each : fault_->submit(std::move(envelope))) {
-        step(consensus::Submitted{std::move(each), relayed_by});
+        step(consensus::Submitted{std::move(each), relayed_by, principal});
     }
 }
 

@@ -215,6 +215,7 @@ class Node {
     void on(consensus::Accuse& effect) { port_.accuse(effect); }
     void on(consensus::Rejected& effect) { rejected_.add(effect.why); }
     void on(consensus::Readmit& effect);
+    void on(consensus::CrowdedOut& effect) { clients_.crowded_out(effect); }
     void on(consensus::ViewEntered& effect);
     void on(consensus::Trace& effect) { port_.log(effect.text); }
 
@@ -240,6 +241,8 @@ class Node {
     Reconfiguration reconfiguration_;
     EpochEntryCheck entry_check_;
     std::uint64_t monotonic_ms_ = 0;  // Monotonic time, advanced by one tick interval on each tick().
+    // For each member, the time from which its next request for an ECHO gets a response.
+    std::map<consensus::ReplicaId, std::uint64_t> next_echo_ms_;
     bool view_moved_ = false;
     bool log_waits_ = false;
     std::uint64_t envelopes_admitted_ = 0, blocks_executed_ = 0, operations_executed_ = 0;

@@ -4,7 +4,7 @@
 // Each read waits for a target block to be executed. The target is the last block that this replica had voted for when
 // the read arrived or, if there is none, the block from which the current view started. A read also waits for the
 // minimum height that the client asked for. After a view change, all targets are recomputed. A read that waits too long
-// is refused as busy.
+// is refused as busy. So are the newest reads of the largest holder when the queue is full (consensus::Holdings).
 //
 // Single-threaded. The queue inspects the consensus core through the ReadView interface.
 #pragma once
@@ -12,9 +12,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "consensus/core.h"
+#include "consensus/holdings.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {
@@ -26,6 +30,8 @@ class ReadView {
     // Returns true if the block is on the committed chain and has been executed.
     [[nodiscard]] virtual bool contains(const consensus::BlockRef& block) const = 0;
     [[nodiscard]] virtual consensus::Height executed() const = 0;
+    // Returns the principal that is charged for the reads of this connection.
+    [[nodiscard]] virtual consensus::Principal principal_of(std::uint64_t link) const = 0;
 };
 
 class ReadQueue {
@@ -35,14 +41,19 @@ class ReadQueue {
         wire::Read request;
         consensus::ReadTarget target;
         std::uint64_t since_tick = 0;
+        consensus::Principal owner = {};
     };
     // Callback for a read that is ready to be executed. Its parameter `lock` is the height of the block that the read
     // had to wait for, which the reply reports to the client.
     using Ready = std::function<void(std::uint64_t link, wire::Read request, consensus::Height lock)>;
     // Callback for a read that is refused because it waited too long or the queue is full. `why` is the error message.
     using Busy = std::function<void(std::uint64_t link, const wire::Read& request, const std::string& why)>;
+    // Callback for a principal whose read was refused or evicted because the queue is full.
+    using Throttle = std::function<void(const consensus::Principal& principal)>;
+    // Limit on the total size of the waiting queries that are not small.
+    static constexpr std::size_t query_bytes_max = 8U << 20U;
 
-    ReadQueue(std::size_t reads_max, std::uint64_t wait_ticks_max, Ready ready, Busy busy);
+    ReadQueue(std::size_t reads_max, std::uint64_t wait_ticks_max, Ready ready, Busy busy, Throttle throttle);
 
     // Submits a read, and returns true if it could not run immediately because the state is not recent enough. Such a
     // read is queued, or refused as busy if the queue is full.
@@ -60,18 +71,21 @@ class ReadQueue {
     [[nodiscard]] static consensus::Height needed(const Waiting& read);
     [[nodiscard]] static bool answerable(const Waiting& read, const ReadView& view);
 
-    // Returns the number of waiting reads from this connection, which is at most limits::pending_reads_of_link_max.
-    [[nodiscard]] std::size_t count_of(std::uint64_t link) const;
-    void leaves(std::uint64_t link);
+    [[nodiscard]] Waiting take(std::uint64_t id);
+    void crowd_out(const Waiting& read);
+    void release(std::vector<Waiting> reads);
 
-    std::size_t reads_max_;
     std::uint64_t wait_ticks_max_;
     Ready ready_;
     Busy busy_;
+    Throttle throttle_;
     std::uint64_t now_ = 0;
-    std::map<std::uint64_t, std::size_t> of_link_;
-    // Waiting reads, keyed by the height that must be executed first.
-    std::multimap<consensus::Height, Waiting> waiting_;
+    std::uint64_t next_id_ = 0;
+    std::map<std::uint64_t, Waiting> waiting_;  // By ID, which is the order of arrival.
+    // The IDs of the waiting reads, by the height that must be executed first, and by connection.
+    std::set<std::pair<consensus::Height, std::uint64_t>> by_height_;
+    std::set<std::pair<std::uint64_t, std::uint64_t>> by_link_;
+    consensus::Holdings<std::uint64_t> holdings_;
 };
 
 }  // namespace loyal::replica

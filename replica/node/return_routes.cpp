@@ -4,9 +4,12 @@
 
 namespace loyal::replica {
 
-void ReturnRoutes::connected(std::uint64_t link, const consensus::ClientId& client) {
-    links_[link] = Link{client, false, {}};
-    clients_[client].links.push_back(link);
+void ReturnRoutes::connected(std::uint64_t link, const consensus::ClientId& client, const consensus::Principal& owner) {
+    disconnected(link);
+    links_[link] = Link{client, {}};
+    Client& known = clients_.try_emplace(client, Client{owner, {}, {}}).first->second;
+    known.links.insert(link);
+    known.unused.insert(link);
 }
 
 void ReturnRoutes::disconnected(std::uint64_t link) {
@@ -14,13 +17,13 @@ void ReturnRoutes::disconnected(std::uint64_t link) {
     if (found == links_.end()) {
         return;
     }
-    for (const Key& key : found->second.sessions) {
-        if (const auto route = routes_.find(key); route != routes_.end() && route->second.link == link) {
-            forget(key);
-        }
-    }
     const auto client = clients_.find(found->second.client);
-    std::erase(client->second.links, link);
+    for (const consensus::SessionId session : found->second.sessions) {
+        routes_.erase({client->first, session});
+    }
+    shares_.remove(client->second.owner, found->second.sessions.size());
+    client->second.links.erase(link);
+    client->second.unused.erase(link);
     if (client->second.links.empty()) {
         clients_.erase(client);
     }
@@ -29,11 +32,17 @@ void ReturnRoutes::disconnected(std::uint64_t link) {
 
 void ReturnRoutes::forget(const Key& key) {
     const auto route = routes_.find(key);
-    if (const auto link = links_.find(route->second.link); link != links_.end()) {
-        std::erase(link->second.sessions, key);
-    }
-    least_recent_.erase(route->second.place);
+    links_.at(route->second.link).sessions.erase(route->second.place);
+    shares_.remove(clients_.at(key.first).owner);
     routes_.erase(route);
+}
+
+void ReturnRoutes::evict() {
+    const consensus::Principal victim = shares_.largest();
+    const auto sessions_of = [this](std::uint64_t link) { return links_.at(link).sessions.size(); };
+    const std::uint64_t fullest = std::ranges::max(clients_.at(victim.key).links, {}, sessions_of);
+    forget({victim.key, links_.at(fullest).sessions.front()});
+    throttle_(victim);
 }
 
 void ReturnRoutes::used(std::uint64_t link, const consensus::ClientId& client, consensus::SessionId session) {
@@ -41,44 +50,75 @@ void ReturnRoutes::used(std::uint64_t link, const consensus::ClientId& client, c
     if (known == links_.end() || known->second.client != client) {
         return;
     }
+    std::list<consensus::SessionId>& sessions = known->second.sessions;
+    Client& sender = clients_.at(client);
+    sender.unused.erase(link);
     const Key key{client, session};
     if (const auto route = routes_.find(key); route != routes_.end()) {
-        least_recent_.splice(least_recent_.end(), least_recent_, route->second.place);
-        if (route->second.link == link) {
-            return;
-        }
-        if (const auto old = links_.find(route->second.link); old != links_.end()) {
-            std::erase(old->second.sessions, key);
-        }
+        sessions.splice(sessions.end(), links_.at(route->second.link).sessions, route->second.place);
         route->second.link = link;
-    } else {
-        if (routes_.size() >= sessions_max_) {
-            forget(Key(least_recent_.front()));
-        }
-        least_recent_.push_back(key);
-        routes_[key] = Route{link, std::prev(least_recent_.end())};
+        return;
     }
-    known->second.used = true;
-    known->second.sessions.push_back(key);
+    if (routes_.size() >= sessions_max_) {
+        evict();
+    }
+    routes_[key] = Route{link, sessions.insert(sessions.end(), session)};
+    shares_.add(sender.owner);
 }
 
-std::vector<std::uint64_t> ReturnRoutes::links(const consensus::ClientId& client, consensus::SessionId session) const {
+void ReturnRoutes::tick(std::uint64_t now_ms) {
+    const std::size_t refill = (now_ms - std::exchange(now_ms_, now_ms)) * copies_per_ms;
+    for (auto party = copies_.begin(); party != copies_.end();) {
+        party->second -= std::min(party->second, refill);
+        party = party->second == 0 ? copies_.erase(party) : std::next(party);
+    }
+}
+
+std::vector<std::uint64_t> ReturnRoutes::links(const consensus::ClientId& client, consensus::SessionId session,
+                                               std::size_t bytes) {
     const auto found = clients_.find(client);
     if (found == clients_.end()) {
         return {};
     }
-    const auto route = routes_.find(Key{client, session});
-    if (route == routes_.end()) {
-        return found->second.links;
+    const Client& to = found->second;
+    const auto route = link_of(client, session);
+    std::vector<std::uint64_t> result;
+    if (route) {
+        result.push_back(*route);
     }
-    std::vector<std::uint64_t> result{route->second.link};
-    // Link ids grow, so a larger one was opened later.
-    for (const std::uint64_t link : found->second.links) {
-        if (link > route->second.link && !links_.at(link).used) {
-            result.push_back(link);
+    const auto add = [&](std::uint64_t link, std::size_t budget) {
+        if (!result.empty()) {
+            std::size_t& spent = copies_[to.owner.party];
+            if (spent >= budget) {
+                return false;
+            }
+            spent += 1 + bytes / copy_bytes;
+        }
+        result.push_back(link);
+        return true;
+    };
+    // Link ids grow, so a larger one was opened later. Copies for a known session are rarely needed, and leave half of
+    // the budget to the others.
+    bool has_budget = true;
+    for (auto link = to.unused.rbegin(); has_budget && link != to.unused.rend() && *link >= route.value_or(0); ++link) {
+        has_budget = add(*link, route ? copies_max / 2 : copies_max);
+    }
+    if (!route) {
+        for (auto link = to.links.rbegin(); has_budget && link != to.links.rend(); ++link) {
+            has_budget = to.unused.contains(*link) || add(*link, copies_max);
+        }
+        if (!has_budget) {
+            throttle_(to.owner);
         }
     }
+    std::ranges::sort(result);
     return result;
+}
+
+std::optional<std::uint64_t> ReturnRoutes::link_of(const consensus::ClientId& client,
+                                                   consensus::SessionId session) const {
+    const auto route = routes_.find(Key{client, session});
+    return route == routes_.end() ? std::nullopt : std::optional(route->second.link);
 }
 
 std::optional<consensus::ClientId> ReturnRoutes::client_of(std::uint64_t link) const {

@@ -9,6 +9,8 @@ using Model = consensus::FaultModel;
 using test::replica;
 using test::World;
 
+constexpr std::size_t admissions_max = ClientRequests::admission_bytes_max / ClientRequests::admission_bytes_min;
+
 void connect(World& world, std::size_t node, LinkId link) {
     world.nodes[node]->client_connected(link, world.cluster.client);
 }
@@ -257,12 +259,16 @@ TEST(NodeTest, a_nearly_full_disk_takes_what_takes_no_room) {
 TEST(NodeTest, a_client_has_a_bounded_number_of_envelopes_in_admission) {
     World world(4);
     connect(world, 0, 10);
-    for (std::uint64_t seq = 1; seq <= limits::client_outstanding_envelopes_max + 1; ++seq) {
+    for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
         submit(world, 0, 10, seq);
     }
-    EXPECT_EQ(world.ports[0].admits.size(), limits::client_outstanding_envelopes_max);
+    EXPECT_EQ(world.ports[0].admits.size(), admissions_max);
     ASSERT_EQ(world.ports[0].told_to<wire::Refusal>(10).size(), 1U);
     EXPECT_EQ(world.ports[0].told_to<wire::Refusal>(10)[0].code, wire::RefusalCode::busy);
+    EXPECT_EQ(world.ports[0].throttles.size(), 1U);
+    world.ports[0].organization = "b";
+    submit(world, 0, 10, 5'000);
+    EXPECT_EQ(world.ports[0].admits.size(), admissions_max + 1) << "the limit is for each party";
 }
 
 // A client may not fill memory with a few long envelopes either.
@@ -270,7 +276,7 @@ TEST(NodeTest, a_client_has_bounded_bytes_in_admission) {
     World world(4);
     connect(world, 0, 10);
     const consensus::Envelope longest = world.cluster.envelope(1, 1, limits::envelope_bytes_max / 2);
-    const std::size_t fit = limits::client_outstanding_bytes_max / longest.bytes.size();
+    const std::size_t fit = ClientRequests::admission_bytes_max / longest.bytes.size();
     for (std::uint64_t seq = 1; seq <= fit + 1; ++seq) {
         const auto verified = world.cluster.verifier->verify_envelope(
             world.cluster.envelope(seq, 1, limits::envelope_bytes_max / 2), world.cluster.client);
@@ -291,25 +297,67 @@ void relay(World& world, std::size_t from, std::uint64_t seq) {
 // C2: the leader is deposed for what it leaves out.
 TEST(NodeTest, what_one_backup_hands_over_keeps_out_nothing_of_another) {
     World world(4);
-    for (std::uint64_t seq = 1; seq <= 2 * limits::client_outstanding_envelopes_max; ++seq) {
+    for (std::uint64_t seq = 1; seq <= admissions_max + 1; ++seq) {
         relay(world, 1, seq);
     }
-    EXPECT_EQ(world.ports[0].admits.size(), limits::client_outstanding_envelopes_max);
-    relay(world, 2, 1'000);
-    EXPECT_EQ(world.ports[0].admits.size(), limits::client_outstanding_envelopes_max + 1);
+    EXPECT_EQ(world.ports[0].admits.size(), admissions_max);
+    relay(world, 2, 5'000);
+    EXPECT_EQ(world.ports[0].admits.size(), admissions_max + 1);
 }
 
-TEST(NodeTest, what_a_backup_hands_over_has_room_when_its_client_fills_its_own) {
+TEST(NodeTest, an_organization_that_fills_the_pool_keeps_out_neither_relays_nor_other_parties) {
     World world(4);
+    test::Port& port = world.ports[0];
     connect(world, 0, 10);
-    for (std::uint64_t seq = 1; seq <= limits::envelope_pool_of_client_max + 1; ++seq) {
-        submit(world, 0, 10, seq);
+    std::uint64_t session = 0;
+    const auto write = [&] {
+        world.nodes[0]->client_envelope(10, world.cluster.verified_envelope(1, ++session));
         world.admit_all(0);
+    };
+    while (session <= limits::envelope_pool_max) {
+        write();
     }
-    ASSERT_EQ(world.nodes[0]->status().pending_envelopes, limits::envelope_pool_of_client_max);
+    ASSERT_EQ(world.nodes[0]->status().pending_envelopes, limits::envelope_pool_max);
+    ASSERT_EQ(port.told_to<wire::Refusal>(10).size(), 1U);
+    EXPECT_EQ(port.told_to<wire::Refusal>(10)[0].code, wire::RefusalCode::busy);
     relay(world, 1, 5'000);
     world.admit_all(0);
-    EXPECT_EQ(world.nodes[0]->status().pending_envelopes, limits::envelope_pool_of_client_max + 1);
+    EXPECT_EQ(world.nodes[0]->status().pending_envelopes, limits::envelope_pool_max + 1);
+
+    const std::pair flooder(port.principal_of(world.cluster.client), consensus::Resource::writes);
+    port.organization = "b";
+    write();
+    EXPECT_EQ(port.told_to<wire::Refusal>(10).size(), 1U);
+    EXPECT_EQ(port.throttles, (std::vector{flooder, flooder})) << "one refusal and one eviction";
+}
+
+TEST(NodeTest, a_peer_cannot_request_echoes_faster_than_a_correct_one) {
+    const std::vector<consensus::Setting> settings{{"window", 8}};
+    World world(4, Model::byzantine, {}, {settings, settings, settings, settings});
+    const auto ask = [&](std::size_t from) {
+        world.nodes[0]->peer_message(replica(from),
+                                     world.cluster.verifier->verify(consensus::Recover{0}, replica(from)).value());
+        return world.ports[0].sent_of<consensus::Echo>().size();
+    };
+    EXPECT_EQ(ask(1), 1U);
+    EXPECT_EQ(ask(1), 1U);
+    EXPECT_EQ(ask(2), 2U);
+    for (int i = 0; i < 3; ++i) {
+        world.nodes[0]->tick();
+    }
+    EXPECT_EQ(ask(1), 3U);
+}
+
+TEST(EpochEntryCheck, a_peer_that_fills_the_buffer_makes_room_for_another) {
+    const test::Cluster cluster(4);
+    EpochEntryCheck check(cluster.membership.quorum());
+    for (std::size_t i = 0; i <= 100; ++i) {
+        const consensus::ReplicaId from = replica(i < 100 ? 1 : 2);
+        check.hold(consensus::Received{from, cluster.verifier->verify(consensus::Heartbeat{}, from).value()});
+    }
+    const std::vector<consensus::Input> held = check.take_held();
+    EXPECT_EQ(held.size(), 32U);
+    EXPECT_EQ(std::get<consensus::Received>(held.back()).from, replica(2));
 }
 
 TEST(NodeTest, blocks_are_taken_from_whoever_was_asked_for_them_once) {

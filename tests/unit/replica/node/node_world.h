@@ -95,6 +95,12 @@ struct Port final : NodePort {
     void accuse(const consensus::Accuse& accusation) override { accusations.push_back(accusation); }
     void log(const std::string& text) override { notes.push_back(text); }
     std::uint64_t wall_us() override { return 0; }
+    consensus::Principal principal_of(const consensus::ClientId& client) override {
+        return consensus::Principal::in_organization(organization, client);
+    }
+    void throttled(const consensus::Principal& principal, consensus::Resource resource) override {
+        throttles.emplace_back(principal, resource);
+    }
 
     template <class T>
     [[nodiscard]] std::vector<T> told_to(LinkId link) const {
@@ -124,6 +130,8 @@ struct Port final : NodePort {
     std::deque<Admit> admits;
     std::deque<Read> reads;
     std::vector<consensus::ServeCommitted> serves;
+    std::string organization = "a";  // Of every client.
+    std::vector<std::pair<consensus::Principal, consensus::Resource>> throttles;
     std::vector<std::string> notes;
     std::vector<consensus::Accuse> accusations;
 };

@@ -25,6 +25,10 @@ struct FakeView final : ReadView {
         return found != chain.end() && found->second == block.id;
     }
     [[nodiscard]] Height executed() const override { return chain.empty() ? Height(0) : chain.rbegin()->first; }
+    // Connections 1 to 9 belong to one organization, 10 to 19 to the next, and so on. Each has its own key.
+    [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override {
+        return consensus::Principal::in_organization(std::to_string(link / 10), {{static_cast<std::uint8_t>(link)}});
+    }
     void execute(const BlockRef& block) { chain[block.height] = block.id; }
 
     BlockRef lock;
@@ -44,12 +48,17 @@ class ReadQueueTest : public ::testing::Test {
     std::vector<std::pair<std::uint64_t, std::uint64_t>> ready_;  // nonce, lock_h
     std::vector<std::uint64_t> busy_;
     std::string why_;  // The message of the last refusal.
-    ReadQueue queue_{
-        3, 5, [this](std::uint64_t, wire::Read read, Height lock) { ready_.emplace_back(read.nonce, lock.value); },
-        [this](std::uint64_t, const wire::Read& read, const std::string& why) {
-            busy_.push_back(read.nonce);
-            why_ = why;
-        }};
+    std::vector<consensus::Principal> throttled_;
+    ReadQueue queue_for(std::size_t reads_max) {
+        return {reads_max, 5,
+                [this](std::uint64_t, wire::Read read, Height lock) { ready_.emplace_back(read.nonce, lock.value); },
+                [this](std::uint64_t, const wire::Read& read, const std::string& why) {
+                    busy_.push_back(read.nonce);
+                    why_ = why;
+                },
+                [this](const consensus::Principal& principal) { throttled_.push_back(principal); }};
+    }
+    ReadQueue queue_ = queue_for(3);
 };
 
 using Ready = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
@@ -137,14 +146,40 @@ TEST_F(ReadQueueTest, says_busy_after_the_longest_wait) {
     EXPECT_THAT(why_, testing::HasSubstr("timed out waiting for this replica to execute block 2"));
 }
 
-TEST_F(ReadQueueTest, names_the_limit_of_one_connection) {
+TEST_F(ReadQueueTest, a_party_that_fills_the_queue_makes_room_and_takes_turns) {
     view_.lock = block_at(2, "b");
-    ReadQueue large(limits::pending_reads_max, 5, {},
-                    [this](std::uint64_t, const wire::Read&, const std::string& why) { why_ = why; });
-    for (std::uint64_t nonce = 0; nonce <= limits::pending_reads_of_link_max; ++nonce) {
-        large.submit(1, request(nonce), view_);
+    ReadQueue queue = queue_for(900);
+    for (std::uint64_t nonce = 0; nonce < 900; ++nonce) {
+        queue.submit(1 + nonce % 9, request(nonce), view_);
     }
-    EXPECT_THAT(why_, testing::HasSubstr("connection is at its limit of 1024 waiting reads"));
+    EXPECT_TRUE(busy_.empty()) << "a party that is alone may use all of it";
+    queue.submit(10, request(7'000), view_);
+    ASSERT_EQ(busy_.size(), 1U);
+    EXPECT_GE(busy_[0], 891U) << "the newest read of one of its keys";
+    EXPECT_LT(busy_[0], 900U);
+    EXPECT_EQ(throttled_.at(0).party, view_.principal_of(1).party);
+    view_.execute(block_at(2, "b"));
+    queue.progress(view_);
+    ASSERT_EQ(ready_.size(), 900U);
+    EXPECT_EQ(ready_[1].first, 7'000U);
+}
+
+TEST_F(ReadQueueTest, large_queries_share_a_bounded_size) {
+    ReadQueue queue = queue_for(limits::pending_reads_max);
+    wire::Read large = request(1, 1'000'000);
+    kvstore::Range range;
+    range.begin.assign(limits::tree_key_bytes_max, 'a');
+    range.end = Bytes(limits::tree_key_bytes_max, 'b');
+    large.query = range;
+    while (busy_.empty()) {
+        queue.submit(1, large, view_);
+    }
+    EXPECT_LE(queue.size() * 2 * limits::tree_key_bytes_max, ReadQueue::query_bytes_max);
+    large.nonce = 2;
+    queue.submit(10, large, view_);
+    EXPECT_EQ(busy_, (std::vector<std::uint64_t>{1, 1}));
+    queue.drop_link(1);
+    EXPECT_EQ(queue.size(), 1U);
 }
 
 TEST_F(ReadQueueTest, is_bounded) {
@@ -154,7 +189,8 @@ TEST_F(ReadQueueTest, is_bounded) {
     }
     EXPECT_EQ(busy_, (std::vector<std::uint64_t>{4}));
     EXPECT_EQ(queue_.size(), 3U);
-    EXPECT_THAT(why_, testing::HasSubstr("replica is at its limit of 3 reads"));
+    EXPECT_THAT(why_, testing::HasSubstr("has used its share of the reads"));
+    EXPECT_EQ(throttled_.size(), 1U);
 }
 
 TEST_F(ReadQueueTest, a_stale_read_waits_for_nothing) {

@@ -17,21 +17,25 @@ ClientId client(std::uint8_t name) {
 
 class ReturnRoutesTest : public ::testing::Test {
  protected:
-    ReturnRoutes routes_{3};
+    void connect(std::uint64_t link, std::uint8_t name) {
+        routes_.connected(link, client(name), consensus::Principal::alone(client(name)));
+    }
+    std::vector<ClientId> throttled_;
+    ReturnRoutes routes_{3, [this](const consensus::Principal& principal) { throttled_.push_back(principal.key); }};
 };
 
 // A backup sees most sessions only in blocks.
 TEST_F(ReturnRoutesTest, an_unknown_session_is_answered_over_all_links_of_its_client) {
-    routes_.connected(1, client(1));
-    routes_.connected(2, client(1));
-    routes_.connected(3, client(2));
+    connect(1, 1);
+    connect(2, 1);
+    connect(3, 2);
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1, 2}));
     EXPECT_TRUE(routes_.links(client(9), SessionId(5)).empty());
 }
 
 TEST_F(ReturnRoutesTest, a_session_is_answered_where_it_was_seen_last) {
-    routes_.connected(1, client(1));
-    routes_.connected(2, client(1));
+    connect(1, 1);
+    connect(2, 1);
     routes_.used(1, client(1), SessionId(5));
     routes_.used(2, client(1), SessionId(6));
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
@@ -40,17 +44,17 @@ TEST_F(ReturnRoutesTest, a_session_is_answered_where_it_was_seen_last) {
 }
 
 TEST_F(ReturnRoutesTest, a_later_link_that_sent_nothing_may_be_the_reconnected_session) {
-    routes_.connected(1, client(1));
+    connect(1, 1);
     routes_.used(1, client(1), SessionId(5));
-    routes_.connected(2, client(1));
+    connect(2, 1);
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1, 2}));
     routes_.used(2, client(1), SessionId(6));
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
 TEST_F(ReturnRoutesTest, a_closed_link_is_forgotten) {
-    routes_.connected(1, client(1));
-    routes_.connected(2, client(1));
+    connect(1, 1);
+    connect(2, 1);
     routes_.used(1, client(1), SessionId(5));
     routes_.disconnected(1);
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{2}));
@@ -61,15 +65,15 @@ TEST_F(ReturnRoutesTest, a_closed_link_is_forgotten) {
 }
 
 TEST_F(ReturnRoutesTest, another_clients_session_cannot_be_taken_over) {
-    routes_.connected(1, client(1));
-    routes_.connected(2, client(2));
+    connect(1, 1);
+    connect(2, 2);
     routes_.used(2, client(1), SessionId(5));
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
 }
 
 TEST_F(ReturnRoutesTest, remembers_a_bounded_number_of_sessions) {
-    routes_.connected(1, client(1));
-    routes_.connected(2, client(1));
+    connect(1, 1);
+    connect(2, 1);
     routes_.used(2, client(1), SessionId(9));
     for (std::uint64_t session = 1; session <= 5; ++session) {
         routes_.used(1, client(1), SessionId(session));
@@ -77,6 +81,40 @@ TEST_F(ReturnRoutesTest, remembers_a_bounded_number_of_sessions) {
     EXPECT_EQ(routes_.sessions(), 3U);
     EXPECT_EQ(routes_.links(client(1), SessionId(1)), (Links{1, 2})) << "forgotten: all links";
     EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1}));
+}
+
+TEST_F(ReturnRoutesTest, a_client_with_many_sessions_evicts_only_its_own) {
+    connect(1, 1);
+    connect(2, 2);
+    routes_.used(2, client(2), SessionId(9));
+    for (std::uint64_t session = 1; session <= 5; ++session) {
+        routes_.used(1, client(1), SessionId(session));
+    }
+    EXPECT_EQ(routes_.link_of(client(2), SessionId(9)), 2U);
+    EXPECT_EQ(throttled_, std::vector<ClientId>(3, client(1)));
+    routes_.disconnected(1);
+    EXPECT_EQ(routes_.sessions(), 1U);
+}
+
+TEST_F(ReturnRoutesTest, a_party_gets_a_bounded_number_of_copies) {
+    for (std::uint64_t link = 1; link <= 1'000; ++link) {
+        connect(link, link <= 2 ? 2 : 1);
+    }
+    std::size_t sent = 0;
+    for (int reply = 0; reply < 100; ++reply) {
+        sent += routes_.links(client(1), SessionId(5)).size();
+    }
+    EXPECT_EQ(sent, 100 + ReturnRoutes::copies_max);
+    EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{1'000}));
+    EXPECT_EQ(throttled_.at(0), client(1));
+    EXPECT_EQ(routes_.links(client(2), SessionId(5)), (Links{1, 2}));
+    routes_.used(7, client(1), SessionId(5));
+    EXPECT_EQ(routes_.links(client(1), SessionId(5)), (Links{7})) << "the session has sent its request again";
+    routes_.used(1'000, client(1), SessionId(8));
+    EXPECT_EQ(routes_.links(client(1), SessionId(6)), (Links{999}))
+        << "a connection without a known session is likelier";
+    routes_.tick(1'000);
+    EXPECT_EQ(routes_.links(client(1), SessionId(6), 4U << 20U).size(), 3U) << "large copies count more";
 }
 
 }  // namespace
