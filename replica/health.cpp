@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "base/connection_estimate.h"
+#include "kvstore/operation/quota_level.h"
 
 namespace loyal::replica {
 namespace {
@@ -264,10 +265,51 @@ void busy_processor(const Report& report, Reasons& reasons) {
     }
 }
 
-constexpr void (*checks[])(const Report&, Reasons&) = {halted,          no_member,      change_waits,    state_lost,
-                                                       votes_lost,      far_behind,     no_quorum,       writes_refused,
-                                                       settings_differ, stands_still,   not_executing,   slow_disk,
-                                                       slow_peers,      busy_processor, member_convicted};
+// ---- Shares and quotas. A party that reaches its limit hinders only itself, so these reasons are warnings.
+
+// Joins the first two of `parts`, and counts the others, so that the text of a reason stays short.
+std::string first_of(const std::vector<std::string>& parts) {
+    return parts.front() + (parts.size() > 1 ? ", " + parts[1] : "") +
+           (parts.size() > 2 ? ", and " + std::to_string(parts.size() - 2) + " more" : "");
+}
+
+void sustained_throttling(const Report& report, Reasons& reasons) {
+    std::vector<std::string> parties;
+    for (const Throttled& each : report.throttled) {
+        if (is_sustained(each)) {
+            const std::string party = each.kind == "unauthenticated" ? "unauthenticated callers"
+                                      : each.name.empty()            ? "an unknown " + each.kind
+                                                                     : each.kind + " " + each.name;
+            parties.push_back(party + " for " + std::to_string(each.for_s) + " s (" +
+                              consensus::name_of(each.resource) + ")");
+        }
+    }
+    if (!parties.empty()) {
+        reasons.push_back({"throttled", Hinders::nothing, "this replica has been throttling " + first_of(parties),
+                           "reduce that load, or remove its source if it is not legitimate"});
+    }
+}
+
+void quotas_filling(const Report& report, Reasons& reasons) {
+    std::vector<std::string> full, low;
+    for (const kvstore::QuotaUse& use : fullest_quotas(report)) {
+        if (const kvstore::QuotaLevel level = kvstore::level_of(use); level != kvstore::QuotaLevel::ok) {
+            (level == kvstore::QuotaLevel::full ? full : low).push_back(kvstore::warning_of(use));
+        }
+    }
+    constexpr const char* remedy = "see `loyal usage`, then raise the quota, or delete keys and compact";
+    if (!full.empty()) {
+        reasons.push_back({"quota_full", Hinders::nothing, first_of(full), remedy});
+    }
+    if (!low.empty()) {
+        reasons.push_back({"quota_low", Hinders::nothing, first_of(low), remedy});
+    }
+}
+
+constexpr void (*checks[])(const Report&, Reasons&) = {
+    halted,     no_member,      change_waits,     state_lost,           votes_lost,    far_behind,
+    no_quorum,  writes_refused, settings_differ,  stands_still,         not_executing, slow_disk,
+    slow_peers, busy_processor, member_convicted, sustained_throttling, quotas_filling};
 
 // ---- Alarms
 

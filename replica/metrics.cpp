@@ -3,6 +3,7 @@
 #include <prometheus/text_serializer.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <optional>
 #include <set>
@@ -18,6 +19,9 @@ namespace {
 using prometheus::ClientMetric;
 using prometheus::MetricFamily;
 using prometheus::MetricType;
+
+// The value of each series of a metric, by its labels. Prometheus rejects a page that repeats a series.
+using Series = std::map<std::vector<ClientMetric::Label>, double>;
 
 class Page {
  public:
@@ -38,6 +42,16 @@ class Page {
             ClientMetric metric;
             metric.label.push_back({label, reason});
             metric.counter.value = static_cast<double>(count);
+            family.metric.push_back(std::move(metric));
+        }
+        families_.push_back(std::move(family));
+    }
+    void labelled(const char* name, const char* help, MetricType type, const Series& series) {
+        MetricFamily family{name, help, type, {}};
+        for (const auto& [labels, value] : series) {
+            ClientMetric metric;
+            metric.label = labels;
+            (type == MetricType::Counter ? metric.counter.value : metric.gauge.value) = value;
             family.metric.push_back(std::move(metric));
         }
         families_.push_back(std::move(family));
@@ -403,9 +417,11 @@ void add_resources(Page& page, const Report& report) {
                report.watches_behind);
     page.gauge("loyal_waiting_reads", "Number of linearizable reads waiting for a block to be executed.",
                report.waiting_reads);
-    page.gauge("loyal_clients_paused", "1 while reading from client connections is paused because of overload, else 0.",
+    page.gauge("loyal_clients_paused",
+               "1 while clients are not read because this replica's disk or executor is behind, else 0.",
                report.clients_paused ? 1 : 0);
-    page.gauge("loyal_peers_paused", "1 while reading from peer connections is paused because of overload, else 0.",
+    page.gauge("loyal_peers_paused",
+               "1 while peers are not read because this replica's disk or executor is behind, else 0.",
                report.peers_paused ? 1 : 0);
     page.gauge("loyal_overlay_bytes",
                "Size of the state changes in memory that have not been written to the state store yet.",
@@ -442,6 +458,46 @@ void add_resources(Page& page, const Report& report) {
     page.gauge("loyal_loop_waited_ratio", "Fraction of the last 10 s that the event loop spent waiting for a CPU core.",
                static_cast<double>(report.pace.loop_waited_percent) / 100);
     page.gauge("loyal_uptime_seconds", "Time since this process started.", report.uptime_s);
+}
+
+void add_shares(Page& page, const Report& report) {
+    Series throttled, throttle_counts, charged, queued;
+    for (const Throttled& each : report.throttled) {
+        throttled[{{"kind", each.kind}, {"name", each.name}, {"resource", consensus::name_of(each.resource)}}] = 1;
+    }
+    for (std::size_t i = 0; i < report.throttle_counts.size(); ++i) {
+        const ClientMetric::Label resource{"resource", consensus::resource_names.at(i)};
+        throttle_counts[{resource}] = static_cast<double>(report.throttle_counts.at(i));
+    }
+    constexpr std::array kinds{"replica", "client", "unauthenticated"};  // By consensus::Party::Kind.
+    for (std::size_t i = 0; i < kinds.size(); ++i) {
+        const ClientMetric::Label kind{"kind", kinds.at(i)};
+        charged[{kind}] = static_cast<double>(report.charged_ns.at(i)) / 1e9;
+        queued[{kind}] = static_cast<double>(report.queued_bytes.at(i));
+    }
+    page.labelled("loyal_throttled", "1 for each party that was held to its share of a resource in the last 10 s.",
+                  MetricType::Gauge, throttled);
+    page.labelled("loyal_throttled_total", "Times that any party was held to its share, by resource.",
+                  MetricType::Counter, throttle_counts);
+    page.labelled("loyal_charged_cpu_seconds_total", "CPU time charged to the senders of input, by kind of sender.",
+                  MetricType::Counter, charged);
+    page.labelled("loyal_queued_input_bytes", "Bytes received and not handled yet, by kind of sender.",
+                  MetricType::Gauge, queued);
+}
+
+void add_quotas(Page& page, const Report& report) {
+    Series used, limit;
+    for (const kvstore::QuotaUse& use : fullest_quotas(report)) {
+        const Series::key_type labels{{"organization", use.organization}, {"guest", use.guest}};
+        used[labels] = static_cast<double>(use.used_bytes);
+        if (use.limit_bytes != 0) {
+            limit[labels] = static_cast<double>(use.limit_bytes);
+        }
+    }
+    page.labelled("loyal_quota_used_bytes", "Bytes charged to an organization, or to a guest on its prefixes.",
+                  MetricType::Gauge, used);
+    page.labelled("loyal_quota_limit_bytes", "Storage quota of an organization, or of a guest on its prefixes.",
+                  MetricType::Gauge, limit);
 }
 
 void add_health(Page& page, const Report& report) {
@@ -509,6 +565,8 @@ std::string metrics_text(const Report& report, const OperationsReport& operation
     add_clients(page, report);
     add_links(page, report);
     add_resources(page, report);
+    add_shares(page, report);
+    add_quotas(page, report);
     add_health(page, report);
     add_operations(page, operations);
     return page.text();

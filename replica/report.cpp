@@ -5,6 +5,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
+#include "kvstore/operation/answers.h"
+#include "kvstore/operation/quota_level.h"
 #include "replica/health.h"
 #include "replica/upgrade.h"
 
@@ -163,6 +165,57 @@ Json stages_json(const Report& report) {
     return json;
 }
 
+Json throttled_json(const Report& report) {
+    Json json = Json::array();
+    for (const Throttled& each : report.throttled) {
+        json.push_back({{"kind", each.kind},
+                        {"name", each.name.empty() ? Json() : Json(each.name)},
+                        {"resource", consensus::name_of(each.resource)},
+                        {"for_s", each.for_s},
+                        {"sustained", is_sustained(each)}});
+    }
+    return json;
+}
+
+Json quotas_json(const Report& report) {
+    Json json = Json::array();
+    for (const kvstore::QuotaUse& use : fullest_quotas(report)) {
+        json.push_back({{"organization", use.organization},
+                        {"guest", use.guest.empty() ? Json() : Json(use.guest)},
+                        {"used_bytes", use.used_bytes},
+                        {"limit_bytes", use.limit_bytes == 0 ? Json() : Json(use.limit_bytes)}});
+    }
+    return json;
+}
+
+bool belongs_to(const kvstore::ClientRecord& client, const std::string& organization) {
+    return client.affiliation && client.affiliation->organization ==
+                                     (organization == kvstore::guest_without_organization ? "" : organization);
+}
+
+// Approvers and auditors see every party, because they must be able to name one that should be removed.
+bool may_see(const kvstore::ClientRecord* reader, const Throttled& party) {
+    if (party.kind == "replica" || party.kind == "unauthenticated") {
+        return true;
+    }
+    return reader != nullptr &&
+           (kvstore::may_inspect(*reader) ||
+            (party.kind == "organization" ? belongs_to(*reader, party.name) : reader->name == party.name));
+}
+
+// As in `loyal usage`, a client needs a permission on one of the owner's prefixes. A guest does not see other guests.
+bool may_see(const kvstore::ClientRecord& reader, const kvstore::QuotaUse& use, const consensus::Policy& policy) {
+    const consensus::Organization* owner = policy.named(use.organization);
+    const auto is_accessible = [&reader](const std::string& prefix) {
+        return std::any_of(reader.grants.begin(), reader.grants.end(), [&prefix](const kvstore::Grant& grant) {
+            return kvstore::overlap(grant.prefix, view_of(prefix));
+        });
+    };
+    return (use.guest.empty() || belongs_to(reader, use.guest) || belongs_to(reader, use.organization) ||
+            kvstore::may_anything(reader, kvstore::right_auditor)) &&
+           owner != nullptr && std::any_of(owner->prefixes.begin(), owner->prefixes.end(), is_accessible);
+}
+
 Json reasons_json(const std::vector<Reason>& reasons) {
     Json json = Json::array();
     for (const Reason& reason : reasons) {
@@ -267,6 +320,30 @@ std::string progress_text(const KeeperStatus& state) {
     }
 }
 
+bool is_sustained(const Throttled& throttled) {
+    constexpr std::uint64_t sustained_s = 30;
+    return throttled.for_s >= sustained_s;
+}
+
+std::vector<kvstore::QuotaUse> fullest_quotas(const Report& report) {
+    std::vector<kvstore::QuotaUse> quotas = report.quotas;
+    std::stable_sort(quotas.begin(), quotas.end(), kvstore::is_fuller);
+    quotas.resize(std::min(quotas.size(), kvstore::quotas_listed_max));
+    return quotas;
+}
+
+Report visible_to(Report report, const kvstore::ClientRecord* reader, const std::optional<consensus::Policy>& policy) {
+    // Until a replica has a state of the governed epochs, it knows only permissions that the policy has replaced.
+    if (reader != nullptr && policy && !reader->affiliation) {
+        reader = nullptr;
+    }
+    std::erase_if(report.throttled, [reader](const Throttled& party) { return !may_see(reader, party); });
+    std::erase_if(report.quotas, [&](const kvstore::QuotaUse& use) {
+        return reader == nullptr || !policy || !may_see(*reader, use, *policy);
+    });
+    return report;
+}
+
 std::string status_json(const Report& report) {
     Json json;
     json["id"] = report.id;
@@ -309,6 +386,8 @@ std::string status_json(const Report& report) {
     json["timers_agreed"] = report.timers_agreed;
     json["disk_free_bytes"] = report.disk_free_bytes + report.disk_held_bytes;
     json["old_clients"] = report.old_clients;
+    json["throttled"] = throttled_json(report);
+    json["quotas"] = quotas_json(report);
     return json.dump();
 }
 

@@ -3,16 +3,21 @@
 // replica's health from it. The functions have no side effects.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "consensus/policy.h"
+#include "kvstore/operation/quota_use.h"
+#include "kvstore/operation/rights.h"
 #include "replica/node/node.h"
 #include "replica/operations/operations_report.h"
 #include "replica/slowness_monitor.h"
 #include "replica/stage_times.h"
+#include "replica/throttle_log.h"
 #include "replica/workers/durations.h"
 #include "replica/workers/state_keeper.h"
 
@@ -89,6 +94,12 @@ struct Report {
     std::size_t watches = 0, watches_behind = 0;
     std::size_t waiting_sends = 0, waiting_reads = 0, overlay_bytes = 0;
     bool clients_paused = false, peers_paused = false;
+    std::vector<Throttled> throttled;
+    ThrottleCounts throttle_counts{};
+    // The CPU time charged so far, and the bytes received but not handled yet, indexed by consensus::Party::Kind.
+    std::array<std::uint64_t, 3> charged_ns{};
+    std::array<std::size_t, 3> queued_bytes{};
+    std::vector<kvstore::QuotaUse> quotas;  // Empty unless the cluster is governed.
     std::uint64_t log_bytes = 0, db_bytes = 0, db_used_bytes = 0, disk_free_bytes = 0, disk_held_bytes = 0;
     std::uint64_t log_transactions = 0, log_persists = 0;
     const Durations* log_durations = nullptr;
@@ -129,6 +140,14 @@ struct Report {
 [[nodiscard]] double upgrade_pending_s(const Report& report);
 // Describes the progress of a state transfer, for example "fetching the state at height 640, 31 %".
 [[nodiscard]] std::string progress_text(const KeeperStatus& state);
+// Returns true if the party has been throttled for too long to count as the normal backpressure on a burst.
+[[nodiscard]] bool is_sustained(const Throttled& throttled);
+// Returns up to kvstore::quotas_listed_max of the quotas, the fullest first.
+[[nodiscard]] std::vector<kvstore::QuotaUse> fullest_quotas(const Report& report);
+// Removes the quotas and throttled parties that a client may not learn about. `reader` is null for an unknown client,
+// and `policy` is that of the current epoch.
+[[nodiscard]] Report visible_to(Report report, const kvstore::ClientRecord* reader,
+                                const std::optional<consensus::Policy>& policy);
 
 [[nodiscard]] std::string metrics_text(const Report& report, const OperationsReport& operations = {});
 [[nodiscard]] std::string status_json(const Report& report);

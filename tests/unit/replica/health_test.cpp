@@ -123,6 +123,30 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.pace.loop_waited_percent = 40; }},
         {"busy_processor", Hinders::nothing, "was busy for 95 %", "faster cores",
          [](Report& report) { report.pace.loop_ran_percent = 95; }},
+        {"throttled", Hinders::nothing, "has been throttling organization org-d for 30 s (queue)", "reduce that load",
+         [](Report& report) {
+             report.throttled = {{"organization", "org-d", consensus::Resource::queue, 30}};
+         }},
+        {"throttled", Hinders::nothing, "unauthenticated callers for 99 s (cpu), and 14 more", "reduce that load",
+         [](Report& report) {
+             report.throttled.assign(16, {"unauthenticated", "", consensus::Resource::cpu, 99});
+         }},
+        {"quota_low", Hinders::nothing, "the storage quota of org-a is nearly full", "raise the quota",
+         [](Report& report) {
+             report.quotas = {{"org-a", "", 800, 1'000}};
+         }},
+        {"quota_low", Hinders::nothing, "the storage quota of org-a is nearly full", "raise the quota",
+         [](Report& report) {
+             report.quotas = {{"org-a", "", 990'000'000, 1'000'000'000}};
+         }},
+        {"quota_full", Hinders::nothing, "quota of org-b on the prefixes of org-a is full", "raise the quota",
+         [](Report& report) {
+             report.quotas = {{"org-a", "org-b", 951, 1'000}};
+         }},
+        {"quota_full", Hinders::nothing, "the storage quota of org-a is full", "raise the quota",
+         [](Report& report) {
+             report.quotas = {{"org-a", "", 5'000, 1'000}};
+         }},
         {"disk_full", Hinders::writes, "nearly full", "larger disk",
          [](Report& report) { report.alarms["disk_full"] = "the disk is nearly full"; }},
         {"log_quota", Hinders::writes, "log", "log_quota_bytes",
@@ -139,6 +163,13 @@ TEST(Health, a_replica_that_works_with_the_others_is_healthy) {
     EXPECT_TRUE(is_healthy(well()));
     EXPECT_EQ(works_with(well()), (std::vector<std::size_t>{0, 1, 2, 3}));
     EXPECT_EQ(spare_replicas(well()), 1U);
+}
+
+TEST(Health, short_throttling_and_a_quota_below_80_percent_are_not_problems) {
+    Report report = well();
+    report.throttled = {{"client", "app", consensus::Resource::queue, 29}};
+    report.quotas = {{"org-a", "", 799, 1'000}, {"org-a", "org-b", 799, 0}};
+    EXPECT_TRUE(reasons_of(report).empty());
 }
 
 TEST(Health, every_reason_has_its_sentence_its_remedy_and_what_it_hinders) {

@@ -225,6 +225,102 @@ TEST(ReportTest, healthy_needs_links_to_a_quorum_and_execution) {
     EXPECT_EQ(nlohmann::json::parse(health_json(healthy()))["status"], "ok");
 }
 
+Report with_shares() {
+    Report report = healthy();
+    report.throttled = {{"replica", "3", consensus::Resource::cpu, 40},
+                        {"organization", "org-b", consensus::Resource::queue, 40},
+                        {"client", "org-c-admin", consensus::Resource::reads, 2},
+                        {"unauthenticated", "", consensus::Resource::connections, 2}};
+    report.quotas = {{"org-a", "", 500, 1'000},
+                     {"org-a", "org-b", 100, 400},
+                     {"org-a", "org-c", 100, 0},
+                     {"org-b", "(none)", 0, 250},
+                     {"org-b", "", 1'000, 1'000}};
+    return report;
+}
+
+TEST(ReportTest, metrics_name_throttled_parties_and_quotas) {
+    Report report = with_shares();
+    report.throttled.push_back(report.throttled.front());
+    report.throttle_counts.at(static_cast<std::size_t>(consensus::Resource::watches)) = 7;
+    report.charged_ns = {1'500'000'000, 0, 250'000'000};
+    report.queued_bytes = {0, 4'096, 0};
+    const std::string text = metrics_text(report);
+    for (const std::string line :
+         {R"(loyal_throttled{kind="replica",name="3",resource="cpu"} 1)",
+          R"(loyal_throttled{kind="organization",name="org-b",resource="queue"} 1)",
+          R"(loyal_throttled_total{resource="watches"} 7)", R"(loyal_throttled_total{resource="connections"} 0)",
+          R"(loyal_charged_cpu_seconds_total{kind="replica"} 1.5)",
+          R"(loyal_charged_cpu_seconds_total{kind="unauthenticated"} 0.25)",
+          R"(loyal_queued_input_bytes{kind="client"} 4096)",
+          R"(loyal_quota_used_bytes{organization="org-a",guest=""} 500)",
+          R"(loyal_quota_limit_bytes{organization="org-a",guest="org-b"} 400)", "loyal_healthy 1"}) {
+        EXPECT_NE(text.find(line + "\n"), std::string::npos) << line;
+        EXPECT_EQ(text.find(line + "\n"), text.rfind(line + "\n")) << line;
+    }
+    EXPECT_EQ(text.find(R"(loyal_quota_limit_bytes{organization="org-a",guest="org-c"})"), std::string::npos);
+}
+
+TEST(ReportTest, only_the_fullest_quotas_are_listed) {
+    Report report = healthy();
+    for (std::uint64_t used = 0; used < 1'024; ++used) {
+        report.quotas.push_back({std::string(64, 'o'), std::string(60, 'g') + std::to_string(used), used, 1'000});
+    }
+    const std::string text = status_json(report);
+    EXPECT_LT(text.size(), 32'000U);
+    const auto quotas = nlohmann::json::parse(text)["quotas"];
+    ASSERT_EQ(quotas.size(), 128U);
+    EXPECT_EQ(quotas.front()["used_bytes"], 1'023);
+    EXPECT_EQ(quotas.back()["used_bytes"], 896);
+    EXPECT_EQ(metrics_text(report).find("g895\""), std::string::npos);
+}
+
+TEST(ReportTest, a_client_sees_only_the_quotas_and_throttled_parties_that_it_may_know) {
+    consensus::Policy policy;
+    policy.organizations = {{"org-a", "org-a-admin", {"a/"}}, {"org-b", "org-b-admin", {"b/"}}};
+    const auto seen_by = [&policy](const kvstore::ClientRecord* reader) {
+        const auto status = nlohmann::json::parse(status_json(visible_to(with_shares(), reader, policy)));
+        std::string seen;
+        for (const auto& each : status["throttled"]) {
+            seen += each["kind"].get<std::string>() + " ";
+        }
+        for (const auto& each : status["quotas"]) {
+            seen += each["organization"].get<std::string>() +
+                    (each["guest"].is_null() ? " " : "/" + each["guest"].get<std::string>() + " ");
+        }
+        for (const auto& each : status["reasons"]) {
+            seen += each["name"] == "throttled" ? "" : each["name"].get<std::string>();
+        }
+        return seen;
+    };
+    const auto seen_with = [&](const char* prefix, std::uint8_t rights, std::optional<kvstore::Affiliation> place) {
+        const kvstore::ClientRecord reader{"app", {}, {{bytes_of(prefix), rights}}, std::move(place)};
+        return seen_by(&reader);
+    };
+    using kvstore::Affiliation;
+    EXPECT_EQ(seen_by(nullptr), "replica unauthenticated ");
+    EXPECT_EQ(seen_with("a/x", kvstore::right_read, Affiliation{"org-a"}),
+              "replica unauthenticated org-a org-a/org-b org-a/org-c ");
+    EXPECT_EQ(seen_with("b/", kvstore::right_read, Affiliation{"org-b"}),
+              "replica organization unauthenticated org-b org-b/(none) quota_full");
+    EXPECT_EQ(seen_with("a/x", kvstore::right_write, Affiliation{"org-c"}),
+              "replica unauthenticated org-a org-a/org-c ")
+        << "a guest";
+    EXPECT_EQ(seen_with("c/", kvstore::rights_all, Affiliation{"org-c", true, true}),
+              "replica organization client unauthenticated ")
+        << "an approver";
+    EXPECT_EQ(
+        seen_with("", kvstore::right_auditor, Affiliation{}),
+        "replica organization client unauthenticated org-b org-a org-a/org-b org-a/org-c org-b/(none) quota_full");
+    EXPECT_EQ(seen_with("b/x", kvstore::right_write, Affiliation{}),
+              "replica unauthenticated org-b org-b/(none) quota_full");
+    EXPECT_EQ(seen_with("", kvstore::rights_all, std::nullopt), "replica unauthenticated ")
+        << "permissions from before the cluster was governed";
+
+    const kvstore::ClientRecord throttled = kvstore::client_with("org-c-admin", {}, kvstore::right_read);
+    EXPECT_EQ(visible_to(with_shares(), &throttled, std::nullopt).throttled.at(1).name, "org-c-admin");
+}
+
 TEST(ReportTest, metrics_are_prometheus_text) {
     Report report = healthy();
     report.core.entered = consensus::View(7);
