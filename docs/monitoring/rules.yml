@@ -6,8 +6,8 @@
 #
 # Prometheus sets only the labels `job` and `instance`; a faulty replica controls all others. If two of its series
 # produced the same alert, Prometheus would drop the result of the whole rule, for all replicas. Every selector is
-# therefore aggregated with `by (job, instance)`, plus `peer` or `member` where the alert names one. If you route alerts
-# by a target label of your own, add it to every `by` and `on` list.
+# therefore aggregated with `by (job, instance)`, plus the labels that name the alert's subject. If you route alerts by
+# a target label of your own, add it to every `by` and `on` list.
 groups:
   - name: loyalkv
     rules:
@@ -91,6 +91,49 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} or too many of its peers refuse writes for lack of disk space"
           runbook: disk-full.md
+
+      # Every replica reports the quotas of all organizations, and any of them can fill its own, so neither alert is
+      # critical. Route or silence them by the labels `organization` and `guest`.
+      - alert: LoyalQuotaLow
+        expr: >-
+          max by (job, instance, organization, guest)
+          (loyal_quota_used_bytes{job="loyalkv", organization=~"[-.\\w]{1,64}", guest=~"[-.()\\w]{0,64}"})
+          / min by (job, instance, organization, guest) (loyal_quota_limit_bytes{job="loyalkv"}) >= 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} reports that {{ with $labels.guest }}{{ . }} on the prefixes of {{ end -}}
+            {{ $labels.organization }} uses {{ humanizePercentage $value }} of its storage quota
+          runbook: quota-full.md
+
+      # Less than a twentieth is free, and a value of the largest size, 1.5 MiB, no longer fits.
+      - alert: LoyalQuotaFull
+        expr: >-
+          min by (job, instance, organization, guest) (loyal_quota_limit_bytes{job="loyalkv"})
+          - max by (job, instance, organization, guest)
+          (loyal_quota_used_bytes{job="loyalkv", organization=~"[-.\\w]{1,64}", guest=~"[-.()\\w]{0,64}"})
+          < clamp_max(min by (job, instance, organization, guest) (loyal_quota_limit_bytes{job="loyalkv"}) / 20,
+          1.5 * 1024 ^ 2)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} reports that {{ with $labels.guest }}{{ . }} on the prefixes of {{ end -}}
+            {{ $labels.organization }} has filled its storage quota
+          runbook: quota-full.md
+
+      # The second condition excludes short bursts that happen to precede each scrape.
+      - alert: LoyalThrottled
+        expr: >-
+          max by (job, instance, kind, name)
+          (loyal_throttled{job="loyalkv", kind=~"replica|organization|client|unauthenticated", name=~"[-.\\w]{0,64}"})
+          and on (job, instance) max by (job, instance) (loyal_reason{job="loyalkv", reason="throttled"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps throttling {{ $labels.kind }} {{ or $labels.name "traffic" }}'
+          runbook: throttled.md
 
       - alert: LoyalDiskDamaged
         expr: >-

@@ -95,7 +95,8 @@ class Consortium:
         self.app.run("loyal key new app --client")
         shutil.copy(self.app.description, shared.folder)
         files = " ".join(machine.description.name for machine in self.members.values())
-        shared.run(f"loyal cluster assemble cluster {files} --client app.toml=read,write --experiments {options}")
+        usual = "--client app.toml=auditor" if "--governed" in options else "--client app.toml=read,write --experiments"
+        shared.run(f"loyal cluster assemble cluster {files} {usual} {options}")
 
     def _init(self, shared: Site, options: str, release: Path) -> None:
         hosts = ",".join(machine.host.address for machine in self.members.values())

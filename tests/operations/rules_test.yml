@@ -225,6 +225,79 @@ tests:
               summary: "a reports a membership change pending for 1h 1m 0s"
               runbook: change-waits.md
 
+  - name: a quota fires at 80 % until it is raised, and usage without a limit does not
+    interval: 1m
+    input_series:
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="a", organization="org-a"}', values: 800x11}
+      - {series: 'loyal_quota_limit_bytes{job="loyalkv", instance="a", organization="org-a"}', values: 1000x10 2000}
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="a", organization="org-a", guest="org-b"}', values: 700x11}
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="b", organization="org-a"}', values: 799x11}
+      - {series: 'loyal_quota_limit_bytes{job="loyalkv", instance="b", organization="org-a"}', values: 1000x11}
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="b", organization="run this"}', values: 1000x11}
+      - {series: 'loyal_quota_limit_bytes{job="loyalkv", instance="b", organization="run this"}', values: 1000x11}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LoyalQuotaLow}
+      - {eval_time: 11m, alertname: LoyalQuotaLow}
+      - {eval_time: 10m, alertname: LoyalQuotaFull}
+      - eval_time: 10m
+        alertname: LoyalQuotaLow
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, organization: org-a, severity: warning}
+            exp_annotations:
+              summary: "a reports that org-a uses 80% of its storage quota"
+              runbook: quota-full.md
+
+  - name: a guest's quota is full before its last byte is used, and a large quota is not full at 99 %
+    interval: 1m
+    input_series:
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="a", organization="org-a", guest="org-b"}', values: 3970 3970 3891}
+      - {series: 'loyal_quota_limit_bytes{job="loyalkv", instance="a", organization="org-a", guest="org-b"}', values: 4096x2}
+      - {series: 'loyal_quota_used_bytes{job="loyalkv", instance="b", organization="org-a"}', values: 990000000x2}
+      - {series: 'loyal_quota_limit_bytes{job="loyalkv", instance="b", organization="org-a"}', values: 1000000000x2}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalQuotaFull}
+      - {eval_time: 2m, alertname: LoyalQuotaFull}
+      - eval_time: 1m
+        alertname: LoyalQuotaFull
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, organization: org-a, guest: org-b, severity: warning}
+            exp_annotations:
+              summary: "a reports that org-b on the prefixes of org-a has filled its storage quota"
+              runbook: quota-full.md
+
+  - name: throttling fires when one resource follows another, but not for short bursts
+    interval: 1m
+    input_series:
+      - {series: 'loyal_throttled{job="loyalkv", instance="a", kind="organization", name="org-d", resource="queue"}', values: 1x5 stale}
+      - {series: 'loyal_throttled{job="loyalkv", instance="a", kind="organization", name="org-d", resource="cpu"}', values: _x6 1x4 stale}
+      - {series: 'loyal_throttled{job="loyalkv", instance="a", kind="client", name="app", resource="queue"}', values: _x9 1 1 stale}
+      - {series: 'loyal_reason{job="loyalkv", instance="a", reason="throttled", hinders="nothing"}', values: 1x10 stale}
+      - {series: 'loyal_throttled{job="loyalkv", instance="b", kind="client", name="app", resource="queue"}', values: 1x11}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LoyalThrottled}
+      - {eval_time: 11m, alertname: LoyalThrottled}
+      - eval_time: 10m
+        alertname: LoyalThrottled
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, kind: organization, name: org-d, severity: warning}
+            exp_annotations:
+              summary: "a keeps throttling organization org-d"
+              runbook: throttled.md
+
+  - name: throttling fires for callers without a name
+    interval: 1m
+    input_series:
+      - {series: 'loyal_throttled{job="loyalkv", instance="a", kind="unauthenticated", resource="connections"}', values: 1x10}
+      - {series: 'loyal_reason{job="loyalkv", instance="a", reason="throttled", hinders="nothing"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LoyalThrottled
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, kind: unauthenticated, severity: warning}
+            exp_annotations:
+              summary: "a keeps throttling unauthenticated traffic"
+              runbook: throttled.md
+
   - name: a pending upgrade fires after a day
     interval: 1m
     input_series:

@@ -88,7 +88,7 @@ class Operators:
             return printed
         settings = f"LOYAL_CLUSTER={site.folder} LOYAL_KEY={site.key}" if isinstance(site, Desk) else ""
         line = f"env {settings} {shlex.join(words)}"
-        if words[:2] == ["loyal", "members"] and words[2:3] in (["replace"], ["set"], ["approve"]):
+        if words[1:3] in (["members", "replace"], ["members", "set"], ["members", "approve"], ["propose", "compact"]):
             self._begin(line, site)
             if words[2] != "approve":
                 rig.soon(lambda: self.waiting[-1].poll() is not None or self._is_proposed(), "a proposal")

@@ -25,8 +25,8 @@ long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="slow: runs w
 
 
 class Watched(Consortium):
-    def __init__(self, folder, at_end, release=None):
-        super().__init__(folder, at_end, "--checkpoint-interval 32", release)
+    def __init__(self, folder, at_end, release=None, options=""):
+        super().__init__(folder, at_end, f"--checkpoint-interval 32 {options}", release)
         self.own = self.members[0]
         rig.run(f"mount -t tmpfs -o size=10G disk {self.own.data.parent}")
         at_end.callback(rig.run, f"umount --lazy {self.own.data.parent}")
@@ -86,10 +86,16 @@ def test_settings_differ(cluster):
     cluster.is_well()
 
 
+def dashboard_queries():
+    """Returns the queries of each panel, by its title."""
+    return {panel["title"]: [target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")
+                             for target in panel["targets"]]
+            for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]}
+
+
 def test_no_quorum_and_the_dashboard(cluster):
-    queries = {target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")
-               for panel in json.loads((MONITORING / "dashboard.json").read_text())["panels"]
-               for target in panel["targets"]}
+    tested_below = ("Throttled parties", "Storage quotas used")
+    queries = {query for title, some in dashboard_queries().items() if title not in tested_below for query in some}
 
     def all_gave_numbers():
         queries.difference_update([query for query in queries
@@ -198,6 +204,59 @@ def test_a_full_disk_is_freed_by_deleting(cluster):
     (disk / "other").unlink()
     cluster.follow("disk-full.md", "Enlarge the disk", VOLUME=disk)
     cluster.is_well()
+
+
+def test_quota_low_then_full(tmp_path, at_end):
+    cluster = Watched(tmp_path, at_end, options="--governed --set quota.org-a=4KiB")
+    cluster.becomes_whole()
+    cluster.admin.loyal(f"--timeout 60s put a/logs/1 {'x' * 3300}")
+    assert [labels["organization"] for labels in cluster.raises("LoyalQuotaLow")] == ["org-a"]
+    assert cluster.monitor.query(dashboard_queries()["Storage quotas used"][0])
+    assert "org-a is nearly full" in cluster.follow("quota-full.md", "Diagnose")
+    cluster.admin.loyal(f"put a/logs/2 {'x' * 400}")
+    cluster.raises("LoyalQuotaFull")
+    assert "quota" in cluster.admin.loyal("put a/more 1", 1)
+    assert "org-a is full" in cluster.admin.loyal("status")
+    assert "quota" not in cluster.admins[1].loyal("status")
+    cluster.follow("quota-full.md", "Raise the quota", ORG="org-a", SIZE="4500B")
+    rig.soon(lambda: cluster.monitor.query('ALERTS unless on () ALERTS{alertname="LoyalQuotaFull"}'), "free quota")
+    deleted = json.loads(cluster.follow("quota-full.md", "Delete keys and compact", only=slice(1), PREFIX="a/logs/"))
+    cluster.follow("quota-full.md", "Delete keys and compact", only=slice(1, None), REVISION=deleted["revision"])
+    assert "storage quota" not in cluster.follow("quota-full.md", "Diagnose")
+    cluster.monitor.falls_silent()
+
+    cluster.admin.loyal("propose grant org-b-admin write --prefix a/inbox/ --organization org-b --no-wait", 4)
+    cluster.admins[1].loyal("members approve --yes --no-wait", 4)
+    cluster.admins[2].loyal("members approve --yes")
+    cluster.admins[1].loyal(f"--timeout 60s put a/inbox/1 {'x' * 820}")  # Its default limit is a quarter of the quota.
+    assert [labels["guest"] for labels in cluster.raises("LoyalQuotaFull")] == ["org-b"]
+    assert "org-b on the prefixes of org-a is full" in cluster.follow("quota-full.md", "Diagnose")
+    cluster.follow("quota-full.md", "Change a guest's limit", GUEST="org-b", SIZE="2KiB")
+    cluster.monitor.falls_silent()
+
+
+@pytest.mark.parametrize("governed", [False, pytest.param(True, marks=long)])
+def test_throttled(governed, tmp_path, at_end):
+    """One party holds all client connections, so each `loyal status` displaces one of them."""
+    cluster = Watched(tmp_path, at_end, options="--governed" if governed else "")
+    cluster.becomes_whole()
+    for machine in cluster.members.values():
+        machine.stop()
+        machine.start(f"prlimit --nofile=80 {machine.loyald}")
+    cluster.becomes_whole()
+    admin = cluster.admins[3 if governed else 0]
+    public = json.loads(admin.run("loyal -w json key new greedy --client"))["public_key"]
+    admin.loyal(f"--timeout 60s auth add-client greedy --public-key {public} --rights rw --prefix d/")
+    for number in range(24):
+        rig.Running(f"{admin.host.run} loyal --cluster . --key greedy.key --timeout 600s watch d/key",
+                    admin.folder / f"watch-{number}.log", at_end)
+    kind, name = ("organization", "org-d") if governed else ("client", "greedy")
+    rig.soon(lambda: f"sustained throttling of {kind} {name}" in cluster.follow("throttled.md", "Diagnose"), "f+1")
+    assert name in [labels.get("name") for labels in cluster.raises("LoyalThrottled")]
+    assert cluster.monitor.query(dashboard_queries()["Throttled parties"][0])
+    assert "healthy: 4 replicas" in cluster.admin.loyal("status")
+    cluster.follow("throttled.md", "Remove an organization" if governed else "Remove a client", ORG=name, CLIENT=name)
+    cluster.monitor.falls_silent()
 
 
 @long
