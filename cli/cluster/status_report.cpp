@@ -11,6 +11,7 @@
 #include "cli/cluster/cluster_health.h"
 #include "cli/cluster/convictions.h"
 #include "cli/cluster/peer_status.h"
+#include "cli/cluster/share_status.h"
 #include "cli/cluster/upgrade_status.h"
 #include "cli/terminal/output.h"
 
@@ -156,6 +157,13 @@ std::string transfer_line(const std::string& name, const Json& row) {
         number_in(transfer, "records_fetched").value_or(0), number_in(transfer, "records_local").value_or(0));
 }
 
+// Returns a line about the parties that the replica is throttling, however briefly.
+std::string throttling_line(const std::string& name, const Json& row) {
+    constexpr std::size_t line_bytes_max = 117;
+    const std::string parties = throttling_text(row);
+    return parties.empty() ? "" : shortened(name + "throttling " + parties, line_bytes_max) + "\n";
+}
+
 std::string uptime_cell(const Json& seconds) {
     if (!seconds.is_number()) {
         return "-";
@@ -235,13 +243,16 @@ Json status_document(const config::Cluster& cluster, const std::vector<client::R
                 {"round_trips_ms", round_trips_of(rows)},
                 {"on_trial", flagged_members(rows, "on_trial", quorum.w)},
                 {"passed_over", flagged_members(rows, "passed_over", quorum.w)},
+                {"throttled", agreed_throttled(rows, quorum.w)},
+                {"quotas", agreed_quotas(rows, quorum.w)},
                 {"replicas", rows}};
 }
 
 std::string status_table(const Json& document) {
     std::vector<std::vector<std::string>> rows = {{"ID", "ROLE", "VIEW", "EXECUTED", "STABLE", "LAG", "CLOCK",
                                                    "SUSPICION", "FAULT", "UPTIME", "DB", "ALARMS", "VER"}};
-    std::string below = members_lines(document);  // also collects details too long for a table row
+    std::string below = members_lines(document);                     // also collects details too long for a table row
+    const bool has_quota_lines = !quota_warnings(document).empty();  // They replace each replica's alarm about quotas.
     for (const Json& row : document["replicas"]) {
         const std::string name = "replica " + cell(row["id"]) + ": ";
         if (row["reachable"] != true) {
@@ -254,14 +265,16 @@ std::string status_table(const Json& document) {
             below += name;
             below.append("fault ").append(fault).append("\n");
         }
-        below += transfer_line(name, row) + free_space_line(name, row);
+        below += transfer_line(name, row) + free_space_line(name, row) + throttling_line(name, row);
+        const Json& reasons = list_in(row, "reasons");
         const std::size_t alarms = row["alarms"].size();
         std::size_t shown = 0;
         for (const Json& alarm : row["alarms"]) {
             if (++shown > alarms_shown_max) {
                 break;
             }
-            if (!is_conviction_alarm(row, shown - 1)) {
+            const bool is_replaced = has_quota_lines && shown <= reasons.size() && is_quota_reason(reasons[shown - 1]);
+            if (!is_replaced && !is_conviction_alarm(row, shown - 1)) {
                 below += name + "alarm: " + shortened(cell(alarm), alarm_bytes_max) + "\n";
             }
         }
@@ -271,7 +284,8 @@ std::string status_table(const Json& document) {
                         size_cell(row["db_bytes"]), alarms == 0 ? "-" : std::to_string(alarms),
                         shortened(cell(row["version"]), version_bytes_max)});
     }
-    return table(rows) + peer_lines(document) + below + upgrade_lines(document) + conviction_lines(document);
+    return table(rows) + peer_lines(document) + below + share_lines(document) + upgrade_lines(document) +
+           conviction_lines(document);
 }
 
 }  // namespace loyal::cli

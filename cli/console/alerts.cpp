@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/cluster_health.h"
+#include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
 
 namespace loyal::cli {
@@ -59,6 +60,9 @@ constexpr ReasonKind reason_kinds[] = {
     {"clocks", "Clocks disagree", "runbooks/clock.md"},
     {"clock_step", "Wall clock was changed", "runbooks/clock.md"},
     {"time_ahead", "Cluster time is ahead of the wall clock", "runbooks/clock.md"},
+    {"quota_full", "A storage quota is full", "runbooks/quota-full.md"},
+    {"quota_low", "A storage quota is nearly full", "runbooks/quota-full.md"},
+    {"throttled", "Sustained throttling", "runbooks/throttled.md"},
     {"slow_disk", "Disk is slow", other_remedies},
     {"slow_peer", "A peer votes late", other_remedies},
     {"busy_processor", "Short of CPU time", other_remedies},
@@ -159,6 +163,26 @@ void add_absence_alerts(const Json& status, const AlertContext& context, const C
     }
 }
 
+void add_quota_alerts(const Json& status, std::vector<Alert>& alerts) {
+    for (const QuotaWarning& warning : quota_warnings(status)) {
+        alerts.push_back({.severity = warning.is_full ? Severity::critical : Severity::warning,
+                          .title = "T" + warning.text.substr(1),
+                          .text = warning.usage + (warning.is_full ? ". Writes that count toward it may fail."
+                                                                   : ". Writes that count toward it still work."),
+                          .remedy = "runbooks/quota-full.md",
+                          .tab = "members"});
+    }
+}
+
+// The title names a party only if w replicas report it, because one replica could accuse an innocent party.
+void name_throttled_parties(const Json& parties, Alert& alert) {
+    alert.basis = parties.empty() ? "claim" : "agreed";
+    if (!parties.empty()) {
+        alert.title += " of " + throttled_party_text(parties.front()) +
+                       (parties.size() > 1 ? fmt::format(" and {} more", parties.size() - 1) : "");
+    }
+}
+
 // Adds one alert for each kind of health reason, with at most one quotation per replica.
 void add_reason_alerts(const Json& status, const consensus::Quorum& quorum, std::vector<Alert>& alerts) {
     std::map<std::string_view, Alert> by_name;
@@ -169,9 +193,11 @@ void add_reason_alerts(const Json& status, const consensus::Quorum& quorum, std:
         alert.quotes.try_emplace(row["id"].get<std::uint16_t>(),
                                  text.is_string() ? display_text(text.get_ref<const std::string&>()) : "");
     };
+    const bool has_quota_alerts = !quota_warnings(status).empty();
     for (const Json& row : status["replicas"]) {
         for (const Json& reason : list_in(row, "reasons")) {
-            if (const Json& name = json_field(reason, "name"); name != "convicted") {
+            const Json& name = json_field(reason, "name");
+            if (name != "convicted" && !(has_quota_alerts && is_quota_reason(reason))) {
                 quote(kind_of_reason(name), row, json_field(reason, "text"));
             }
         }
@@ -181,6 +207,9 @@ void add_reason_alerts(const Json& status, const consensus::Quorum& quorum, std:
     }
     for (auto& [name, alert] : by_name) {
         alert.basis = !name.empty() && alert.quotes.size() >= quorum.w ? "agreed" : "claim";
+        if (name == "throttled") {
+            name_throttled_parties(status["throttled"], alert);
+        }
         alerts.push_back(std::move(alert));
     }
 }
@@ -240,6 +269,7 @@ Json alerts_of(const Json& status, const AlertContext& context, const CommandLin
         }
         add_conviction_alerts(status, context.quorum, alerts);
         add_absence_alerts(status, context, commands, alerts);
+        add_quota_alerts(status, alerts);
         add_reason_alerts(status, context.quorum, alerts);
         add_notices(status, alerts);
     }

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/cluster/cluster_health.h"
+#include "cli/cluster/share_status.h"
 #include "cli/console/untrusted.h"
 #include "cli/terminal/replica_numbers.h"
 
@@ -77,6 +78,7 @@ Json replica_json(const config::ReplicaEntry& entry, const Json& row, std::optio
             {"uptime_s", number_or_null(row["uptime_s"], duration_max)},
             {"version", text_or_null(row["version"], word_bytes_max)},
             {"fault", row["fault"] == "none" ? Json() : text_or_null(row["fault"], fault_text_bytes_max)},
+            {"throttling", throttling_text(row)},
             {"accusations", accusation_counts(row)}};
 }
 

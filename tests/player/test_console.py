@@ -380,6 +380,23 @@ def test_a_pending_change_in_a_governed_cluster(page, governed):
         page.driver.get("about:blank")
 
 
+def test_a_full_quota_is_an_alert_for_those_who_may_know(page, governed):
+    usage = governed.json("--as", "b-app", "usage")["organizations"][0]
+    free = usage["quota_bytes"] - usage["data_bytes"] - usage["history_bytes"]
+    governed.run("--as", "b-app", "put", "b/large", "x" * (free - 200))
+    with governed.console("--as", "org-b-admin") as server:
+        visit(page, server)
+        shows(page, "#alerts", "The storage quota of org-b is full", "Agreed")
+        shows(page, "#summary", "Writes commit")
+        look(page, "quota-full")
+        follow_remedy(page, "storage quota", "Quota full")
+        page.driver.get("about:blank")
+    assert "org-b is full" in governed.run("--as", "audit", "status")
+    assert "quota of org-b" not in governed.run("--as", "org-a-admin", "status")
+    for row in governed.json("--as", "org-a-admin", "status")["replicas"]:
+        assert [each["organization"] for each in row["quotas"]] == ["org-a"]
+
+
 def test_an_auditor_sees_authors_and_proposals_but_no_values(page, governed):
     with governed.console("--as", "audit") as server:
         governed.run("--as", "org-d-admin", "propose", "grant", "org-d-admin", "read", "--prefix", "a/" + MARKUP,

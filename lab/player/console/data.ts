@@ -40,6 +40,8 @@ export interface Replica {
   uptime_s: number | null;
   version: string | null;
   fault: string | null;
+  /** The parties that the replica claims to be throttling, or an empty string. */
+  throttling: string;
   accusations: (number | null)[];
 }
 

@@ -128,7 +128,7 @@ function usageCell(usage: Usage | undefined, quota: number): Child {
   const { data_bytes: data, history_bytes: history, counting } = usage;
   const part = (name: string, size: number) =>
     h('i', { class: name, style: `width: ${Math.min(100, (100 * size) / quota)}%` });
-  const tone = data + history >= 0.9 * quota ? 'critical' : 'notice';
+  const tone = data + history > 0.95 * quota ? 'critical' : data + history >= 0.8 * quota ? 'warning' : 'notice';
   return [
     h('div', { class: `meter ${tone}`, 'aria-hidden': 'true' }, part('data', data), part('history', history)),
     h('small', {}, `${bytes(data)} of data${counting ? ' (still counting)' : ''}, ${bytes(history)} of history`),

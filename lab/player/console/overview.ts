@@ -118,7 +118,7 @@ function clockText({ clock_offset_ms: offset, clock_uncertainty_ms: uncertainty 
 
 function replicasPanel(overview: Overview): HTMLElement {
   const rows = overview.replicas.map((replica) => {
-    const { id, name, address, role, fault, lag, db_bytes, disk_free_bytes, uptime_s, version } = replica;
+    const { id, name, address, role, fault, throttling, lag, db_bytes, disk_free_bytes, uptime_s, version } = replica;
     const unusualRole = role !== null && role !== 'primary' && role !== 'backup';
     const cells = [
       [h('b', {}, `Replica ${id}`, name && ` · ${name}`), h('small', {}, address)],
@@ -126,6 +126,7 @@ function replicasPanel(overview: Overview): HTMLElement {
         replicaState(overview, replica),
         unusualRole && h('small', {}, 'reports ', literal(role)),
         fault !== null && h('small', {}, 'injected: ', literal(fault)),
+        throttling !== '' && h('small', {}, `throttling ${throttling}`),
       ],
       lag === null ? UNKNOWN : counted(lag, 'block'),
       clockText(replica),

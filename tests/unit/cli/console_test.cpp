@@ -23,7 +23,8 @@ class ConsoleStatus : public ::testing::Test {
         Json status = Json::parse(R"({"role": "backup", "view": 5, "epoch": 0, "executed": 9, "lag": 0, "fault": "none",
             "clock": {"offset_ms": 0.5, "uncertainty_ms": 2}, "uptime_s": 1, "db_bytes": 1, "disk_free_bytes": 1,
             "version": "0.3.0", "works_with": [0, 1, 2, 3], "convicted": [], "accusations": 0, "change": null,
-            "upgrade": null, "alarms": [], "reasons": [], "detector": {}, "stages": {}})");
+            "upgrade": null, "alarms": [], "reasons": [], "detector": {}, "stages": {}, "throttled": [],
+            "quotas": []})");
         status["costs"]["operations"] = operations;
         return status;
     }
@@ -89,6 +90,27 @@ TEST_F(ConsoleStatus, a_replicas_text_is_only_quoted_and_is_escaped_and_bounded)
     EXPECT_THAT(alert.dump(), ::testing::Not(::testing::HasSubstr("wipe")));
 
     EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).at(0)["basis"], "agreed");
+}
+
+TEST_F(ConsoleStatus, a_title_names_a_quota_or_a_throttled_party_only_if_enough_replicas_report_it) {
+    Json report = honest();
+    report.update(Json::parse(R"json({
+        "quotas": [{"organization": "org-a", "guest": "(none)", "used_bytes": 999, "limit_bytes": 1000}],
+        "throttled": [{"kind": "organization", "name": "org-d", "resource": "cpu", "sustained": true}],
+        "reasons": [{"name": "throttled", "text": "x"}, {"name": "quota_full", "text": "y"}]})json"));
+    const auto titles = [this](const Json& status) {
+        std::vector<std::string> all;
+        for (const Json& alert : alerts_for(status)) {
+            all.push_back(alert["basis"].get<std::string>() + ": " + alert["title"].get<std::string>());
+        }
+        return all;
+    };
+    const Json alone = status_document(cluster_, responses(report));
+    EXPECT_THAT(titles(alone), ::testing::ElementsAre("claim: A storage quota is full", "claim: Sustained throttling"));
+    EXPECT_EQ(overview_of(cluster_, alone)["replicas"][3]["throttling"], "organization org-d (cpu)");
+    EXPECT_THAT(titles(status_document(cluster_, responses(honest(), report))),
+                ::testing::ElementsAre("agreed: The storage quota of (none) on the prefixes of org-a is full",
+                                       "agreed: Sustained throttling of organization org-d"));
 }
 
 TEST_F(ConsoleStatus, a_command_never_contains_the_pin_of_a_token) {

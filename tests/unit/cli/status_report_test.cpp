@@ -88,6 +88,65 @@ TEST(StatusReport, a_member_is_on_trial_or_passed_over_only_if_enough_replicas_r
     EXPECT_THAT(status_table(document), HasSubstr("\nreplica 3 is passed over"));
 }
 
+std::string quota_entry(const std::string& organization, std::uint64_t used, std::uint64_t limit = 1'000) {
+    return Json{{"organization", organization}, {"used_bytes", used}, {"limit_bytes", limit}}.dump();
+}
+
+client::ReplicaStatus with_quotas(std::uint16_t id, const std::string& entries) {
+    return answer_with(id, R"("alarms":["own words"],"reasons":[{"name":"quota_full"}],"quotas":[)" + entries + "]");
+}
+
+TEST(StatusReport, names_a_quota_that_enough_replicas_report_and_stays_healthy) {
+    const std::string low = quota_entry("org-b", 800) + "," + quota_entry("org-c", 799) + ",";
+    const auto document = status_document(
+        cluster_of(4),
+        {with_quotas(0, low + quota_entry("org-a", 990)), with_quotas(1, low + quota_entry("org-a", 980)),
+         with_quotas(2, quota_entry("org-a", 0)), with_quotas(3, quota_entry("org-a", 0, 5))});
+    EXPECT_EQ(document["healthy"], true);
+    ASSERT_EQ(document["quotas"].size(), 3U);
+    EXPECT_EQ(document["quotas"][0].dump(),
+              R"({"organization":"org-a","guest":null,"used_bytes":980,"limit_bytes":1000,"level":"full"})");
+    EXPECT_THAT(status_table(document),
+                ::testing::EndsWith(
+                    "\nthe storage quota of org-a is full (980 B of 1000 B used), so writes may fail; see `loyal usage`"
+                    "\nthe storage quota of org-b is nearly full (800 B of 1000 B used); see `loyal usage`\n"));
+    EXPECT_THAT(status_table(document), ::testing::Not(HasSubstr("own words")));
+}
+
+TEST(StatusReport, one_replica_cannot_fill_or_invent_a_quota) {
+    const std::string twice = quota_entry("org-a", 1'000) + "," + quota_entry("org-a", 1'000) + "," +
+                              quota_entry("org-x", 1'000) + "," + quota_entry("org-x", 1'000);
+    const auto document = status_document(
+        cluster_of(4), {answer_with(0, R"("quotas":[)" + quota_entry("org-a", 7) + "]"),
+                        with_quotas(3, twice + R"(,7,[],{"organization":1},{"organization":"a","used_bytes":-1})")});
+    ASSERT_EQ(document["quotas"].size(), 1U);
+    EXPECT_EQ(document["quotas"][0]["used_bytes"], 7);
+    EXPECT_THAT(status_table(document), ::testing::EndsWith("\nreplica 3: alarm: own words\n"));
+}
+
+std::string throttle_entry(const std::string& name, const std::string& resource, bool sustained) {
+    return Json{{"kind", "client"}, {"name", name}, {"resource", resource}, {"sustained", sustained}}.dump();
+}
+
+TEST(StatusReport, throttling_is_attributed_bounded_and_agreed_only_if_sustained_on_enough_replicas) {
+    const std::string honest =
+        R"("throttled":[)" + throttle_entry("flood", "queue", true) + "," + throttle_entry("busy", "cpu", false) + "]";
+    std::string lies = throttle_entry("\x1b[2J", "queue", true) + "," + throttle_entry("x", "wipe", true) + ",7";
+    for (int i = 0; i < 1'000; ++i) {
+        lies += "," + throttle_entry("busy", "reads", true);
+    }
+    const auto document =
+        status_document(cluster_of(4), {answer_with(0, honest), answer_with(1, honest), answer(2, "primary"),
+                                        answer_with(3, R"("throttled":[)" + lies + "]")});
+    EXPECT_EQ(document["healthy"], true);
+    EXPECT_EQ(document["throttled"].dump(), R"([{"kind":"client","name":"flood","replicas":[0,1]}])");
+    EXPECT_THAT(status_table(document),
+                ::testing::EndsWith(
+                    "\nreplica 1: throttling client flood (queue), client busy (cpu)"
+                    "\nreplica 3: throttling client busy (reads), client busy (reads), client busy (reads), and 10 more"
+                    "\nsustained throttling of client flood, reported by replicas 0, 1\n"));
+}
+
 TEST(StatusReport, one_replica_cannot_accuse_another_without_proof) {
     const std::string claim = R"("epoch":0,"convicted":[1,1],"reasons":[{"name":"convicted"}],)"
                               R"("alarms":["replica 1 is convicted"],"conviction_proofs":)";
