@@ -9,6 +9,7 @@
 #include "client/backup/scratch_store.h"
 #include "kvstore/operation/answers.h"
 #include "kvstore/state/conversion.h"
+#include "kvstore/state/storage_ledger.h"
 #include "kvstore/tables/kv_tables.h"
 
 namespace loyal::backup {
@@ -162,8 +163,13 @@ Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::State
         case kvstore::StateTable::clients: return std::nullopt;
         case kvstore::StateTable::meta: break;
     }
-    if (text_of(record.key) == kvstore::governance_key || text_of(record.key) == kvstore::ledger_key) {
+    if (text_of(record.key) == kvstore::governance_key) {
         return std::nullopt;
+    }
+    if (text_of(record.key) == kvstore::ledger_key) {
+        const auto ledger = TRY(kvstore::StorageLedger::decode(record.content));
+        const std::optional<Bytes> limits = ledger.restored();
+        return limits ? std::optional(kvstore::StateRecord{record.table, record.key, *limits}) : std::nullopt;
     }
     auto meta = TRY(kvstore::decode_meta(record.content));
     meta.height = consensus::Height(0);

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "kvstore/operation/operation_codec.h"
+#include "kvstore/tables/trailing_flag.h"
 
 namespace loyal::kvstore {
 
@@ -353,6 +354,10 @@ Bytes encode_usage_report(const UsageReport& report) {
         out.sized(view_of(each.organization));
         out.numbers(each.quota_bytes, each.data_bytes, each.history_bytes, static_cast<std::uint8_t>(each.is_counting));
     }
+    for (const GuestUsage& each : report.guests) {
+        out.sized(view_of(each.organization)).sized(view_of(each.guest));
+        out.numbers(each.used_bytes, each.limit_bytes, static_cast<std::uint8_t>(each.is_default));
+    }
     return out.take();
 }
 
@@ -363,10 +368,31 @@ Result<UsageReport> decode_usage_report(ByteView bytes) {
         report.organizations.push_back({string_of(in.sized(limits::client_name_bytes_max)), in.number<std::uint64_t>(),
                                         in.number<std::uint64_t>(), in.number<std::uint64_t>(), read_flag(in)});
     }
+    while (in.ok() && in.left() > 0) {
+        report.guests.push_back({string_of(in.sized(limits::client_name_bytes_max)),
+                                 string_of(in.sized(limits::client_name_bytes_max)), in.number<std::uint64_t>(),
+                                 in.number<std::uint64_t>(), read_flag(in)});
+    }
     if (!in.finish()) {
         return malformed_answer("storage usage");
     }
     return report;
+}
+
+Bytes encode_exceeded_quota(const ExceededQuota& exceeded) {
+    CanonicalWriter out;
+    out.number(exceeded.bytes);
+    write_trailing_flag(out, exceeded.is_guest_limit);
+    return out.take();
+}
+
+Result<ExceededQuota> decode_exceeded_quota(ByteView bytes) {
+    CanonicalReader in(bytes);
+    const ExceededQuota exceeded{in.number<std::uint64_t>(), read_trailing_flag(in)};
+    if (!in.finish()) {
+        return malformed_answer("storage quota");
+    }
+    return exceeded;
 }
 
 Bytes encode_txn_result(const TxnResult& result) {

@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -133,12 +134,33 @@ struct StorageUsage {
     bool is_counting = false;  // True if `data_bytes` is incomplete, because a new prefix is still being counted.
     friend bool operator==(const StorageUsage&, const StorageUsage&) = default;
 };
+// The name under which the clients that belong to no organization count as one guest. No organization can have it.
+inline constexpr std::string_view guest_without_organization = "(none)";
+// The part of an organization's usage that the clients of another organization wrote.
+struct GuestUsage {
+    std::string organization;
+    std::string guest;
+    std::uint64_t used_bytes = 0;
+    std::uint64_t limit_bytes = 0;
+    bool is_default = true;  // True unless the owner has set the limit.
+    friend bool operator==(const GuestUsage&, const GuestUsage&) = default;
+};
 struct UsageReport {
     std::vector<StorageUsage> organizations;
+    std::vector<GuestUsage> guests = {};  // Filled only for UsageQuery::guests.
     friend bool operator==(const UsageReport&, const UsageReport&) = default;
 };
 [[nodiscard]] Bytes encode_usage_report(const UsageReport& report);
 [[nodiscard]] Result<UsageReport> decode_usage_report(ByteView bytes);
+
+// The result of a write that fails with Status::exhausted for lack of storage. Encoding: bytes u64 | [1 for a guest].
+struct ExceededQuota {
+    std::uint64_t bytes = 0;
+    bool is_guest_limit = false;  // True if `bytes` is the writer's limit as a guest, and not the owner's quota.
+    friend bool operator==(const ExceededQuota&, const ExceededQuota&) = default;
+};
+[[nodiscard]] Bytes encode_exceeded_quota(const ExceededQuota& exceeded);
+[[nodiscard]] Result<ExceededQuota> decode_exceeded_quota(ByteView bytes);
 
 // The result of a put inside a transaction. If the put requested the key's previous value, `previous` holds that value
 // as a range result with at most one key. If the value did not fit in the response, `previous->more` is true instead.

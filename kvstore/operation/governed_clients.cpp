@@ -21,8 +21,9 @@ std::string_view owner_name(const Policy& policy, ByteView prefix) {
 ClientRecord unaffiliated(ClientRecord client) {
     for (Grant& grant : client.grants) {
         grant.rights &= static_cast<std::uint8_t>(~right_admin);
+        grant.suspended &= static_cast<std::uint8_t>(~right_admin);
     }
-    std::erase_if(client.grants, [](const Grant& grant) { return grant.rights == 0; });
+    std::erase_if(client.grants, [](const Grant& grant) { return (grant.rights | grant.suspended) == 0; });
     client.affiliation.emplace();
     return client;
 }
@@ -72,7 +73,8 @@ void grant_own_prefixes(ClientRecord& admin, const Organization& own, const Poli
     }
     for (const Grant& grant : before) {
         if (policy.owner_of(grant.prefix) != &own && admin.grants.size() < limits::grants_per_client_max) {
-            add_rights(admin, grant.prefix, grant.rights);
+            add_rights(admin, grant.prefix, static_cast<std::uint8_t>(grant.rights | grant.suspended));
+            (void)set_suspended(admin, grant.prefix, grant.suspended, true);
         }
     }
 }

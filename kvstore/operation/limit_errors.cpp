@@ -63,6 +63,8 @@ std::string explain_lease_limits(const LimitExposure& exposure) {
         add_possible_cause(causes, "this client would exceed the limit of " +
                                        std::to_string(limits::leases_per_client_max) +
                                        " leases per client (revoke unused leases, or let keys share a lease)");
+        add_possible_cause(causes, "in a governed cluster its organization would exceed " +
+                                       std::to_string(limits::keys_per_organization_limit) + " times that limit");
     }
     return causes;
 }
@@ -80,7 +82,9 @@ std::string explain_exhausted(const Operation& operation) {
     }
     if (const auto* grant = std::get_if<RightGrant>(&operation)) {
         return "client " + grant->client + " is at the limit of " + std::to_string(limits::grants_per_client_max) +
-               " permission prefixes; revoke some, or replace several with a shorter common prefix";
+               " permission prefixes, or its organization's client records are at their limit of " +
+               std::to_string(limits::client_bytes_per_organization_max >> 20U) +
+               " MiB; revoke some, or replace several with a shorter common prefix";
     }
     if (const auto* take = std::get_if<SnapshotTake>(&operation)) {
         return "the previous snapshot was taken less than " +
@@ -90,12 +94,18 @@ std::string explain_exhausted(const Operation& operation) {
     return explain_lease_limits(exposure_of(operation));
 }
 
-std::string explain_quota(std::uint64_t quota_bytes) {
-    if (quota_bytes == 0) {
+std::string explain_quota(const ExceededQuota& exceeded) {
+    if (exceeded.is_guest_limit) {
+        return "the write would exceed the guest limit of " + std::to_string(exceeded.bytes) +
+               " bytes that this client's organization may store below the owner's prefixes, which includes the "
+               "values that were overwritten or deleted within the retention (see `loyal usage`); delete keys and wait "
+               "for the retention to pass, or ask the owner's admin to raise the limit with `loyal auth limit`";
+    }
+    if (exceeded.bytes == 0) {
         return "no organization with a storage quota owns the key; assign a prefix and a quota with `loyal members "
                "set`";
     }
-    return "the write would exceed the organization's storage quota of " + std::to_string(quota_bytes) +
+    return "the write would exceed the organization's storage quota of " + std::to_string(exceeded.bytes) +
            " bytes, which includes the values that it overwrote or deleted within the retention (see `loyal "
            "usage`); delete keys and wait for the retention to pass, or propose a larger quota or a compaction";
 }
@@ -137,7 +147,7 @@ std::string explain_status(const Operation& operation, Status status, ByteView r
     if (status == Status::too_large) {
         return is_query(operation) ? explain_too_large_read(result) : explain_too_large_write(operation);
     }
-    if (const auto quota = decode_count(result); quota && status == Status::exhausted) {
+    if (const auto quota = decode_exceeded_quota(result); quota && status == Status::exhausted) {
         return explain_quota(*quota);
     }
     const std::string why = status == Status::exhausted ? explain_exhausted(operation) : "";

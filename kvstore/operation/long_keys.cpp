@@ -32,6 +32,7 @@ struct LongestKey {
     std::size_t operator()(const LeaseQuery& query) const { return query.after_key.size(); }
     std::size_t operator()(const RightGrant& grant) const { return grant.prefix.size(); }
     std::size_t operator()(const RightRevoke& revoke) const { return revoke.prefix.size(); }
+    std::size_t operator()(const RightSuspend& suspend) const { return suspend.prefix.size(); }
     std::size_t operator()(const auto& /*without_keys*/) const { return 0; }
 };
 

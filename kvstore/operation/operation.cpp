@@ -184,7 +184,7 @@ struct Encoder {
     void operator()(const RightGrant& grant) const { write_right(Kind::right_grant, grant); }
     void operator()(const RightRevoke& revoke) const { write_right(Kind::right_revoke, revoke); }
     void operator()(const ClientQuery& query) const {
-        write_head(out, Kind::client_query);
+        write_head(out, Kind::client_query, flags_of({{query.suspended, client_query_suspended}}));
         write_name(out, query.after);
         out.number(query.limit);
     }
@@ -201,12 +201,24 @@ struct Encoder {
         }
     }
     void operator()(const MembersQuery&) const { write_head(out, Kind::members_query); }
-    void operator()(const UsageQuery&) const { write_head(out, Kind::usage_query); }
+    void operator()(const UsageQuery& query) const {
+        write_head(out, Kind::usage_query, flags_of({{query.guests, usage_query_guests}}));
+    }
+    void operator()(const RightSuspend& suspend) const {
+        write_right(Kind::right_suspend, suspend, flags_of({{suspend.resume, suspend_resumes}}));
+    }
+    void operator()(const GuestLimit& limit) const {
+        write_head(out, Kind::guest_limit, flags_of({{limit.bytes.has_value(), guest_limit_has_bytes}}));
+        write_name(out, limit.guest);
+        if (limit.bytes) {
+            out.number(*limit.bytes);
+        }
+    }
 
  private:
     template <class Right>
-    void write_right(Kind kind, const Right& right) const {
-        write_head(out, kind);
+    void write_right(Kind kind, const Right& right, std::uint8_t flags = 0) const {
+        write_head(out, kind, flags);
         write_name(out, right.client);
         write_key(out, right.prefix);
         out.number(right.rights);
@@ -239,8 +251,8 @@ Query to_query(const Operation& operation) {
     if (std::holds_alternative<MembersQuery>(operation)) {
         return MembersQuery{};
     }
-    if (std::holds_alternative<UsageQuery>(operation)) {
-        return UsageQuery{};
+    if (const auto* usage = std::get_if<UsageQuery>(&operation)) {
+        return *usage;
     }
     return std::get<Range>(operation);
 }

@@ -27,13 +27,15 @@
 //   15 remove client  client name
 //   16 grant right    client name | prefix u16+bytes | rights u8
 //   17 revoke right   as 16
-//   18 client query   after: a client name, which may be empty | limit u32
+//   18 client query   flags 1: suspended | after: a client name, which may be empty | limit u32
 //   19 snapshot
 //   20 members    flags hold the step | 0 propose: configuration u32+bytes, signature 64
 //                 | 1 approve: change ID 32, signature 64 | 2 withdraw: change ID 32
 //                 | 3 ready: change ID 32, data directory nonce 32
 //   21 members query
-//   22 usage query
+//   22 usage query    flags 1: guests
+//   23 suspend right  flags 1: resume | as 16
+//   24 guest limit    flags 1: has bytes | organization: like a client name, which may be empty | [bytes u64]
 //   fence: name | token u64
 // Keys and names must not be empty, except for the bounds of a range that has an end and the prefix of a permission.
 // All functions in this file are pure and thread-safe.
@@ -207,7 +209,8 @@ struct LockQuery {
 // Fails with Status::exists if the name or the key is already registered.
 //
 // In a governed cluster, an organization's admin adds and removes its clients. Removing, granting and revoking fail
-// with Status::denied for a client outside the caller's organization.
+// with Status::denied for a client outside the caller's organization. From cluster feature version 7 on, a client with
+// the admin permission on a prefix may revoke any client's permissions on it.
 struct ClientAdd {
     std::string name;
     crypto::PublicKey key;
@@ -227,11 +230,30 @@ struct RightRevoke {
     Bytes prefix;
     std::uint8_t rights = 0;
 };
+// Suspends or resumes permissions that a client was granted on exactly this prefix. The cluster must be governed, and
+// the caller needs the admin permission on the prefix. Fails with Status::no_client if the grant includes none of them,
+// so resuming never adds a permission. Requires cluster feature version 7.
+struct RightSuspend {
+    std::string client;
+    Bytes prefix;
+    std::uint8_t rights = 0;
+    bool resume = false;
+};
+// Sets how much the clients of another organization may store below the prefixes of the caller's organization
+// (kvstore/state/storage_ledger.h). Only an organization's admin may do this. Fails with Status::not_found if `guest`
+// is not another organization. Requires cluster feature version 7.
+struct GuestLimit {
+    std::string guest;                     // Empty for the clients that belong to no organization.
+    std::optional<std::uint64_t> bytes{};  // Nullopt selects the default.
+};
 // Lists the registered clients for an operator or an auditor. An approver of a governed cluster sees the clients of its
 // own organization and of none, and the permissions that other clients have on its prefixes.
 struct ClientQuery {
     std::string after{};  // Return only clients whose name sorts after this one.
     std::uint32_t limit = 0;
+    // If true, the result includes suspended permissions, which releases up to 0.3.0 cannot decode. Requires cluster
+    // feature version 7.
+    bool suspended = false;
 };
 
 // Makes every replica keep a readable snapshot of the state after this block (protocol rule S7). It needs an operator
@@ -264,12 +286,14 @@ struct MembersQuery {};
 
 // Returns the quota and the storage usage of each organization on whose prefixes the client has a permission
 // (UsageReport). The list is empty unless the cluster is governed. Requires cluster feature version 6 or later.
-struct UsageQuery {};
+struct UsageQuery {
+    bool guests = false;  // If true, the result includes the usage of guests. Requires cluster feature version 7.
+};
 
 using Operation =
     std::variant<Put, Delete, CompareAndSet, Range, Txn, LeaseGrant, LeaseRevoke, LeaseKeepAlive, LockAcquire,
                  LockRelease, Compact, LeaseQuery, LockQuery, ClientAdd, ClientRemove, RightGrant, RightRevoke,
-                 ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery>;
+                 ClientQuery, SnapshotTake, MembersStep, MembersQuery, UsageQuery, RightSuspend, GuestLimit>;
 // The read-only operations. A replica can serve them without ordering them through consensus.
 using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQuery, UsageQuery>;
 [[nodiscard]] bool is_query(const Operation& operation);

@@ -248,6 +248,13 @@ struct Checker {
     }
     Result<void> operator()(const MembersQuery&) const { return {}; }
     Result<void> operator()(const UsageQuery&) const { return {}; }
+    Result<void> operator()(const RightSuspend& suspend) const { return check_right(suspend); }
+    Result<void> operator()(const GuestLimit& limit) const {
+        if (!limit.guest.empty() && !crypto::is_valid_key_name(limit.guest)) {
+            return out_of_bounds("the organization's name is not valid; `loyal members` lists the organizations");
+        }
+        return {};
+    }
 };
 
 }  // namespace

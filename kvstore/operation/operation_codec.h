@@ -30,6 +30,8 @@ enum class OperationKind : std::uint8_t {
     members_step = 20,
     members_query = 21,
     usage_query = 22,
+    right_suspend = 23,
+    guest_limit = 24,
 };
 
 inline constexpr std::uint8_t put_has_lease = 1;
@@ -55,6 +57,10 @@ inline constexpr std::uint8_t lease_query_after_key = 1;
 inline constexpr std::uint8_t grant_has_id = 1;
 inline constexpr std::uint8_t compact_keeps_changes = 1, compact_erases = 2;
 inline constexpr std::uint8_t snapshot_for_proof = 1;
+inline constexpr std::uint8_t client_query_suspended = 1;
+inline constexpr std::uint8_t usage_query_guests = 1;
+inline constexpr std::uint8_t suspend_resumes = 1;
+inline constexpr std::uint8_t guest_limit_has_bytes = 1;
 
 inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     LOYAL_ASSERT(key.size() <= limits::tree_key_bytes_max, "a key must be validated before it is encoded");

@@ -285,8 +285,23 @@ Right read_right(CanonicalReader& in) {
     return right;
 }
 
-ClientQuery read_client_query(CanonicalReader& in) {
+RightSuspend read_right_suspend(CanonicalReader& in, std::uint8_t flags) {
+    auto suspend = read_right<RightSuspend>(in);
+    suspend.resume = flags != 0;
+    return suspend;
+}
+
+GuestLimit read_guest_limit(CanonicalReader& in, std::uint8_t flags) {
+    GuestLimit limit{read_name(in, true)};
+    if (flags != 0) {
+        limit.bytes = in.number<std::uint64_t>();
+    }
+    return limit;
+}
+
+ClientQuery read_client_query(CanonicalReader& in, std::uint8_t flags) {
     ClientQuery query;
+    query.suspended = flags != 0;
     query.after = read_name(in, true);
     query.limit = in.number<std::uint32_t>();
     return query;
@@ -329,6 +344,10 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::snapshot_take: allow(in, flags, snapshot_for_proof); return SnapshotTake{flags != 0};
         case Kind::members_step: return read_members_step(in, flags);
         case Kind::lease_query: allow(in, flags, lease_query_after_key); return read_lease_query(in, flags);
+        case Kind::client_query: allow(in, flags, client_query_suspended); return read_client_query(in, flags);
+        case Kind::usage_query: allow(in, flags, usage_query_guests); return UsageQuery{flags != 0};
+        case Kind::right_suspend: allow(in, flags, suspend_resumes); return read_right_suspend(in, flags);
+        case Kind::guest_limit: allow(in, flags, guest_limit_has_bytes); return read_guest_limit(in, flags);
         default: allow(in, flags, 0); break;
     }
     switch (static_cast<Kind>(kind)) {
@@ -341,9 +360,7 @@ Operation read_operation(CanonicalReader& in) {
         case Kind::client_remove: return ClientRemove{read_name(in)};
         case Kind::right_grant: return read_right<RightGrant>(in);
         case Kind::right_revoke: return read_right<RightRevoke>(in);
-        case Kind::client_query: return read_client_query(in);
         case Kind::members_query: return MembersQuery{};
-        case Kind::usage_query: return UsageQuery{};
         default: in.reject(); return Delete{};
     }
 }

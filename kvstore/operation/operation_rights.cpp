@@ -84,6 +84,10 @@ struct Needs {
     bool operator()(const MembersStep&) const { return is_operator_or_approver(client); }
     bool operator()(const MembersQuery&) const { return may_inspect(client); }
     bool operator()(const UsageQuery&) const { return true; }
+    bool operator()(const RightSuspend& suspend) const {
+        return client.affiliation && may(client, below(suspend.prefix), right_admin);
+    }
+    bool operator()(const GuestLimit&) const { return client.affiliation && client.affiliation->manages; }
 };
 
 }  // namespace

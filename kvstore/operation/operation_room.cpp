@@ -40,6 +40,8 @@ struct TakesNoRoom {
     bool operator()(const MembersStep&) const { return true; }
     bool operator()(const MembersQuery&) const { return true; }
     bool operator()(const UsageQuery&) const { return true; }
+    bool operator()(const RightSuspend&) const { return true; }
+    bool operator()(const GuestLimit&) const { return true; }
 };
 
 }  // namespace

@@ -59,7 +59,14 @@ struct LowestVersion {
     }
     std::uint8_t operator()(const MembersStep&) const { return consensus::execution_rules_members; }
     std::uint8_t operator()(const MembersQuery&) const { return consensus::execution_rules_members; }
-    std::uint8_t operator()(const UsageQuery&) const { return consensus::execution_rules_governed; }
+    std::uint8_t operator()(const UsageQuery& query) const {
+        return query.guests ? consensus::execution_rules_organization_limits : consensus::execution_rules_governed;
+    }
+    std::uint8_t operator()(const ClientQuery& query) const {
+        return query.suspended ? consensus::execution_rules_organization_limits : 0;
+    }
+    std::uint8_t operator()(const RightSuspend&) const { return consensus::execution_rules_organization_limits; }
+    std::uint8_t operator()(const GuestLimit&) const { return consensus::execution_rules_organization_limits; }
     std::uint8_t operator()(const RightGrant& grant) const { return version_for_rights(grant.rights); }
     std::uint8_t operator()(const RightRevoke& revoke) const { return version_for_rights(revoke.rights); }
     std::uint8_t operator()(const auto&) const { return 0; }

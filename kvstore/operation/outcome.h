@@ -46,8 +46,8 @@ enum class Status : std::uint8_t {
     // token that never existed, or a lock release names a lease that is not in the lock's queue.
     no_lock = 14,
     // A limit was reached: leases per client, keys per lease, waiters per lock, number of clients, permission grants
-    // per client, or the rate of snapshots. If the limit is an organization's storage quota, the result holds the
-    // quota.
+    // per client, or the rate of snapshots. If the limit is a storage quota or a guest's storage limit, the result
+    // holds it (ExceededQuota).
     exhausted = 15,
     // The named client does not exist. A request to revoke permissions also gets this status if the client has none of
     // those permissions on the given key prefix.

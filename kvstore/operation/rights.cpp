@@ -9,7 +9,7 @@ namespace loyal::kvstore {
 
 namespace {
 
-constexpr unsigned affiliation_approves = 1, affiliation_manages = 2;
+constexpr unsigned affiliation_approves = 1, affiliation_manages = 2, has_suspended_rights = 4;
 
 bool begins_with(ByteView bytes, ByteView prefix) {
     return bytes.size() >= prefix.size() && std::equal(prefix.begin(), prefix.end(), bytes.begin());
@@ -34,6 +34,11 @@ bool is_below(const KeySpan& keys, ByteView prefix) {
     ++behind.back();
     return !keys.end->empty() &&
            !std::lexicographical_compare(behind.begin(), behind.end(), keys.end->begin(), keys.end->end());
+}
+
+bool has_suspension(const ClientRecord& client) {
+    return std::any_of(client.grants.begin(), client.grants.end(),
+                       [](const Grant& grant) { return grant.suspended != 0; });
 }
 
 auto place_of(std::vector<Grant>& grants, const Bytes& prefix) {
@@ -94,21 +99,34 @@ void add_rights(ClientRecord& client, const Bytes& prefix, std::uint8_t rights) 
     const auto place = place_of(client.grants, prefix);
     if (place != client.grants.end() && place->prefix == prefix) {
         place->rights = static_cast<std::uint8_t>(place->rights | rights);
+        place->suspended = static_cast<std::uint8_t>(place->suspended & ~unsigned{rights});
     } else {
         client.grants.insert(place, {prefix, rights});
     }
 }
 
 bool take_rights(ClientRecord& client, const Bytes& prefix, std::uint8_t rights) {
-    const auto place = place_of(client.grants, prefix);
-    if (place == client.grants.end() || place->prefix != prefix || (place->rights & rights) == 0) {
+    if (!set_suspended(client, prefix, rights, false)) {
         return false;
     }
-    place->rights = static_cast<std::uint8_t>(place->rights & ~static_cast<unsigned>(rights));
-    if (place->rights == 0) {
+    const auto place = place_of(client.grants, prefix);
+    place->rights = static_cast<std::uint8_t>(place->rights & ~unsigned{rights});
+    if ((place->rights | place->suspended) == 0) {
         client.grants.erase(place);
     }
     return true;
+}
+
+bool set_suspended(ClientRecord& client, const Bytes& prefix, std::uint8_t rights, bool is_suspended) {
+    const auto place = place_of(client.grants, prefix);
+    if (place == client.grants.end() || place->prefix != prefix) {
+        return false;
+    }
+    const unsigned granted = place->rights | place->suspended, affected = granted & rights;
+    const unsigned suspended = is_suspended ? place->suspended | affected : place->suspended & ~affected;
+    place->suspended = static_cast<std::uint8_t>(suspended);
+    place->rights = static_cast<std::uint8_t>(granted & ~suspended);
+    return affected != 0;
 }
 
 Bytes encode_client(const ClientRecord& client, bool present) {
@@ -119,9 +137,13 @@ Bytes encode_client(const ClientRecord& client, bool present) {
         out.number(static_cast<std::uint16_t>(grant.prefix.size())).raw(grant.prefix).number(grant.rights);
     }
     if (const std::optional<Affiliation>& own = client.affiliation) {
-        const unsigned flags = (own->approves ? affiliation_approves : 0) | (own->manages ? affiliation_manages : 0);
+        const unsigned flags = (own->approves ? affiliation_approves : 0) | (own->manages ? affiliation_manages : 0) |
+                               (has_suspension(client) ? has_suspended_rights : 0);
         out.numbers(static_cast<std::uint8_t>(flags), static_cast<std::uint8_t>(own->organization.size()));
         out.raw(view_of(own->organization));
+        for (std::size_t i = 0; (flags & has_suspended_rights) != 0 && i < client.grants.size(); ++i) {
+            out.number(client.grants[i].suspended);
+        }
     }
     return out.take();
 }
@@ -143,8 +165,7 @@ Result<StoredClient> decode_client(ByteView content) {
         const ByteView prefix = in.raw(std::min<std::size_t>(prefix_size, limits::tree_key_bytes_max + 1));
         Grant grant{Bytes(prefix.begin(), prefix.end()), in.number<std::uint8_t>()};
         const bool ascends = stored.client.grants.empty() || stored.client.grants.back().prefix < grant.prefix;
-        sound = in.ok() && prefix_size <= limits::tree_key_bytes_max && ascends &&
-                are_valid_rights(grant.rights, grant.prefix);
+        sound = in.ok() && prefix_size <= limits::tree_key_bytes_max && ascends;
         stored.client.grants.push_back(std::move(grant));
     }
     if (sound && in.left() > 0) {
@@ -153,10 +174,18 @@ Result<StoredClient> decode_client(ByteView content) {
         stored.client.affiliation =
             Affiliation{string_of(in.raw(organization_size)), (flags & affiliation_approves) != 0,
                         (flags & affiliation_manages) != 0};
-        sound =
-            flags <= (affiliation_approves | affiliation_manages) && organization_size <= limits::client_name_bytes_max;
+        const bool has_suspended = (flags & has_suspended_rights) != 0;
+        for (Grant& grant : stored.client.grants) {
+            grant.suspended = has_suspended ? in.number<std::uint8_t>() : std::uint8_t{0};
+        }
+        sound = flags <= (affiliation_approves | affiliation_manages | has_suspended_rights) &&
+                organization_size <= limits::client_name_bytes_max && has_suspended == has_suspension(stored.client);
     }
-    if (!sound || !in.finish()) {
+    const auto is_valid = [](const Grant& grant) {
+        return (grant.rights & grant.suspended) == 0 &&
+               are_valid_rights(static_cast<std::uint8_t>(grant.rights | grant.suspended), grant.prefix);
+    };
+    if (!sound || !in.finish() || !std::all_of(stored.client.grants.begin(), stored.client.grants.end(), is_valid)) {
         return fail(Errc::corrupted, "malformed client record");
     }
     return stored;

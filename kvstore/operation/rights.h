@@ -4,7 +4,8 @@
 //
 // Changes are stored in the table `clients`, which is covered by the state's Merkle root:
 //   client ID 16 -> present u8 | name u8+bytes | key 32 | grants u16, each (prefix u16+bytes | rights u8)
-//                   | [in a governed cluster: flags u8, 1: approves, 2: manages | organization u8+bytes]
+//                   | [in a governed cluster: flags u8, 1: approves, 2: manages, 4: has suspended permissions
+//                      | organization u8+bytes | [for each grant: suspended u8]]
 // Grants are sorted by prefix, and `present` is 0 for a removed client. A genesis client has a record only after it has
 // been changed. ClientDirectory is built from the cluster file and this table when the state is opened. The types here
 // are plain values, owned by the executor, and are not synchronized.
@@ -40,6 +41,8 @@ inline constexpr std::uint8_t rights_of_roles = right_auditor | right_backup;
 struct Grant {
     Bytes prefix;  // An empty prefix means all keys.
     std::uint8_t rights = 0;
+    // The permissions that are not in effect until the prefix's owner resumes them. They are not part of `rights`.
+    std::uint8_t suspended = 0;
     friend bool operator==(const Grant&, const Grant&) = default;
 };
 // A client's place in a governed cluster (governed_clients.h).
@@ -52,7 +55,7 @@ struct Affiliation {
 struct ClientRecord {
     std::string name;
     crypto::PublicKey key;
-    std::vector<Grant> grants;                    // Sorted by prefix. Every entry has at least one permission.
+    std::vector<Grant> grants;                    // Sorted by prefix. Each has a permission, perhaps suspended.
     std::optional<Affiliation> affiliation = {};  // Present if and only if the cluster is governed.
     friend bool operator==(const ClientRecord&, const ClientRecord&) = default;
 };
@@ -76,8 +79,12 @@ struct KeySpan {
 // Returns true if some key starts with both prefixes.
 [[nodiscard]] bool overlap(ByteView prefix, ByteView other);
 void add_rights(ClientRecord& client, const Bytes& prefix, std::uint8_t rights);
-// Removes `rights` from the client's grant for exactly this prefix. Returns false if that grant includes none of them.
+// Removes `rights` from the client's grant for exactly this prefix, even if they are suspended. Returns false if that
+// grant includes none of them.
 [[nodiscard]] bool take_rights(ClientRecord& client, const Bytes& prefix, std::uint8_t rights);
+// Suspends or resumes those of `rights` that the client's grant for exactly this prefix includes. Returns false if it
+// includes none of them.
+[[nodiscard]] bool set_suspended(ClientRecord& client, const Bytes& prefix, std::uint8_t rights, bool is_suspended);
 
 // Encodes a record of the `clients` table. Pass `present = false` to record that the client was removed.
 [[nodiscard]] Bytes encode_client(const ClientRecord& client, bool present = true);

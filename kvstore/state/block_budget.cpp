@@ -6,9 +6,37 @@
 #include "base/limits.h"
 
 namespace loyal::kvstore {
+namespace {
+
+// An organization and its admin together must leave enough of the pool for the largest operation.
+constexpr std::uint64_t administrative_share_divisor = 16;
+
+template <class... Kinds>
+bool is_any_kind_of(const Operation& operation) {
+    return (std::holds_alternative<Kinds>(operation) || ...);
+}
+
+}  // namespace
+
+// Unlike principal_of(), this charges an admin's reads and writes to its organization. Otherwise the admin's key and
+// one more would exhaust the block.
+BlockBudget::Account& BlockBudget::account_of(const consensus::ClientId& id, const ClientRecord& client,
+                                              const Operation& operation, std::uint8_t rules) {
+    if (rules < consensus::execution_rules_organization_limits || !client.affiliation) {
+        return accounts_[id];
+    }
+    if (client.affiliation->approves &&
+        is_any_kind_of<MembersStep, MembersQuery, ClientAdd, ClientRemove, ClientQuery, RightGrant, RightRevoke,
+                       RightSuspend, GuestLimit, UsageQuery>(operation)) {
+        return administrative_accounts_.try_emplace(id, Account{.is_administrative = true}).first->second;
+    }
+    const std::string& organization = client.affiliation->organization;
+    return organization.empty() ? accounts_[id] : organization_accounts_[organization];
+}
 
 std::uint64_t BlockBudget::pool_left_for(const Account& account) const {
-    return std::min(limits_.pool() - drawn_, limits_.client - account.drawn);
+    const std::uint64_t share = limits_.client / (account.is_administrative ? administrative_share_divisor : 1);
+    return std::min(limits_.pool() - drawn_, share - account.drawn);
 }
 
 // A full block still takes small writes of the clients that did not fill it, or one client could starve all writers.

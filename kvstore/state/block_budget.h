@@ -6,10 +6,14 @@
 // drawn from a pool shared by the block, of which one client can take at most half. A read can be interrupted only
 // between records, so an operation can exceed its allowance slightly; the excess is deducted from the client's later
 // operations in the block.
+//
+// From cluster feature version 7 on, all clients of an organization of a governed cluster count as one client. Each
+// approver also has a small account of its own for administrative operations, so that no flood keeps it from approving.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "base/limits.h"
 #include "consensus/messages.h"
@@ -30,13 +34,16 @@ class BlockBudget {
         std::uint64_t drawn = 0;
         std::uint64_t debt = 0;
         std::size_t replaced_bytes = 0;
-        std::size_t result_bytes = 0;  // Total size of the responses to the client's reads in this block.
+        std::size_t result_bytes = 0;    // Total size of the responses to the client's reads in this block.
+        bool is_administrative = false;  // True for an approver's account for administrative operations.
     };
 
     explicit BlockBudget(const WorkLimits& limits) : limits_(limits) {}
 
-    // Returns the client's account, creating it if needed. The reference stays valid for the lifetime of the budget.
-    [[nodiscard]] Account& account_of(const consensus::ClientId& client) { return accounts_[client]; }
+    // Returns the account that pays for the client's operation in a block of feature version `rules`, creating it if
+    // needed. The reference stays valid for the lifetime of the budget.
+    [[nodiscard]] Account& account_of(const consensus::ClientId& id, const ClientRecord& client,
+                                      const Operation& operation, std::uint8_t rules);
     // Returns the work allowance for the client's next operation. An operation with an allowance of 0 units must not
     // start. `writes_into_full_block` is true if the operation is a write and the block has already overwritten or
     // deleted limits::replaced_block_bytes of values.
@@ -50,7 +57,8 @@ class BlockBudget {
     WorkLimits limits_;
     std::uint64_t drawn_ = 0;
     std::size_t replaced_when_full_ = 0;
-    std::map<consensus::ClientId, Account> accounts_;
+    std::map<consensus::ClientId, Account> accounts_, administrative_accounts_;
+    std::map<std::string, Account> organization_accounts_;
 };
 
 // Returns true if the reads measured while executing `block` stayed within the work limits. Only tests and the

@@ -50,6 +50,7 @@ struct BlockExecutor::Submission {
     bool beyond = false;
     bool is_repeated = false;  // True if the current operation's outcome came from the session's cache.
     bool asked_again = false;
+    std::uint64_t work_units = 0;
     bool has_deferred = false;  // Once a write is deferred, the later writes are deferred too, which keeps their order.
 
     [[nodiscard]] bool is_query_at(std::size_t index) const {
@@ -77,6 +78,9 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
     const std::uint64_t step = meta.hlc.wall_ms() > before ? meta.hlc.wall_ms() - before : 0;
     meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
     governor_.begin_block();
+    if (writer_.limits_organizations() && governor_.policy() != nullptr) {
+        context_.live.ledger.enable_guest_limits(*governor_.policy());
+    }
     context_.live.ledger.release(meta.hlc, meta.discarded());
     std::size_t operations = 0;
     for (const consensus::Envelope& envelope : block.envelopes) {
@@ -118,7 +122,10 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     const std::size_t before = submission.session != nullptr ? submission.session->size() : 0;
     if (submission.session != nullptr && submission.timely()) {
         submission.session->acknowledge(envelope.ack_low);
-        context_.live.sessions.touch(submission.key, submission.session->last_executed(), submission.session->size());
+        touch_session(submission);
+    }
+    if (block_.header.execution_rules >= consensus::execution_rules_organization_limits) {
+        free_outcomes(submission.key);
     }
     for (std::uint16_t i = 0; i < envelope.count; ++i) {
         const Seq seq = envelope.seq0.plus(i);
@@ -131,9 +138,10 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     }
     if (submission.session != nullptr) {
         context_.overlay.count_session_change(before, submission.session->size());
-        context_.live.sessions.touch(submission.key, submission.session->last_executed(), submission.session->size());
+        touch_session(submission);
     }
     replies.asked_again = submission.asked_again;
+    replies.work_units = submission.work_units;
     return replies;
 }
 
@@ -145,6 +153,36 @@ Result<ExecutedWindow*> BlockExecutor::find_session(const SessionKey& key) {
     return older == nullptr ? nullptr : &context_.overlay.put_session(key, *older);
 }
 
+void BlockExecutor::touch_session(const Submission& submission) {
+    context_.live.sessions.touch(submission.key, submission.session->last_executed(), submission.session->size());
+    writer_.recount(submission.key.client);
+}
+
+void BlockExecutor::evict_session(const SessionKey& key) {
+    context_.live.sessions.remove(key);
+    context_.overlay.erase_session(key);
+    writer_.recount(key.client);
+}
+
+bool BlockExecutor::may_remember(const consensus::ClientId& client) const {
+    const auto left = writer_.left_for(client);
+    return context_.live.sessions.may_remember(client) && (!left || left->outcomes > 0);
+}
+
+void BlockExecutor::free_outcomes(const SessionKey& key) {
+    constexpr std::size_t evictions_per_envelope_max = 16;
+    const SessionDirectory& sessions = context_.live.sessions;
+    const consensus::Hlc now = block_.header.hlc;
+    for (std::size_t i = 0; i < evictions_per_envelope_max && !may_remember(key.client); ++i) {
+        const auto idle = sessions.may_remember(key.client) ? context_.live.holdings.evictable(key, sessions, now)
+                                                            : sessions.evictable(key.client, now, key);
+        if (!idle) {
+            return;
+        }
+        evict_session(*idle);
+    }
+}
+
 Status BlockExecutor::refusal_of(const Submission& submission, Seq seq) const {
     if (submission.expired) {
         return Status::expired;
@@ -154,7 +192,7 @@ Status BlockExecutor::refusal_of(const Submission& submission, Seq seq) const {
     }
     // A number that wrapped around belongs to no window either.
     const bool wrapped = seq < submission.envelope.seq0;
-    const bool full = !context_.live.sessions.may_remember(submission.key.client);
+    const bool full = !may_remember(submission.key.client);
     return wrapped || full || beyond_window(submission.low(), seq) ? Status::window : Status::ok;
 }
 
@@ -226,14 +264,15 @@ crypto::Digest BlockExecutor::take_results_root() {
 }
 
 Result<ExecutedWindow*> BlockExecutor::open_session(Submission& submission) {
-    SessionDirectory& directory = context_.live.sessions;
-    if (!directory.has_room(submission.key.client)) {
-        const auto idle = directory.evictable(submission.key.client, block_.header.hlc);
+    const SessionDirectory& directory = context_.live.sessions;
+    const bool has_room = directory.has_room(submission.key.client);
+    if (const auto left = writer_.left_for(submission.key.client); !has_room || (left && left->sessions == 0)) {
+        const auto idle = has_room ? context_.live.holdings.evictable(submission.key, directory, block_.header.hlc)
+                                   : directory.evictable(submission.key.client, block_.header.hlc);
         if (!idle) {
             return nullptr;
         }
-        directory.remove(*idle);
-        context_.overlay.erase_session(*idle);
+        evict_session(*idle);
     }
     ExecutedWindow session;
     session.acknowledge(submission.envelope.ack_low);
@@ -250,25 +289,29 @@ Result<Applied> BlockExecutor::apply(Submission& submission, std::size_t index) 
     if (client == nullptr || !allows(*client, operation)) {
         return Applied{Status::denied, {}, false};
     }
-    writer_.begin_operation(client->name);
-    return has_budget() ? apply_within_budget(submission, operation) : applier_.apply(submission.caller, operation);
+    writer_.begin_operation(client);
+    return has_budget() ? apply_within_budget(submission, *client, operation)
+                        : applier_.apply(submission.caller, operation);
 }
 
-Result<Applied> BlockExecutor::apply_within_budget(Submission& submission, const Operation& operation) {
-    BlockBudget::Account& account = budget_.account_of(submission.key.client);
+Result<Applied> BlockExecutor::apply_within_budget(Submission& submission, const ClientRecord& client,
+                                                   const Operation& operation) {
+    BlockBudget::Account& account = budget_.account_of(submission.key.client, client, operation, writer_.rules());
     const bool only_reads = is_query(operation);
-    const bool into_full_block = !only_reads && writer_.is_full();
+    const bool into_full_block = !only_reads && !account.is_administrative && writer_.is_full();
     const std::size_t replaced_before = writer_.replaced_bytes();
     WorkMeter& meter = view_.meter();
     meter.start(budget_.allowance(account, into_full_block));
     std::size_t& result_bytes_left = submission.caller.result_bytes_left;
-    result_bytes_left = std::min(result_bytes_left, client_result_bytes_max - account.result_bytes);
+    const std::size_t share = account.is_administrative ? envelope_result_bytes_max : client_result_bytes_max;
+    result_bytes_left = std::min(result_bytes_left, share - account.result_bytes);
     const std::size_t result_bytes_before = result_bytes_left;
     Applied applied{only_reads ? Status::too_large : Status::no_session, {}, only_reads};
     if (!meter.is_spent()) {
         applied = TRY(applier_.apply(submission.caller, operation));
     }
     account.result_bytes += result_bytes_before - result_bytes_left;
+    submission.work_units += meter.used();
     budget_.charge(account, meter.used(), writer_.replaced_bytes() - replaced_before, into_full_block);
     return applied;
 }

@@ -74,15 +74,22 @@ class BlockExecutor {
 
     [[nodiscard]] Result<Outcome> execute_operation(Submission& submission, std::size_t index);
     void note_result(const Submission& submission, std::size_t index, const Outcome& outcome);
-    // Opens a session for the envelope. Returns null if the client is at its session limit and none of its sessions can
-    // be evicted.
+    // Opens a session for the envelope. Returns null if the client or its organization is at its session limit, and
+    // none of its sessions can be evicted.
     [[nodiscard]] Result<ExecutedWindow*> open_session(Submission& submission);
     [[nodiscard]] Result<ExecutedWindow*> find_session(const SessionKey& key);
+    void touch_session(const Submission& submission);
+    void evict_session(const SessionKey& key);
+    // Returns true if the client and its organization are below their limits on cached outcomes.
+    [[nodiscard]] bool may_remember(const consensus::ClientId& client) const;
+    // Evicts a few idle sessions other than `key` while may_remember() is false for its client.
+    void free_outcomes(const SessionKey& key);
     [[nodiscard]] Status refusal_of(const Submission& submission, consensus::Seq seq) const;
     [[nodiscard]] Outcome outcome_of(consensus::Seq seq, Status status, Bytes result = {}) const;
 
     [[nodiscard]] Result<Applied> apply(Submission& submission, std::size_t index);
-    [[nodiscard]] Result<Applied> apply_within_budget(Submission& submission, const Operation& operation);
+    [[nodiscard]] Result<Applied> apply_within_budget(Submission& submission, const ClientRecord& client,
+                                                      const Operation& operation);
     [[nodiscard]] Result<void> settle_ledger();
     [[nodiscard]] bool has_budget() const {
         return block_.header.execution_rules >= consensus::execution_rules_block_budget;

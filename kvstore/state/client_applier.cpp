@@ -25,6 +25,19 @@ bool is_at_client_limit(const ClientDirectory& clients, const std::string& organ
     return static_cast<std::size_t>(own) >= limits::known_clients_max / (policy.organizations.size() + 1);
 }
 
+// A record can have 64 long prefixes, and changing it copies all of them.
+ClientRecord copy_to_change(StateWriter& writer, const consensus::ClientId& id) {
+    const ClientRecord& client = *writer.clients().find(id);
+    if (writer.rules() >= consensus::execution_rules_organization_limits) {
+        std::uint64_t bytes = 0;
+        for (const Grant& grant : client.grants) {
+            bytes += grant.prefix.size();
+        }
+        writer.meter().add(bytes / price::result_bytes_per_unit);
+    }
+    return client;
+}
+
 }  // namespace
 
 bool OperationApplier::may_change(const Caller& caller, const consensus::ClientId& client) const {
@@ -87,9 +100,12 @@ Result<Applied> OperationApplier::grant(const Caller& caller, const RightGrant& 
     if (!may_change(caller, *id)) {
         return done(Status::denied);
     }
-    ClientRecord client = *writer_.clients().find(*id);
+    ClientRecord client = copy_to_change(writer_, *id);
+    const auto left = writer_.left_for(*id);
+    const std::size_t grants_before = client.grants.size();
     add_rights(client, grant.prefix, grant.rights);
-    if (client.grants.size() > limits::grants_per_client_max) {
+    const bool is_too_large = left && client.grants.size() > grants_before && grant.prefix.size() >= left->client_bytes;
+    if (client.grants.size() > limits::grants_per_client_max || is_too_large) {
         return done(Status::exhausted);
     }
     writer_.put_client(*id, std::move(client));
@@ -101,10 +117,12 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const RightRevoke
     if (!id) {
         return done(Status::no_client);
     }
-    if (!may_change(caller, *id)) {
+    const bool owns_prefix = writer_.limits_organizations() &&
+                             may(*writer_.clients().find(caller.client), {revoke.prefix, std::nullopt}, right_admin);
+    if (!owns_prefix && !may_change(caller, *id)) {
         return done(Status::denied);
     }
-    ClientRecord client = *writer_.clients().find(*id);
+    ClientRecord client = copy_to_change(writer_, *id);
     writer_.meter().add(writer_.clients().all().size() / price::entries_per_unit);  // for counting the operators
     const bool was_operator = is_operator(client);
     if (!take_rights(client, revoke.prefix, revoke.rights)) {
@@ -117,6 +135,31 @@ Result<Applied> OperationApplier::revoke(const Caller& caller, const RightRevoke
         return done(Status::last_operator);
     }
     writer_.put_client(*id, std::move(client));
+    return done(Status::ok);
+}
+
+Result<Applied> OperationApplier::suspend(const RightSuspend& suspend) {
+    const auto id = writer_.clients().find_name(suspend.client);
+    if (!id) {
+        return done(Status::no_client);
+    }
+    ClientRecord client = copy_to_change(writer_, *id);
+    if (!set_suspended(client, suspend.prefix, suspend.rights, !suspend.resume)) {
+        return done(Status::no_client);
+    }
+    if (governor_.policy() != nullptr && is_irrevocable(client, suspend.prefix, *governor_.policy())) {
+        return done(Status::last_operator);
+    }
+    writer_.put_client(*id, std::move(client));
+    return done(Status::ok);
+}
+
+Result<Applied> OperationApplier::limit_guest(const Caller& caller, const GuestLimit& limit) {
+    const std::string& owner = writer_.clients().find(caller.client)->affiliation->organization;
+    if (!writer_.ledger().set_guest_limit(owner, guest_name(limit.guest), limit.bytes)) {
+        return done(Status::not_found);
+    }
+    writer_.note_changed_clients();
     return done(Status::ok);
 }
 

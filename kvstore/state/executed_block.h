@@ -23,6 +23,7 @@ struct Replies {
     // True if at least one of the outcomes is for a retried query. Such a query is executed again, because query
     // results are not cached.
     bool asked_again = false;
+    std::uint64_t work_units = 0;  // The work that the operations took. Each replica charges it to the client.
 };
 // Counters for the reads from the state while a block is executed. They are independent of the block's work budget, so
 // that tests can use them to check that the budget really limits the work.

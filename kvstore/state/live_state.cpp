@@ -45,7 +45,8 @@ Result<void> load_lease(const RecordCursor& entry, LeaseDirectory& leases) {
 
 // The table holds what was changed since genesis, in the order of IDs and not of changes. Names are therefore indexed
 // only after every record has been applied.
-Result<void> load_client(const RecordCursor& entry, ClientDirectory::Clients& clients) {
+Result<void> load_client(const RecordCursor& entry, ClientDirectory::Clients& clients,
+                         ClientDirectory::Clients& removed) {
     consensus::ClientId id;
     auto stored = decode_client(entry.content());
     if (!stored || entry.key().size() != id.bytes.size()) {
@@ -53,23 +54,35 @@ Result<void> load_client(const RecordCursor& entry, ClientDirectory::Clients& cl
     }
     std::copy(entry.key().begin(), entry.key().end(), id.bytes.begin());
     clients.erase(id);
-    if (stored->present) {
-        clients.emplace(id, std::move(stored->client));
-    }
+    (stored->present ? clients : removed).emplace(id, std::move(stored->client));
     return {};
+}
+
+void load_holdings(const ClientDirectory::Clients& clients, bool present, LiveState& live) {
+    for (const auto& [id, client] : clients) {
+        live.holdings.enroll(id, client, present);
+        (void)live.holdings.recount(id, live.leases, live.sessions);
+    }
 }
 
 }  // namespace
 
 Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clients& clients,
-                             const SessionBounds& bounds) {
+                             const SessionBounds& bounds, const Holding& organization_limit) {
     auto meta = TRY(load_meta(stored));
-    ClientDirectory::Clients current = clients;
-    TRY(each_record(stored, StateTable::clients, [&](const auto& entry) { return load_client(entry, current); }));
+    ClientDirectory::Clients current = clients, removed;
+    TRY(each_record(stored, StateTable::clients,
+                    [&](const auto& entry) { return load_client(entry, current, removed); }));
     LiveState live{std::move(meta), SessionDirectory(bounds), LeaseDirectory(), ClientDirectory(std::move(current))};
     TRY(each_record(stored, StateTable::sessions,
                     [&](const auto& entry) { return load_session(entry, live.sessions); }));
     TRY(each_record(stored, StateTable::leases, [&](const auto& entry) { return load_lease(entry, live.leases); }));
+    live.holdings = Holdings(organization_limit);
+    load_holdings(live.clients.all(), true, live);
+    load_holdings(removed, false, live);
+    for (const auto& [id, client] : clients) {
+        live.genesis_clients.insert(id);
+    }
     const auto encoded = TRY(stored.find(StateTable::meta, view_of(governance_key)));
     auto governance = encoded ? consensus::decode_governance(*encoded) : consensus::Governance();
     if (!governance) {

@@ -2,8 +2,11 @@
 // sessions, leases and clients, each built from a table. Only the block executor modifies it.
 #pragma once
 
+#include <set>
+
 #include "consensus/governance.h"
 #include "kvstore/operation/rights.h"
+#include "kvstore/state/holdings.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tables/kv_tables.h"
@@ -20,11 +23,13 @@ struct LiveState {
     // The current configuration and any pending membership changes. Never null after load_state().
     std::shared_ptr<const consensus::Governance> governance = {};
     StorageLedger ledger = {};
+    Holdings holdings = Holdings();
+    std::set<consensus::ClientId> genesis_clients = {};
 };
 
 // Loads the in-memory state from the store. An empty store yields the genesis state, with `clients` as its clients.
 // Returns the errors described at StateMachine::open.
 [[nodiscard]] Result<LiveState> load_state(StoredRecords& stored, const ClientDirectory::Clients& clients,
-                                           const SessionBounds& bounds);
+                                           const SessionBounds& bounds, const Holding& organization_limit);
 
 }  // namespace loyal::kvstore

@@ -12,13 +12,17 @@ auto waiter_of(std::vector<LockWaiter>& queue, LeaseId lease) {
     return std::find_if(queue.begin(), queue.end(), [&](const LockWaiter& each) { return each.lease == lease; });
 }
 
-// Returns the bytes that the lock's record is charged in a governed cluster.
-std::uint64_t charged_lock_bytes(StateWriter& writer, ByteView name, const std::optional<LockReport>& lock) {
-    return lock && writer.ledger().is_active() ? charged_bytes(name, encode_lock_report(*lock).size()) : 0;
+// Returns the charge for the lock's record in a governed cluster.
+Result<Charge> charge_for_lock(StateWriter& writer, ByteView name, const std::optional<LockReport>& lock) {
+    if (!lock || !writer.ledger().is_active()) {
+        return Charge();
+    }
+    std::string guest = TRY(writer.guest_of(StateTable::locks, name));
+    return Charge{charged_bytes(name, encode_lock_report(*lock).size()), std::move(guest)};
 }
 
-void put_lock(StateWriter& writer, ByteView name, std::uint64_t charged_before, Bytes encoded) {
-    writer.ledger().resize(StateTable::locks, name, charged_before, charged_bytes(name, encoded.size()));
+void put_lock(StateWriter& writer, ByteView name, const Charge& before, const std::string& guest, Bytes encoded) {
+    writer.recharge(StateTable::locks, name, before, {charged_bytes(name, encoded.size()), guest});
     writer.put(StateTable::locks, name, std::move(encoded));
 }
 
@@ -51,13 +55,16 @@ Result<LockAnswer> acquire_lock(StateWriter& writer, const LockAcquire& acquire,
             ++lock.token;
         }
         Bytes encoded = encode_lock_report(lock);
-        const std::uint64_t charged = charged_lock_bytes(writer, acquire.name, found);
-        const Growth growth{acquire.name, charged_bytes(acquire.name, encoded.size()) - charged};
-        if (const auto quota = writer.ledger().exceeded_quota({&growth, 1})) {
+        // The whole record is charged to the organization that joined its queue last.
+        const Charge before = TRY(charge_for_lock(writer, acquire.name, found));
+        const std::string guest = writer.guest_for(acquire.name);
+        const std::uint64_t bytes = charged_bytes(acquire.name, encoded.size());
+        const Growth growth{acquire.name, bytes - before.bytes, bytes - (guest == before.guest ? before.bytes : 0)};
+        if (const auto quota = writer.exceeded_quota({&growth, 1})) {
             return LockAnswer{Status::exhausted, {}, quota};
         }
         TRY(writer.attach(acquire.lease, LeaseItem::lock, acquire.name));
-        put_lock(writer, acquire.name, charged, std::move(encoded));
+        put_lock(writer, acquire.name, before, guest, std::move(encoded));
     }
     const auto ahead = static_cast<std::uint32_t>(waiter - lock.queue.begin());
     return LockAnswer{Status::ok, {ahead == 0 ? lock.token : 0, ahead}};
@@ -75,7 +82,8 @@ Result<Status> release_lock(StateWriter& writer, ByteView name, LeaseId lease) {
     if (held && !lock.queue.empty()) {
         ++lock.token;
     }
-    put_lock(writer, name, charged_lock_bytes(writer, name, found), encode_lock_report(lock));
+    const Charge before = TRY(charge_for_lock(writer, name, found));
+    put_lock(writer, name, before, before.guest, encode_lock_report(lock));
     return writer.detach(lease, LeaseItem::lock, name).map([] { return Status::ok; });
 }
 

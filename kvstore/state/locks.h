@@ -20,7 +20,7 @@ namespace loyal::kvstore {
 struct LockAnswer {
     Status status = Status::ok;
     LockPlace place;
-    std::optional<std::uint64_t> exceeded_quota = {};  // Set if the lock's owner has too little storage quota left.
+    std::optional<ExceededQuota> exceeded_quota = {};  // Set if the lock's record would exceed a storage limit.
 };
 // Adds the lease to the lock's queue unless it is already queued, and returns its position. The caller must have
 // checked that the lease exists and that another item can be attached to it.

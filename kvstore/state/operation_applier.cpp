@@ -74,6 +74,8 @@ Result<Applied> OperationApplier::apply(Caller& caller, const Operation& operati
         }
         Result<Applied> operator()(const MembersQuery& each) const { return applier.query(caller, each); }
         Result<Applied> operator()(const UsageQuery& each) const { return applier.query(caller, each); }
+        Result<Applied> operator()(const RightSuspend& each) const { return applier.suspend(each); }
+        Result<Applied> operator()(const GuestLimit& each) const { return applier.limit_guest(caller, each); }
     };
     return std::visit(Dispatch{*this, caller}, operation);
 }
@@ -90,8 +92,8 @@ bool OperationApplier::fits_block(std::size_t replaced_bytes) {
            !std::exchange(took_large_write_, true);
 }
 
-Applied OperationApplier::over_quota(std::uint64_t quota_bytes) {
-    return {Status::exhausted, encode_count(quota_bytes), false};
+Applied OperationApplier::over_quota(const ExceededQuota& exceeded) {
+    return {Status::exhausted, encode_exceeded_quota(exceeded), false};
 }
 
 // ---- Keys
@@ -102,7 +104,7 @@ Result<Growth> OperationApplier::growth_of(const Put& put) {
         const auto kept = TRY(writer_.reader().find(put.key));
         value_bytes = kept ? kept->value.size() : 0;
     }
-    return Growth{put.key, charged_bytes(put.key, value_bytes)};
+    return Growth::of_key(put.key, value_bytes);
 }
 
 Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
@@ -121,7 +123,7 @@ Result<Applied> OperationApplier::put(Caller& caller, const Put& put) {
     }
     if (writer_.ledger().is_active()) {
         const Growth growth = TRY(growth_of(put));
-        if (const auto quota = writer_.ledger().exceeded_quota({&growth, 1})) {
+        if (const auto quota = writer_.exceeded_quota({&growth, 1})) {
             return over_quota(*quota);
         }
     }
@@ -224,8 +226,8 @@ Result<Applied> OperationApplier::compare_and_set(const CompareAndSet& cas) {
         return refused(Status::mismatch);
     }
     if (cas.value) {
-        const Growth growth{cas.key, charged_bytes(cas.key, cas.value->size())};
-        if (const auto quota = writer_.ledger().exceeded_quota({&growth, 1})) {
+        const Growth growth = Growth::of_key(cas.key, cas.value->size());
+        if (const auto quota = writer_.exceeded_quota({&growth, 1})) {
             return over_quota(*quota);
         }
         return writer_.put_key(cas.key, *cas.value, LeaseId()).map([] { return Applied{}; });
@@ -474,8 +476,11 @@ Result<void> OperationApplier::end_block() {
     return writer_.trim_history(governor_.history_revisions(history_revisions_));
 }
 
-Status OperationApplier::may_grant(const Caller& caller) const {
-    return writer_.leases().count_of(caller.client) < limits::leases_per_client_max ? Status::ok : Status::exhausted;
+Status OperationApplier::may_grant(const Caller& caller, std::size_t leases) const {
+    const auto left = writer_.left_for(caller.client);
+    const bool fits = writer_.leases().count_of(caller.client) + leases <= limits::leases_per_client_max &&
+                      (!left || leases <= left->leases);
+    return fits ? Status::ok : Status::exhausted;
 }
 
 }  // namespace loyal::kvstore

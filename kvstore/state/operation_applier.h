@@ -61,6 +61,8 @@ class OperationApplier {
     [[nodiscard]] Result<Applied> remove(const Caller& caller, const ClientRemove& remove);
     [[nodiscard]] Result<Applied> grant(const Caller& caller, const RightGrant& grant);
     [[nodiscard]] Result<Applied> revoke(const Caller& caller, const RightRevoke& revoke);
+    [[nodiscard]] Result<Applied> suspend(const RightSuspend& suspend);
+    [[nodiscard]] Result<Applied> limit_guest(const Caller& caller, const GuestLimit& limit);
     // Returns true unless the cluster is governed and the client belongs to another organization than the caller.
     [[nodiscard]] bool may_change(const Caller& caller, const consensus::ClientId& client) const;
 
@@ -69,7 +71,7 @@ class OperationApplier {
     // The execution plan of a transaction, computed before the transaction changes anything.
     struct TxnPlan {
         Status status = Status::ok;
-        std::optional<std::uint64_t> exceeded_quota;
+        std::optional<ExceededQuota> exceeded_quota;
         bool succeeded = false;
         TxnPath path;
         Steps steps;
@@ -108,7 +110,7 @@ class OperationApplier {
     [[nodiscard]] bool fits_block(std::size_t replaced_bytes);
     // Returns the bytes that a put adds to the storage usage of its key's owner.
     [[nodiscard]] Result<Growth> growth_of(const Put& put);
-    [[nodiscard]] static Applied over_quota(std::uint64_t quota_bytes);
+    [[nodiscard]] static Applied over_quota(const ExceededQuota& exceeded);
     // Deletes the keys and returns how many of them existed.
     [[nodiscard]] Result<std::uint64_t> delete_keys(const std::vector<Bytes>& keys);
     // Applies a put whose fence and lease have already been checked.
@@ -118,7 +120,8 @@ class OperationApplier {
     // returns Status::exhausted if they cannot.
     [[nodiscard]] Result<Status> check_lease(const Caller& caller, LeaseId id, bool for_item,
                                              std::size_t more_items = 1);
-    [[nodiscard]] Status may_grant(const Caller& caller) const;
+    // Returns Status::exhausted if the caller or its organization may not have this many more leases.
+    [[nodiscard]] Status may_grant(const Caller& caller, std::size_t leases = 1) const;
     // Returns true if the caller is the lease's owner or an operator, and the lease is not already being removed. If
     // the owner chose the lease's ID, an operator may only revoke the lease.
     [[nodiscard]] bool may_use(const Caller& caller, const LeaseRecord& lease, bool revokes = false) const;

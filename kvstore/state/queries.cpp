@@ -131,6 +131,13 @@ std::optional<ClientRecord> visible_part(const QuerySource& source, const Client
     return part.grants.empty() ? std::nullopt : std::optional(std::move(part));
 }
 
+void hide_suspended(ClientRecord& client) {
+    std::erase_if(client.grants, [](const Grant& grant) { return grant.rights == 0; });
+    for (Grant& grant : client.grants) {
+        grant.suspended = 0;
+    }
+}
+
 QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, std::size_t bytes_max) {
     const ClientDirectory& clients = source.clients;
     const std::uint8_t rules = source.rules;
@@ -142,6 +149,9 @@ QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, st
         std::vector<ClientRecord> named;
         for (const consensus::ClientId& id : clients_named(clients, name->first, rules)) {
             if (auto client = visible_part(source, *clients.find(id))) {
+                if (!query.suspended) {
+                    hide_suspended(*client);
+                }
                 bytes += sizeof(std::uint32_t) + encode_client(*client).size();
                 named.push_back(std::move(*client));
             }
@@ -193,8 +203,10 @@ Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, 
     if (const auto* clients = std::get_if<ClientQuery>(&query)) {
         return list_clients(source, *clients, bytes_max);
     }
-    if (std::holds_alternative<UsageQuery>(query)) {
-        return QueryAnswer{Status::ok, encode_usage_report(source.ledger.report(source.caller))};
+    if (const auto* usage = std::get_if<UsageQuery>(&query)) {
+        const UsageReport report = source.ledger.report(source.caller, usage->guests);
+        source.view.meter().add(report.guests.size());
+        return QueryAnswer{Status::ok, encode_usage_report(report)};
     }
     if (std::holds_alternative<MembersQuery>(query)) {
         const auto stored = TRY(source.view.find(StateTable::meta, view_of(governance_key)));

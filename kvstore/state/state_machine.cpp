@@ -48,8 +48,8 @@ Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachine
     const StateFormat format = TRY(stored_format(kv, options.formats));
     std::unique_ptr<StateMachine> machine(new StateMachine(kv, format, std::move(options)));
     const StateMachineOptions& given = machine->options_;
-    machine->live_ =
-        TRY(load_state(StateView(*machine->engine_, machine->overlay_).stored(), given.clients, given.session_bounds));
+    machine->live_ = TRY(load_state(StateView(*machine->engine_, machine->overlay_).stored(), given.clients,
+                                    given.session_bounds, given.organization_limit));
     const Height height = machine->executed();
     if (given.formats.at(height) == StateFormat::tree && format != StateFormat::tree) {
         return fail(Errc::corrupted,
@@ -364,7 +364,7 @@ bool StateMachine::freeze() {
         (frozen_height_ == live_.meta.height && !is_conversion_due(live_.meta))) {
         return false;
     }
-    overlay_.freeze(live_.meta);
+    overlay_.freeze(live_.meta, last_rules_);
     frozen_height_ = live_.meta.height;
     written_ = false;
     return true;

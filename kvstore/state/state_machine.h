@@ -23,6 +23,7 @@
 #include "consensus/envelope.h"
 #include "consensus/input_effect.h"
 #include "consensus/messages.h"
+#include "kvstore/operation/quota_use.h"
 #include "kvstore/state/executed_block.h"
 #include "kvstore/state/governor.h"
 #include "kvstore/state/live_state.h"
@@ -80,6 +81,8 @@ struct StateMachineOptions {
     Charter charter = {};
     WorkLimits work_limits = {};
     StateFormats formats = {};
+    // What each organization of a governed cluster may hold. It must be the same on every replica; only tests lower it.
+    Holding organization_limit = organization_holding_max;
 };
 
 class StateMachine {
@@ -116,6 +119,8 @@ class StateMachine {
     }
 
     [[nodiscard]] const std::shared_ptr<const consensus::Governance>& governance() const { return live_.governance; }
+    // Returns the usage of every storage quota and guest limit, from memory. Empty unless the cluster is governed.
+    [[nodiscard]] std::vector<QuotaUse> quota_use() const { return live_.ledger.quota_use(); }
     // Returns the format of the state that reads currently use.
     [[nodiscard]] StateFormat format() const { return format_; }
     [[nodiscard]] consensus::Height executed() const { return live_.meta.height; }

@@ -18,16 +18,18 @@ StateWriter::StateWriter(StateView& view, Overlay& overlay, LiveState& live, std
       leases_(live.leases),
       clients_(live.clients),
       ledger_(live.ledger),
+      live_(live),
       reader_(view, live.meta, rules),
       recorder_(view.layout().recorder(overlay, live.meta, rules)),
       rules_(rules),
       changes_(changes == Changes::listed ? std::make_shared<std::vector<Change>>() : nullptr) {}
 
-void StateWriter::begin_operation(std::string_view author) {
+void StateWriter::begin_operation(const ClientRecord* author) {
     in_operation_ = false;
     if (rules_ >= consensus::execution_rules_authors) {
-        author_ = author;
+        author_ = author != nullptr ? std::string_view(author->name) : std::string_view();
     }
+    organization_ = author != nullptr && author->affiliation ? guest_name(author->affiliation->organization) : "";
 }
 
 ChangeId StateWriter::next_change() {
@@ -105,6 +107,7 @@ Result<LeaseId> StateWriter::grant(const consensus::ClientId& owner, std::uint64
     }
     const LeaseId id = has_chosen_id ? chosen : LeaseId(meta_.leases_granted);
     put_lease(id, {owner, ttl_ms, meta_.lease_clock_ms + ttl_ms, 0, has_chosen_id});
+    recount(owner);
     return id;
 }
 
@@ -115,7 +118,9 @@ void StateWriter::put_lease(LeaseId id, const LeaseRecord& lease) {
 
 void StateWriter::remove_lease(LeaseId id) {
     overlay_.erase(StateTable::leases, lease_key(id));
-    leases_.remove(id);
+    if (const auto owner = leases_.remove(id)) {
+        recount(*owner);
+    }
 }
 
 Result<void> StateWriter::attach(LeaseId id, LeaseItem kind, ByteView name) {
@@ -157,15 +162,24 @@ Result<std::vector<Bytes>> StateWriter::items_of(LeaseId id, LeaseItem kind) {
 
 void StateWriter::put_client(const consensus::ClientId& id, ClientRecord client) {
     overlay_.put(StateTable::clients, id.bytes, encode_client(client));
+    live_.holdings.enroll(id, client, true);
+    recount(id);
     clients_.put(id, std::move(client));
     changed_clients_ = true;
 }
 
-// Its record stays, so that a client of genesis stays removed.
+// Its record stays, so that a client of genesis stays removed, and so that the client's leases and sessions keep
+// counting toward its organization.
 void StateWriter::remove_client(const consensus::ClientId& id) {
     const ClientRecord* client = clients_.find(id);
     LOYAL_ASSERT(client != nullptr, "the client to remove must exist");
-    overlay_.put(StateTable::clients, id.bytes, encode_client(*client, false));
+    ClientRecord removed = *client;
+    if (limits_organizations()) {
+        removed.grants.clear();
+    }
+    overlay_.put(StateTable::clients, id.bytes, encode_client(removed, false));
+    live_.holdings.enroll(id, removed, false);
+    recount(id);
     clients_.remove(id);
     changed_clients_ = true;
 }
@@ -187,24 +201,63 @@ void StateWriter::set_clients(const ClientDirectory& clients) {
     }
 }
 
-// ---- History
+// ---- Limits of a governed cluster
 
-// The replaced version moves from the owner's data to its history. A tombstone is history from the start.
-void StateWriter::charge(const ChangeView& change) {
-    const bool existed = change.previous && !change.previous->deleted();
-    const std::uint64_t before = existed ? charged_bytes(change.key, change.previous->value.size()) : 0;
-    const std::uint64_t added = charged_bytes(change.key, change.now.value.size());
-    const std::uint64_t tombstone = change.now.deleted() ? added : 0;
-    ledger_.resize(StateTable::keys, change.key, before, added - tombstone);
-    ledger_.retain(change.key, before + tombstone, change.now.id.revision, meta_.hlc);
+bool StateWriter::limits_organizations() const {
+    return rules_ >= consensus::execution_rules_organization_limits && ledger_.is_active();
 }
+
+std::optional<Holding> StateWriter::left_for(const consensus::ClientId& client) const {
+    return limits_organizations() ? live_.holdings.left_for(client) : std::nullopt;
+}
+
+void StateWriter::recount(const consensus::ClientId& client) {
+    if (live_.holdings.recount(client, leases_, live_.sessions) && limits_organizations() &&
+        !live_.genesis_clients.contains(client)) {
+        overlay_.erase(StateTable::clients, client.bytes);
+    }
+}
+
+Result<std::string> StateWriter::guest_of(StateTable table, ByteView key) {
+    return ledger_.may_have_mark(key) ? read_guest_mark(view_, table, key) : Result<std::string>(std::string());
+}
+
+void StateWriter::recharge(StateTable table, ByteView key, const Charge& before, const Charge& after) {
+    ledger_.resize(table, key, before, after);
+    if (after.guest == before.guest) {
+        return;
+    }
+    if (after.guest.empty()) {
+        overlay_.erase(StateTable::lease_items, guest_mark_key(table, key));
+    } else {
+        overlay_.put(StateTable::lease_items, guest_mark_key(table, key), bytes_of(after.guest));
+    }
+}
+
+// The replaced version moves from the owner's data to its history. A tombstone is history from the start. The guest
+// that wrote the replaced version stays charged for both.
+Result<void> StateWriter::charge(const ChangeView& change) {
+    Charge before;
+    if (change.previous && !change.previous->deleted()) {
+        before.bytes = charged_bytes(change.key, change.previous->value.size());
+        before.guest = TRY(guest_of(StateTable::keys, change.key));
+    }
+    const std::uint64_t added = charged_bytes(change.key, change.now.value.size());
+    recharge(StateTable::keys, change.key, before,
+             change.now.deleted() ? Charge() : Charge{added, guest_for(change.key)});
+    before.bytes += change.now.deleted() ? added : 0;
+    ledger_.retain(change.key, before, change.now.id.revision, meta_.hlc);
+    return {};
+}
+
+// ---- History
 
 Result<void> StateWriter::record(ChangeView change, std::optional<ByteView> replaced) {
     view_.meter().add(price::change + long_key_units(change.key));
     change.author = view_of(author_);
     const std::size_t previous_bytes = change.previous ? change.previous->value.size() : 0;
     if (ledger_.is_active()) {
-        charge(change);
+        TRY(charge(change));
     }
     const bool may_drop_previous = rules_ == 0 && !ledger_.is_active();
     if (may_drop_previous && previous_bytes > 0 && replaced_bytes_ + previous_bytes > limits::history_block_bytes_max) {

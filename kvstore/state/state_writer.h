@@ -24,9 +24,9 @@ class StateWriter {
     // metadata to the block's timestamp before the first operation. `rules` is the block's cluster feature version.
     StateWriter(StateView& view, Overlay& overlay, LiveState& live, std::uint8_t rules, Changes changes);
 
-    // Starts a new operation on behalf of the client named `author`. The operation's first change creates a new
-    // revision, and all of its further changes share that revision.
-    void begin_operation(std::string_view author = {});
+    // Starts a new operation on behalf of `author`, which is null for a lease expiry. The operation's first change
+    // creates a new revision, and all of its further changes share that revision.
+    void begin_operation(const ClientRecord* author = nullptr);
 
     [[nodiscard]] Result<void> put_key(ByteView key, ByteView value, LeaseId lease);
     // Deletes a key. Returns false if the key does not exist.
@@ -54,6 +54,26 @@ class StateWriter {
     void set_clients(const ClientDirectory& clients);
     [[nodiscard]] const ClientDirectory& clients() const { return clients_; }
     [[nodiscard]] bool changed_clients() const { return changed_clients_; }
+    // Reports a change of what clients may do that is not stored in their records, so that the audit log records it.
+    void note_changed_clients() { changed_clients_ = true; }
+
+    // ---- Methods that apply the limits of a governed cluster (protocol rule G22)
+    [[nodiscard]] bool limits_organizations() const;
+    // Returns how much more the client's organization may hold, or nullopt if no such limit applies.
+    [[nodiscard]] std::optional<Holding> left_for(const consensus::ClientId& client) const;
+    // Updates the holdings after the client's leases or sessions changed. Deletes the record of a removed client once
+    // it holds nothing.
+    void recount(const consensus::ClientId& client);
+    // Returns the quota or guest limit that the current operation would exceed with these writes, or nullopt.
+    [[nodiscard]] std::optional<ExceededQuota> exceeded_quota(std::span<const Growth> writes) const {
+        return ledger_.exceeded_quota(writes, organization_);
+    }
+    // Returns the guest that is charged for an existing record of the table `keys` or `locks`, or an empty string.
+    [[nodiscard]] Result<std::string> guest_of(StateTable table, ByteView key);
+    // Returns the guest to charge for a record that the current operation writes, or an empty string.
+    [[nodiscard]] std::string guest_for(ByteView key) const { return ledger_.guest_for(key, organization_); }
+    // Changes the charge for a record of the table `keys` or `locks`, and its guest mark.
+    void recharge(StateTable table, ByteView key, const Charge& before, const Charge& after);
 
     // ---- Direct writes to tables whose changes are not recorded in the key history
     void put(StateTable table, ByteView key, Bytes content) { overlay_.put(table, key, std::move(content)); }
@@ -105,7 +125,7 @@ class StateWriter {
     // Reads the key's record into `change.previous`, and returns the record's content.
     [[nodiscard]] Result<std::optional<ByteView>> read_previous(ChangeView& change);
     [[nodiscard]] Result<void> record(ChangeView change, std::optional<ByteView> replaced);
-    void charge(const ChangeView& change);
+    [[nodiscard]] Result<void> charge(const ChangeView& change);
     [[nodiscard]] Result<void> drop_old_history(std::uint64_t revisions_max);
     struct Dropped;
     [[nodiscard]] Result<void> drop(const Dropped& dropped);
@@ -116,10 +136,12 @@ class StateWriter {
     LeaseDirectory& leases_;
     ClientDirectory& clients_;
     StorageLedger& ledger_;
+    LiveState& live_;
     bool changed_clients_ = false;
     KeyReader reader_;
     bool in_operation_ = false;
     std::string author_;
+    std::string organization_;  // The name that the author has as a guest.
     std::uint32_t next_part_ = 0;
     std::unique_ptr<ChangeRecorder> recorder_;
     std::uint8_t rules_;

@@ -7,6 +7,7 @@
 #include "crypto/canonical.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/tables/leases.h"
 
 namespace loyal::kvstore {
 namespace {
@@ -18,6 +19,9 @@ constexpr std::uint64_t periods_per_quota = 16;
 // The last periods are reserved for those that end by time. Otherwise an organization that deletes far more than its
 // quota would use up all periods, and the last one would be extended.
 constexpr std::size_t periods_max = 64, periods_reserved = periods_per_retention + 2;
+// Guests have fewer periods, so that the ledger fits one record even if every organization is a guest of every other.
+constexpr std::size_t guest_periods_max = 32;
+constexpr std::uint64_t default_guest_limits_per_quota = 4;
 constexpr std::uint64_t counted_bytes_per_block = std::uint64_t{16} << 20U;
 
 Bytes read_sized(crypto::CanonicalReader& in, std::size_t bytes_max) {
@@ -33,7 +37,30 @@ std::size_t read_list_size(crypto::CanonicalReader& in, std::size_t most) {
     return in.ok() ? size : 0;
 }
 
+// A delete always succeeds, so a guest pays for the tombstone of a key when it writes the key.
+std::uint64_t guest_charge(StateTable table, ByteView key, std::uint64_t bytes) {
+    return bytes + (table == StateTable::keys ? charged_bytes(key, 0) : 0);
+}
+
 }  // namespace
+
+Growth Growth::of_key(ByteView key, std::size_t value_bytes) {
+    const std::uint64_t bytes = charged_bytes(key, value_bytes);
+    return {key, bytes, guest_charge(StateTable::keys, key, bytes)};
+}
+
+std::string guest_name(const std::string& organization) {
+    return organization.empty() ? std::string(guest_without_organization) : organization;
+}
+
+Bytes guest_mark_key(StateTable table, ByteView key) {
+    return lease_item_key(LeaseId(0), table == StateTable::keys ? LeaseItem::key : LeaseItem::lock, key);
+}
+
+Result<std::string> read_guest_mark(StateView& view, StateTable table, ByteView key) {
+    const auto mark = TRY(view.find(StateTable::lease_items, guest_mark_key(table, key)));
+    return string_of(mark.value_or(ByteView()));
+}
 
 // ---- Usage
 
@@ -57,6 +84,58 @@ bool StorageLedger::Account::is_counting() const {
     return std::any_of(prefixes.begin(), prefixes.end(), [](const Prefix& each) { return each.uncounted.has_value(); });
 }
 
+// The writers of uncounted records are not known yet, so those bytes count toward every guest.
+std::uint64_t StorageLedger::Account::used_by(const std::string& guest) const {
+    std::uint64_t bytes = 0;
+    for (const Prefix& each : prefixes) {
+        const auto held = each.guest_bytes.find(guest);
+        bytes += held != each.guest_bytes.end() ? held->second : 0;
+        bytes += each.uncounted ? each.uncounted->written_bytes : 0;
+    }
+    if (const auto found = guests.find(guest); found != guests.end()) {
+        for (const Period& each : found->second.history) {
+            bytes += each.bytes;
+        }
+    }
+    return bytes;
+}
+
+// Those guests must leave as much of the quota free as they use, so the owner keeps half of what it does not use
+// itself.
+std::uint64_t StorageLedger::Account::headroom() const {
+    std::uint64_t taken = data_bytes() + history_bytes();
+    for (const auto& [name, guest] : guests) {
+        taken += guest.limit_bytes ? 0 : used_by(name);
+    }
+    return (quota_bytes - std::min(quota_bytes, taken)) / 2;
+}
+
+GuestUsage StorageLedger::Account::usage_of(const std::string& guest, std::uint64_t headroom) const {
+    const std::uint64_t used = used_by(guest);
+    if (const auto found = guests.find(guest); found != guests.end() && found->second.limit_bytes) {
+        return {organization, guest, used, *found->second.limit_bytes, false};
+    }
+    return {organization, guest, used, std::min(quota_bytes / default_guest_limits_per_quota, used + headroom), true};
+}
+
+// A guest mark can name an organization that has left, or that owns the prefix by now.
+bool StorageLedger::is_guest(const Account& account, const std::string& name) const {
+    const auto has_name = [&](const Account& each) { return each.organization == name; };
+    return account.has_admin && !name.empty() && name != account.organization &&
+           (name == guest_without_organization || std::any_of(accounts_.begin(), accounts_.end(), has_name));
+}
+
+std::string StorageLedger::guest_for(ByteView key, const std::string& writer) const {
+    const auto at = limits_guests_ ? locate(key) : std::nullopt;
+    return at && is_guest(accounts_[at->first], writer) ? writer : std::string();
+}
+
+bool StorageLedger::may_have_mark(ByteView key) const {
+    const auto at = limits_guests_ ? locate(key) : std::nullopt;
+    const Prefix* prefix = at ? &accounts_[at->first].prefixes[at->second] : nullptr;
+    return prefix != nullptr ? prefix->has_marks || prefix->uncounted : limits_guests_;  // Its owner may have left.
+}
+
 bool StorageLedger::is_counting() const {
     return std::any_of(accounts_.begin(), accounts_.end(), [](const Account& each) { return each.is_counting(); });
 }
@@ -73,41 +152,71 @@ std::optional<std::pair<std::size_t, std::size_t>> StorageLedger::locate(ByteVie
     return std::nullopt;
 }
 
-std::optional<std::uint64_t> StorageLedger::exceeded_quota(std::span<const Growth> writes) const {
+std::optional<ExceededQuota> StorageLedger::exceeded_quota(std::span<const Growth> writes,
+                                                           const std::string& writer) const {
     if (!is_active()) {
         return std::nullopt;
     }
-    std::map<std::size_t, std::uint64_t> added;
+    std::map<std::size_t, Growth> added;
     for (const Growth& write : writes) {
         const auto at = locate(write.key);
         if (!at) {
-            return 0;
+            return ExceededQuota();
         }
-        added[at->first] += write.bytes;
+        Growth& sum = added[at->first];
+        sum.bytes += write.bytes;
+        sum.guest_bytes += write.guest_bytes;
     }
-    for (const auto& [index, bytes] : added) {
+    for (const auto& [index, sum] : added) {
         const Account& account = accounts_[index];
-        if (account.data_bytes() + account.history_bytes() + bytes > account.quota_bytes) {
-            return account.quota_bytes;
+        if (account.data_bytes() + account.history_bytes() + sum.bytes > account.quota_bytes) {
+            return ExceededQuota{account.quota_bytes};
+        }
+        if (limits_guests_ && is_guest(account, writer)) {
+            const GuestUsage usage = account.usage_of(writer, account.headroom());
+            if (usage.used_bytes + sum.guest_bytes > usage.limit_bytes) {
+                return ExceededQuota{usage.limit_bytes, true};
+            }
         }
     }
     return std::nullopt;
 }
 
-UsageReport StorageLedger::report(const ClientRecord* reader) const {
+UsageReport StorageLedger::report(const ClientRecord* reader, bool with_guests) const {
     const auto is_accessible = [reader](const Prefix& owned) {
         return reader == nullptr || std::any_of(reader->grants.begin(), reader->grants.end(), [&](const Grant& grant) {
                    return overlap(grant.prefix, owned.prefix);
                });
     };
+    const bool sees_all = reader == nullptr || may_anything(*reader, right_auditor);
+    const std::string own = !sees_all && reader->affiliation ? guest_name(reader->affiliation->organization) : "";
     UsageReport report;
     for (const Account& each : accounts_) {
-        if (std::any_of(each.prefixes.begin(), each.prefixes.end(), is_accessible)) {
-            report.organizations.push_back(
-                {each.organization, each.quota_bytes, each.data_bytes(), each.history_bytes(), each.is_counting()});
+        if (std::none_of(each.prefixes.begin(), each.prefixes.end(), is_accessible)) {
+            continue;
+        }
+        report.organizations.push_back(
+            {each.organization, each.quota_bytes, each.data_bytes(), each.history_bytes(), each.is_counting()});
+        const std::uint64_t headroom = with_guests ? each.headroom() : 0;
+        for (const auto& [name, guest] : each.guests) {
+            if (with_guests && (sees_all || own == each.organization || own == name)) {
+                report.guests.push_back(each.usage_of(name, headroom));
+            }
         }
     }
     return report;
+}
+
+std::vector<QuotaUse> StorageLedger::quota_use() const {
+    const UsageReport all = report(nullptr, true);
+    std::vector<QuotaUse> uses;
+    for (const StorageUsage& each : all.organizations) {
+        uses.push_back({each.organization, "", each.data_bytes + each.history_bytes, each.quota_bytes});
+    }
+    for (const GuestUsage& each : all.guests) {  // In a QuotaUse, the limit 0 would mean no limit.
+        uses.push_back({each.organization, each.guest, each.used_bytes, std::max<std::uint64_t>(each.limit_bytes, 1)});
+    }
+    return uses;
 }
 
 // ---- Changes
@@ -127,19 +236,67 @@ void StorageLedger::follow(const consensus::Policy& policy, consensus::Hlc now) 
         for (const Account& before : accounts_) {
             if (before.organization == organization.name) {
                 account.history = before.history;
+                account.guests = before.guests;
             }
         }
-        for (Period& period : account.history) {  // The new retention may have shorter periods.
-            period.end_ms = std::min(period.end_ms, now.wall_ms() + policy.retention_ms / periods_per_retention);
-        }
+        account.has_admin = !organization.admin.empty();
         accounts.push_back(std::move(account));
     }
     accounts_ = std::move(accounts);
     retention_ms_ = policy.retention_ms;
     is_changed_ = true;
+
+    const auto shorten = [&](std::vector<Period>& history) {  // The new retention may have shorter periods.
+        for (Period& period : history) {
+            period.end_ms = std::min(period.end_ms, now.wall_ms() + retention_ms_ / periods_per_retention);
+        }
+    };
+    for (Account& account : accounts_) {
+        const auto has_left = [&](const auto& each) { return !is_guest(account, each.first); };
+        std::erase_if(account.guests, has_left);
+        for (Prefix& prefix : account.prefixes) {  // A prefix brings its guests to a new owner.
+            std::erase_if(prefix.guest_bytes, [&](const auto& each) { return each.second == 0 || has_left(each); });
+            for (const auto& [name, bytes] : prefix.guest_bytes) {
+                account.guests.try_emplace(name);
+            }
+        }
+        shorten(account.history);
+        for (auto& [name, guest] : account.guests) {
+            shorten(guest.history);
+        }
+    }
 }
 
-void StorageLedger::resize(StateTable table, ByteView key, std::uint64_t before, std::uint64_t after) {
+void StorageLedger::enable_guest_limits(const consensus::Policy& policy) {
+    limits_guests_ = true;
+    for (Account& account : accounts_) {
+        const consensus::Organization* organization = policy.named(account.organization);
+        account.has_admin = organization != nullptr && !organization->admin.empty();
+    }
+}
+
+bool StorageLedger::set_guest_limit(const std::string& owner, const std::string& guest,
+                                    std::optional<std::uint64_t> bytes) {
+    const auto account = std::find_if(accounts_.begin(), accounts_.end(),
+                                      [&](const Account& each) { return each.organization == owner; });
+    if (account == accounts_.end() || !is_guest(*account, guest)) {
+        return false;
+    }
+    account->guests[guest].limit_bytes = bytes;
+    is_changed_ = true;
+    return true;
+}
+
+void StorageLedger::add_to_guest(Account& account, Prefix& prefix, StateTable table, ByteView key,
+                                 const Charge& charge) {
+    prefix.has_marks = prefix.has_marks || !charge.guest.empty();
+    if (is_guest(account, charge.guest)) {
+        account.guests.try_emplace(charge.guest);
+        prefix.guest_bytes[charge.guest] += guest_charge(table, key, charge.bytes);
+    }
+}
+
+void StorageLedger::resize(StateTable table, ByteView key, const Charge& before, const Charge& after) {
     const auto at = locate(key);
     if (!at) {
         return;
@@ -147,26 +304,41 @@ void StorageLedger::resize(StateTable table, ByteView key, std::uint64_t before,
     Prefix& prefix = accounts_[at->first].prefixes[at->second];
     std::optional<Cursor>& cursor = prefix.uncounted;
     if (!cursor || (table == cursor->table ? key_less(key, cursor->key) : table == StateTable::keys)) {
-        prefix.bytes = prefix.bytes + after - before;
+        prefix.bytes = prefix.bytes + after.bytes - before.bytes;
+        if (const auto held = prefix.guest_bytes.find(before.guest); held != prefix.guest_bytes.end()) {
+            // A guest that left and joined again is no longer charged for its earlier records.
+            held->second -= std::min(held->second, guest_charge(table, key, before.bytes));
+        }
+        add_to_guest(accounts_[at->first], prefix, table, key, after);
     } else {
-        cursor->written_bytes += after - std::min(after, before);
+        cursor->written_bytes += after.bytes - std::min(after.bytes, before.bytes);
     }
     is_changed_ = true;
 }
 
-void StorageLedger::retain(ByteView key, std::uint64_t bytes, Revision revision, consensus::Hlc now) {
-    const auto at = locate(key);
-    if (!at || bytes == 0) {
-        return;
-    }
-    std::vector<Period>& history = accounts_[at->first].history;
-    const std::uint64_t period_bytes = accounts_[at->first].quota_bytes / periods_per_quota;
-    if (history.empty() || (history.back().end_ms < now.wall_ms() && history.size() < periods_max) ||
-        (history.back().bytes >= period_bytes && history.size() < periods_max - periods_reserved)) {
-        history.push_back({now.wall_ms() + retention_ms_ / periods_per_retention, revision, 0});
+void StorageLedger::add_to_history(std::vector<Period>& history, const Period& added, std::uint64_t limit_bytes,
+                                   std::size_t count_max) const {
+    if (history.empty() || (history.back().end_ms < added.end_ms && history.size() < count_max) ||
+        (history.back().bytes >= limit_bytes / periods_per_quota && history.size() < count_max - periods_reserved)) {
+        history.push_back({added.end_ms + retention_ms_ / periods_per_retention, added.last, 0});
     }
     Period& last = history.back();
-    last = {std::max(last.end_ms, now.wall_ms()), revision, last.bytes + bytes};
+    last = {std::max(last.end_ms, added.end_ms), added.last, last.bytes + added.bytes};
+}
+
+void StorageLedger::retain(ByteView key, const Charge& charge, Revision revision, consensus::Hlc now) {
+    const auto at = locate(key);
+    if (!at || charge.bytes == 0) {
+        return;
+    }
+    Account& account = accounts_[at->first];
+    const Period added{now.wall_ms(), revision, charge.bytes};
+    add_to_history(account.history, added, account.quota_bytes, periods_max);
+    if (is_guest(account, charge.guest)) {
+        Guest& guest = account.guests[charge.guest];
+        const std::uint64_t limit = guest.limit_bytes.value_or(account.quota_bytes / default_guest_limits_per_quota);
+        add_to_history(guest.history, added, limit, guest_periods_max);
+    }
     is_changed_ = true;
 }
 
@@ -176,6 +348,9 @@ void StorageLedger::release(consensus::Hlc now, Revision discarded) {
     };
     for (Account& account : accounts_) {
         is_changed_ = std::erase_if(account.history, is_over) > 0 || is_changed_;
+        for (auto& [name, guest] : account.guests) {
+            is_changed_ = std::erase_if(guest.history, is_over) > 0 || is_changed_;
+        }
     }
 }
 
@@ -187,7 +362,7 @@ struct StorageLedger::CountBudget {
     [[nodiscard]] bool is_spent() const { return records == 0 || bytes == 0; }
 };
 
-Result<void> StorageLedger::count_table(StateView& view, Prefix& prefix, CountBudget& budget) {
+Result<void> StorageLedger::count_table(StateView& view, Account& account, Prefix& prefix, CountBudget& budget) {
     Cursor& cursor = *prefix.uncounted;
     std::optional<Bytes> resume;
     const auto visit = [&](ByteView key, ByteView content) -> Result<bool> {
@@ -201,6 +376,10 @@ Result<void> StorageLedger::count_table(StateView& view, Prefix& prefix, CountBu
             bytes = version.deleted() ? 0 : charged_bytes(key, version.value.size());
         }
         prefix.bytes += bytes;
+        if (limits_guests_ && bytes != 0) {
+            const std::string guest = TRY(read_guest_mark(view, cursor.table, key));
+            add_to_guest(account, prefix, cursor.table, key, {bytes, guest});
+        }
         --budget.records;
         budget.bytes -= std::min(budget.bytes, bytes);
         return true;
@@ -223,7 +402,7 @@ Result<void> StorageLedger::count(StateView& view, std::uint64_t records_max) {
         for (Prefix& prefix : account.prefixes) {
             while (prefix.uncounted && !budget.is_spent()) {
                 is_changed_ = true;
-                TRY(count_table(view, prefix, budget));
+                TRY(count_table(view, account, prefix, budget));
             }
         }
     }
@@ -233,9 +412,79 @@ Result<void> StorageLedger::count(StateView& view, std::uint64_t records_max) {
 // ---- Encoding (docs/internals/protocol/governance.md)
 
 std::optional<Bytes> StorageLedger::take_changed() {
-    if (!std::exchange(is_changed_, false)) {
-        return std::nullopt;
+    return std::exchange(is_changed_, false) ? std::optional(encode()) : std::nullopt;
+}
+
+std::optional<Bytes> StorageLedger::restored() const {
+    StorageLedger ledger;
+    for (const Account& account : accounts_) {
+        Account kept{account.organization};
+        for (const auto& [name, guest] : account.guests) {
+            if (guest.limit_bytes) {
+                kept.guests[name].limit_bytes = guest.limit_bytes;
+            }
+        }
+        if (!kept.guests.empty()) {
+            ledger.accounts_.push_back(std::move(kept));
+        }
     }
+    return ledger.accounts_.empty() ? std::nullopt : std::optional(ledger.encode());
+}
+
+void StorageLedger::write_history(crypto::CanonicalWriter& out, const std::vector<Period>& history) {
+    out.number(static_cast<std::uint8_t>(history.size()));
+    for (const Period& each : history) {
+        out.numbers(each.end_ms, each.last.value, each.bytes);
+    }
+}
+
+std::vector<StorageLedger::Period> StorageLedger::read_history(crypto::CanonicalReader& in, std::size_t count_max) {
+    std::vector<Period> history(read_list_size(in, count_max));
+    for (Period& each : history) {
+        each = {in.number<std::uint64_t>(), Revision(in.number<std::uint64_t>()), in.number<std::uint64_t>()};
+    }
+    return history;
+}
+
+void StorageLedger::write_guests(crypto::CanonicalWriter& out, const Account& account) {
+    for (const Prefix& each : account.prefixes) {
+        out.number(static_cast<std::uint8_t>(each.has_marks));
+    }
+    out.number(static_cast<std::uint8_t>(account.guests.size()));
+    for (const auto& [name, guest] : account.guests) {
+        out.sized(view_of(name)).number(static_cast<std::uint8_t>(guest.limit_bytes.has_value()));
+        if (guest.limit_bytes) {
+            out.number(*guest.limit_bytes);
+        }
+        for (const Prefix& each : account.prefixes) {
+            const auto held = each.guest_bytes.find(name);
+            out.number(held != each.guest_bytes.end() ? held->second : std::uint64_t{0});
+        }
+        write_history(out, guest.history);
+    }
+}
+
+void StorageLedger::read_guests(crypto::CanonicalReader& in, Account& account) {
+    const auto read_is_set = [&in] { return read_list_size(in, 1) == 1; };
+    for (Prefix& each : account.prefixes) {
+        each.has_marks = read_is_set();
+    }
+    for (std::size_t left = read_list_size(in, consensus::organizations_max); left > 0; --left) {
+        const std::string name = string_of(in.sized(limits::client_name_bytes_max));
+        Guest& guest = account.guests[name];
+        if (read_is_set()) {
+            guest.limit_bytes = in.number<std::uint64_t>();
+        }
+        for (Prefix& each : account.prefixes) {
+            each.guest_bytes[name] = in.number<std::uint64_t>();
+        }
+        guest.history = read_history(in, guest_periods_max);
+    }
+}
+
+// A ledger without guests has the same encoding as in release 0.3.0.
+Bytes StorageLedger::encode() const {
+    bool has_guests = false;
     crypto::CanonicalWriter out;
     out.numbers(retention_ms_, static_cast<std::uint8_t>(accounts_.size()));
     for (const Account& account : accounts_) {
@@ -247,11 +496,13 @@ std::optional<Bytes> StorageLedger::take_changed() {
             if (each.uncounted) {
                 out.sized(each.uncounted->key).number(each.uncounted->written_bytes);
             }
+            has_guests = has_guests || each.has_marks;
         }
-        out.number(static_cast<std::uint8_t>(account.history.size()));
-        for (const Period& each : account.history) {
-            out.numbers(each.end_ms, each.last.value, each.bytes);
-        }
+        write_history(out, account.history);
+        has_guests = has_guests || !account.guests.empty();
+    }
+    for (std::size_t i = 0; has_guests && i < accounts_.size(); ++i) {
+        write_guests(out, accounts_[i]);
     }
     return out.take();
 }
@@ -276,12 +527,13 @@ Result<StorageLedger> StorageLedger::decode(ByteView content) {
                 in.reject();
             }
         }
-        account.history.resize(read_list_size(in, periods_max));
-        for (Period& each : account.history) {
-            each = {in.number<std::uint64_t>(), Revision(in.number<std::uint64_t>()), in.number<std::uint64_t>()};
-        }
+        account.history = read_history(in, periods_max);
     }
-    if (!in.finish() || !ledger.is_active()) {
+    const bool has_guests = in.ok() && in.left() > 0;
+    for (std::size_t i = 0; has_guests && i < ledger.accounts_.size(); ++i) {
+        read_guests(in, ledger.accounts_[i]);
+    }
+    if (!in.finish() || (!ledger.is_active() && !has_guests)) {
         return fail(Errc::corrupted, "the state's record of storage quotas is malformed");
     }
     return ledger;

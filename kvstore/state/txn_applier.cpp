@@ -112,8 +112,7 @@ Result<Status> OperationApplier::check_branch(const Caller& caller, const Steps&
     if (!writer_.may_replace(replaced)) {
         return Status::too_large;
     }
-    const bool too_many = writer_.leases().count_of(caller.client) + grants > limits::leases_per_client_max;
-    return grants > 0 && too_many ? Status::exhausted : Status::ok;
+    return grants > 0 ? may_grant(caller, grants) : Status::ok;
 }
 
 // The answer to a branch that reads at a revision that cannot be read any more.
@@ -198,7 +197,7 @@ Result<void> OperationApplier::make_plan(const Caller& caller, const Txn& txn, T
                 writes.push_back(growth);
             }
         }
-        plan.exceeded_quota = writer_.ledger().exceeded_quota(writes);
+        plan.exceeded_quota = writer_.exceeded_quota(writes);
     }
     return {};
 }

@@ -83,18 +83,20 @@ void LeaseDirectory::put(LeaseId id, const consensus::ClientId& owner, std::uint
     by_end_.emplace(expires_ms, id);
 }
 
-void LeaseDirectory::remove(LeaseId id) {
+std::optional<consensus::ClientId> LeaseDirectory::remove(LeaseId id) {
     const auto entry = leases_.find(id);
     if (entry == leases_.end()) {
-        return;
+        return std::nullopt;
     }
+    const consensus::ClientId owner = entry->second.owner;
     by_end_.erase({entry->second.expires_ms, id});
-    const auto owned = by_owner_.find(entry->second.owner);
+    const auto owned = by_owner_.find(owner);
     owned->second.erase(id);
     if (owned->second.empty()) {
         by_owner_.erase(owned);
     }
     leases_.erase(entry);
+    return owner;
 }
 
 std::optional<std::pair<std::uint64_t, LeaseId>> LeaseDirectory::next() const {

@@ -8,6 +8,7 @@
 // Two tables hold the leases, both covered by the state's Merkle root:
 //   leases        id u64 big-endian  ->  owner 16 | ttl u64 | expires u64 | items u64 | [1 if the owner chose the ID]
 //   lease_items   id u64 big-endian | kind u8 | key or name  ->  empty       kind 1: a key, 2: a lock
+// No lease has the ID 0. Its items are the guest marks of a governed cluster (kvstore/state/storage_ledger.h).
 // LeaseDirectory is built from `leases` when the state is opened. The types here are plain values, owned by the
 // executor, and are not synchronized.
 #pragma once
@@ -50,7 +51,8 @@ struct LeaseItemKey {
 class LeaseDirectory {
  public:
     void put(LeaseId id, const consensus::ClientId& owner, std::uint64_t expires_ms);
-    void remove(LeaseId id);
+    // Returns the lease's owner, or nullopt if the lease does not exist.
+    std::optional<consensus::ClientId> remove(LeaseId id);
     // The one that ends first; at the same time the one with the lowest ID.
     [[nodiscard]] std::optional<std::pair<std::uint64_t, LeaseId>> next() const;
     [[nodiscard]] const std::set<LeaseId>& owned_by(const consensus::ClientId& owner) const;

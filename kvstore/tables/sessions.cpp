@@ -216,13 +216,26 @@ bool SessionDirectory::may_remember(const consensus::ClientId& client) const {
     return found == clients_.end() || found->second.operations < bounds_.operations_per_client_max;
 }
 
-std::optional<SessionKey> SessionDirectory::evictable(const consensus::ClientId& client, Hlc now) const {
+std::optional<SessionKey> SessionDirectory::evictable(const consensus::ClientId& client, Hlc now,
+                                                      const std::optional<SessionKey>& in_use) const {
     const auto found = clients_.find(client);
-    if (found == clients_.end() || found->second.by_age.empty()) {
+    if (found == clients_.end()) {
         return std::nullopt;
     }
-    const auto& [last_executed, session] = *found->second.by_age.begin();
-    return over_horizon(last_executed, now) ? std::optional(SessionKey{client, session}) : std::nullopt;
+    for (const auto& [last_executed, session] : found->second.by_age) {
+        if (const SessionKey key{client, session}; key != in_use) {
+            return over_horizon(last_executed, now) ? std::optional(key) : std::nullopt;
+        }
+    }
+    return std::nullopt;
+}
+
+SessionDirectory::Summary SessionDirectory::summary_of(const consensus::ClientId& client) const {
+    const auto found = clients_.find(client);
+    if (found == clients_.end()) {
+        return {};
+    }
+    return {found->second.sessions.size(), found->second.operations, found->second.by_age.begin()->first};
 }
 
 void SessionDirectory::touch(const SessionKey& key, Hlc last_executed, std::size_t operations) {
@@ -247,6 +260,9 @@ void SessionDirectory::remove(const SessionKey& key) {
     client.by_age.erase({session->second.last_executed, key.session});
     client.operations -= session->second.operations;
     client.sessions.erase(session);
+    if (client.sessions.empty()) {
+        clients_.erase(found);
+    }
 }
 
 }  // namespace loyal::kvstore

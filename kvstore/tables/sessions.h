@@ -100,8 +100,16 @@ class SessionDirectory {
     [[nodiscard]] bool may_remember(const consensus::ClientId& client) const;
     // Returns the client's longest-idle session if it is safe to evict, or nullopt. Eviction is safe once the session
     // has been idle for longer than E = limits::session_horizon_ms. Every envelope that it executed had not_after <=
-    // execution time + E, so all of them have expired and a replay can never execute again (pitfall 22).
-    [[nodiscard]] std::optional<SessionKey> evictable(const consensus::ClientId& client, consensus::Hlc now) const;
+    // execution time + E, so all of them have expired and a replay can never execute again (pitfall 22). The session
+    // `in_use` is skipped.
+    [[nodiscard]] std::optional<SessionKey> evictable(const consensus::ClientId& client, consensus::Hlc now,
+                                                      const std::optional<SessionKey>& in_use = std::nullopt) const;
+    struct Summary {
+        std::size_t sessions = 0;
+        std::size_t operations = 0;
+        consensus::Hlc idle_since = {};  // When the longest-idle session last executed an operation.
+    };
+    [[nodiscard]] Summary summary_of(const consensus::ClientId& client) const;
     // Adds or updates a session's entry. `operations` is the number of outcomes that the session caches.
     void touch(const SessionKey& key, consensus::Hlc last_executed, std::size_t operations);
     void remove(const SessionKey& key);

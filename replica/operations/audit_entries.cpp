@@ -17,10 +17,10 @@ namespace {
 using kvstore::Status;
 
 constexpr std::string_view operation_names[] = {
-    "put",          "delete",           "cas",           "get",          "txn",          "lease_grant",
-    "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",      "lease_query",
-    "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke", "client_query",
-    "snapshot",     "members",          "members_query", "usage_query"};
+    "put",          "delete",           "cas",           "get",          "txn",           "lease_grant",
+    "lease_revoke", "lease_keep_alive", "lock_acquire",  "lock_release", "compact",       "lease_query",
+    "lock_query",   "client_add",       "client_remove", "right_grant",  "right_revoke",  "client_query",
+    "snapshot",     "members",          "members_query", "usage_query",  "right_suspend", "guest_limit"};
 static_assert(std::size(operation_names) == std::variant_size_v<kvstore::Operation>);
 
 // `denied` can result from any operation. The other statuses are audited only for administrative operations.
@@ -74,6 +74,9 @@ void add_object(AuditFields& fields, const Operation& operation) {
         fields["subject"] = operation.name;
     } else if constexpr (std::is_same_v<Operation, kvstore::MembersStep>) {
         fields["change"] = change_of(operation).hex();
+    } else if constexpr (std::is_same_v<Operation, kvstore::GuestLimit>) {
+        fields["subject"] = operation.guest;
+        fields["limit_bytes"] = operation.bytes ? AuditFields(*operation.bytes) : AuditFields();
     } else if constexpr (requires { operation.rights; }) {
         fields["subject"] = operation.client;
         add_bytes(fields, "prefix", operation.prefix);
@@ -99,6 +102,10 @@ std::string_view event_of(const kvstore::Operation& operation) {
                                  [](const kvstore::ClientRemove&) { return "client_removed"; },
                                  [](const kvstore::RightGrant&) { return "right_granted"; },
                                  [](const kvstore::RightRevoke&) { return "right_revoked"; },
+                                 [](const kvstore::RightSuspend& suspend) {
+                                     return suspend.resume ? "right_resumed" : "right_suspended";
+                                 },
+                                 [](const kvstore::GuestLimit&) { return "guest_limit_set"; },
                                  [](const kvstore::MembersStep& step) {
                                      return step.kind == Kind::propose   ? "change_proposed"
                                             : step.kind == Kind::approve ? "change_approved"

@@ -117,7 +117,9 @@ Finding ChainChecker::first_execution(const consensus::Block& block, const kvsto
         epoch_ = result.governance->epoch();
         heights_.back().actions = result.governance->roster->actions;
     }
-    model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions);
+    heights_.back().rules = block.header.execution_rules;
+    model_.begin_block(block.header.hlc, heights_.back().lease_margin_ms, heights_.back().actions,
+                       heights_.back().rules);
     result_bytes_ = 0;
     auto replies = result.replies.begin();
     for (const consensus::Envelope& envelope : block.envelopes) {
@@ -321,7 +323,8 @@ Finding ChainChecker::query_returned(const Mark& mark, const kvstore::Query& que
             was_true = was_true || same;
             is_current = is_current || (same && is_recent_enough);
         };
-        past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions);
+        past.begin_block(heights_[height].hlc, heights_[height].lease_margin_ms, heights_[height].actions,
+                         heights_[height].rules);
         compare(height > mark.height.value);  // an ordered query executes in the middle of a block
         for (const auto& [operation, writer] : heights_[height].applied) {
             (void)past.apply(operation, writer);

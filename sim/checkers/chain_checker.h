@@ -89,6 +89,7 @@ class ChainChecker {
         // The writes of this block that the checker applied to its reference model, each with the client that sent it.
         std::vector<std::pair<kvstore::Operation, consensus::ClientId>> applied;
         consensus::Actions actions = {};  // The approved actions, if this block started an epoch.
+        std::uint8_t rules = 0;
     };
     struct Execution {
         kvstore::Outcome outcome;

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "consensus/envelope.h"
+#include "consensus/messages.h"
 
 namespace loyal::sim {
 
@@ -47,21 +48,46 @@ Status StoreModel::change_rights(const std::string& name, const Bytes& prefix, s
     if (client == nullptr) {
         return Status::no_client;
     }
-    std::map<Bytes, unsigned> rights;
+    std::map<Bytes, unsigned> rights, suspended;  // `rights` includes the suspended ones.
     for (const kvstore::Grant& grant : client->grants) {
-        rights[grant.prefix] = grant.rights;
+        rights[grant.prefix] = grant.rights | grant.suspended;
+        suspended[grant.prefix] = grant.suspended;
     }
     if (revoked != 0 && (rights[prefix] & revoked) == 0) {
         return Status::no_client;
     }
     rights[prefix] = (rights[prefix] | granted) & ~unsigned{revoked};
+    suspended[prefix] &= ~(unsigned{granted} | revoked);
     client->grants.clear();
     for (const auto& [where, bits] : rights) {
         if (bits != 0) {
-            client->grants.push_back({where, static_cast<std::uint8_t>(bits)});
+            client->grants.push_back({where, static_cast<std::uint8_t>(bits & ~suspended[where]),
+                                      static_cast<std::uint8_t>(suspended[where])});
         }
     }
     return Status::ok;
+}
+
+Status StoreModel::suspend(const kvstore::RightSuspend& suspend) {
+    kvstore::ClientRecord* client = named(suspend.client);
+    if (client == nullptr) {
+        return Status::no_client;
+    }
+    for (kvstore::Grant& grant : client->grants) {
+        const unsigned moved = (unsigned{grant.rights} | grant.suspended) & suspend.rights;
+        if (grant.prefix != suspend.prefix || moved == 0) {
+            continue;
+        }
+        if (client->affiliation->manages) {
+            return Status::last_operator;
+        }
+        std::uint8_t& from = suspend.resume ? grant.suspended : grant.rights;
+        std::uint8_t& to = suspend.resume ? grant.rights : grant.suspended;
+        from = static_cast<std::uint8_t>(from & ~moved);
+        to = static_cast<std::uint8_t>(to | moved);
+        return Status::ok;
+    }
+    return Status::no_client;
 }
 
 // In every scenario, the one organization that has an admin owns the prefix "h".
@@ -77,15 +103,19 @@ Status StoreModel::refusal_in_governed_cluster(const kvstore::Operation& operati
     if (target == nullptr) {
         return Status::ok;
     }
-    if (target->affiliation->organization != caller.organization) {
+    const bool revokes_as_owner = revoke != nullptr && text_of(revoke->prefix).starts_with("h") &&
+                                  rules_ >= consensus::execution_rules_organization_limits;
+    if (target->affiliation->organization != caller.organization && !revokes_as_owner) {
         return Status::denied;
     }
     const bool takes_from_admin = remove != nullptr || (revoke != nullptr && revoke->prefix == bytes_of("h"));
     return target->affiliation->manages && takes_from_admin ? Status::last_operator : Status::ok;
 }
 
-void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions) {
+void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
+                             std::uint8_t rules) {
     using Kind = consensus::ClientAction::Kind;
+    rules_ = rules;
     data_.begin_block(now, lease_margin_ms);
     for (const consensus::ClientAction& action : actions.clients) {
         const kvstore::ClientRecord* target = named(action.client);
@@ -151,6 +181,12 @@ StoreModel::Answer StoreModel::apply(const kvstore::Operation& operation, const 
     if (const auto* revoke = std::get_if<kvstore::RightRevoke>(&operation)) {
         return {change_rights(revoke->client, revoke->prefix, 0, revoke->rights), {}};
     }
+    if (const auto* change = std::get_if<kvstore::RightSuspend>(&operation)) {
+        return {suspend(*change), {}};
+    }
+    if (const auto* limit = std::get_if<kvstore::GuestLimit>(&operation)) {  // The other organization is "shared".
+        return {limit->guest.empty() || limit->guest == "shared" ? Status::ok : Status::not_found, {}};
+    }
     return data_.apply(operation, client);
 }
 
@@ -180,7 +216,11 @@ StoreModel::Answer StoreModel::list_clients(const kvstore::ClientQuery& listing,
     kvstore::ClientReport report;
     for (const auto& [id, client] : clients_) {
         if (client.name > listing.after && (sees_all || client.affiliation->organization.empty())) {
-            report.clients.push_back(client);
+            std::vector<kvstore::Grant>& grants = report.clients.emplace_back(client).grants;
+            for (kvstore::Grant& grant : grants) {
+                grant.suspended = listing.suspended ? grant.suspended : std::uint8_t{0};
+            }
+            std::erase_if(grants, [](const kvstore::Grant& each) { return each.rights == 0 && each.suspended == 0; });
         }
     }
     std::sort(report.clients.begin(), report.clients.end(),

@@ -27,7 +27,8 @@ class StoreModel {
     [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
     [[nodiscard]] Answer query(const kvstore::Query& query, const consensus::ClientId& client) const;
     // These two functions enclose a block. `actions` are those of the epoch that the block starts, if any.
-    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions);
+    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, const consensus::Actions& actions,
+                     std::uint8_t rules);
     void end_block(const consensus::Actions& actions);
 
     // Returns how often a client has removed another client from a lock's queue.
@@ -42,10 +43,12 @@ class StoreModel {
     [[nodiscard]] kvstore::ClientRecord* named(const std::string& name);
     [[nodiscard]] kvstore::Status change_rights(const std::string& name, const Bytes& prefix, std::uint8_t granted,
                                                 std::uint8_t revoked);
+    [[nodiscard]] kvstore::Status suspend(const kvstore::RightSuspend& suspend);
 
     ReferenceModel data_;
     std::map<consensus::ClientId, kvstore::ClientRecord> clients_;
     std::uint64_t evictions_ = 0;
+    std::uint8_t rules_ = 0;
 };
 
 }  // namespace loyal::sim

@@ -70,7 +70,8 @@ void HostileClient::attempt_eviction(Random& random, std::uint64_t number) {
     const std::string name = guest_names.at(guest);
     const kvstore::LeaseId lease(first_eviction_id + number);
     const Bytes prefix = bytes_of("h"), lock = bytes_of("h0");
-    const std::array<kvstore::Operation, 3> withdrawals{kvstore::ClientRemove{name},
+    const std::array<kvstore::Operation, 4> withdrawals{kvstore::ClientRemove{name},
+                                                        kvstore::RightSuspend{name, prefix, kvstore::right_write},
                                                         kvstore::RightRevoke{name, prefix, kvstore::right_write},
                                                         kvstore::RightRevoke{name, prefix, kvstore::right_read}};
     std::uint64_t session = first_eviction_id + 3 * number;
@@ -188,7 +189,7 @@ kvstore::Operation HostileClient::draw_operation(Episode& episode, OperationSour
     Random& random = episode.random;
     const bool is_governed = outside_.scenario.governed;
     if (is_governed && random.one_in(3)) {
-        return source.administration(1);
+        return random.one_in(3) ? source.guest_control() : source.administration(1);
     }
     switch (random.below(16)) {
         case 0: return source.administration();

@@ -238,6 +238,22 @@ kvstore::Query OperationSource::query() {
     }
 }
 
+kvstore::Operation OperationSource::guest_control() {
+    const std::string name = guest_names.at(random_.below(guest_names.size()));
+    const Bytes prefix = random_.one_in(8) ? Bytes() : bytes_of("h");
+    const auto rights = static_cast<std::uint8_t>(random_.between(1, kvstore::right_read | kvstore::right_write));
+    constexpr std::array guests{"", "", "shared", "guests", "unknown"};
+    constexpr std::array<std::optional<std::uint64_t>, 4> sizes{std::nullopt, 0U, 2'000U, UINT64_MAX};
+    switch (random_.below(8)) {
+        case 0: return kvstore::UsageQuery{true};
+        case 1: return kvstore::ClientQuery{"", 0, true};
+        case 2:
+        case 3:
+            return kvstore::GuestLimit{guests.at(random_.below(guests.size())), sizes.at(random_.below(sizes.size()))};
+        default: return kvstore::RightSuspend{name, prefix, rights, random_.one_in(2)};
+    }
+}
+
 kvstore::Operation OperationSource::administration(std::uint64_t favourite) {
     const std::uint64_t drawn = random_.below(4 * guest_names.size());
     const std::string name = guest_names.at((drawn < guest_names.size() ? drawn : favourite) % guest_names.size());

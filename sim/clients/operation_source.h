@@ -48,6 +48,8 @@ class OperationSource {
     // snapshot or the storage usage. Most of these operations target the client guest_names[favourite]. Concentrating
     // on one client makes it likely that even a short run removes a client and adds it again with another key.
     [[nodiscard]] kvstore::Operation administration(std::uint64_t favourite = 0);
+    // Generates an operation with which the owner of the prefix "h" in a governed cluster controls its guests.
+    [[nodiscard]] kvstore::Operation guest_control();
     // Returns a transaction with the maximum number of comparisons and operations.
     [[nodiscard]] kvstore::Txn largest_txn();
 

@@ -49,5 +49,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     expect_same(bytes, decode_lease_report(bytes), encode_lease_report);
     expect_same(bytes, decode_lock_report(bytes), encode_lock_report);
     expect_same(bytes, decode_txn_result(bytes), encode_txn_result);
+    expect_same(bytes, decode_client_report(bytes), encode_client_report);
+    expect_same(bytes, decode_usage_report(bytes), encode_usage_report);
+    expect_same(bytes, decode_exceeded_quota(bytes), encode_exceeded_quota);
     return 0;
 }

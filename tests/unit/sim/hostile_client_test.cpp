@@ -18,7 +18,7 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     for (int i = 0; i < 1'000; ++i) {
         OperationSource source(random, "h", {kvstore::Revision(9), 10'000}, i % 2 == 0);
         for (const kvstore::Operation& operation :
-             {source.write(), kvstore::to_operation(source.query()), source.administration()}) {
+             {source.write(), kvstore::to_operation(source.query()), source.administration(), source.guest_control()}) {
             ASSERT_TRUE(kvstore::check_operation(operation)) << kvstore::check_operation(operation).error().message;
             ASSERT_TRUE(kvstore::decode_operations(kvstore::encode_operation(operation), 1));
             kinds.insert(operation.index());
@@ -27,7 +27,8 @@ TEST(OperationSourceTest, draws_valid_operations_of_every_kind_and_of_old_and_ne
     }
     EXPECT_EQ(kinds.size(), std::variant_size_v<kvstore::Operation> - 2) << "all but the two for membership changes";
     EXPECT_EQ(rules,
-              (std::set<std::uint8_t>{0, 1, consensus::execution_rules_etcd, consensus::execution_rules_etcd_limits}));
+              (std::set<std::uint8_t>{0, 1, consensus::execution_rules_etcd, consensus::execution_rules_etcd_limits,
+                                      consensus::execution_rules_organization_limits}));
     EXPECT_TRUE(kvstore::check_operation(OperationSource(random, "h", {}, true).largest_txn()));
 }
 

@@ -72,6 +72,9 @@ BlockGenerator::BlockGenerator(std::uint64_t seed, bool long_keys)
         const std::uint64_t operation = dice_.any_of<std::uint64_t>({100, 1'000, 5'000});
         options_.work_limits = {dice_.any_of<std::uint64_t>({8, 64}), operation, operation + operation / 4};
     }
+    if (seed % 8 >= 6) {
+        options_.organization_limit = {4, 4, 40, 400};
+    }
     // Half of the seeds start with the newest rules; the others start with each older one in turn.
     rules_ = static_cast<std::uint8_t>(seed % 2 == 0 ? consensus::execution_rules_newest
                                                      : seed / 2 % consensus::execution_rules_newest);
@@ -112,9 +115,13 @@ consensus::Envelope BlockGenerator::envelope(const StateMachine& state) {
         return membership_envelope(state);
     }
     const bool administers = dice_.one_in(3);
+    const bool is_governed = state.governance()->roster && state.governance()->roster->policy;
     std::vector<Operation> operations;
     for (std::uint64_t left = 1 + dice_.below(6); left > 0; --left) {
-        Operation operation = administers ? admin_operation() : data_operation(state);
+        const bool controls_guests = administers && is_governed && dice_.one_in(2);
+        Operation operation = controls_guests ? guest_operation(state)
+                              : administers   ? admin_operation()
+                                              : data_operation(state);
         // One operation that does not parse invalidates its whole envelope.
         if ((execution_rules_of(operation) <= rules_ && check_operation(operation)) || dice_.one_in(20)) {
             operations.push_back(std::move(operation));
@@ -240,6 +247,27 @@ Operation BlockGenerator::admin_operation() {
     }
 }
 
+Operation BlockGenerator::guest_operation(const StateMachine& state) {
+    std::vector<RightSuspend> grants;
+    const auto clients = state.clients();
+    for (const auto& [id, client] : clients->all()) {
+        for (const Grant& grant : client.grants) {
+            if (!is_operator_or_approver(client) && !grant.prefix.empty()) {
+                grants.push_back({client.name, grant.prefix, rights_all, grant.suspended != 0});
+            }
+        }
+    }
+    switch (dice_.below(6)) {
+        case 0: return dice_.one_in(2) ? Operation(UsageQuery{true}) : Operation(ClientQuery{"", 0, true});
+        case 1:
+            return GuestLimit{dice_.any_of<std::string>({"", "one", "two"}),
+                              dice_.any_of<std::optional<std::uint64_t>>({std::nullopt, 300U, 100'000U})};
+        case 2: return ClientAdd{"c", key_of('c')};
+        case 3: return RightGrant{"c", bytes_of(dice_.one_in(2) ? "a" : "b"), right_read | right_write};
+        default: return grants.empty() ? RightSuspend{client_name(), bytes_of("a"), right_write} : dice_.any_of(grants);
+    }
+}
+
 // ---- Membership changes
 
 consensus::Roster BlockGenerator::next_roster(const consensus::Roster& current) {
@@ -279,6 +307,7 @@ void BlockGenerator::draw_policy(const consensus::Roster& current, consensus::Ro
         next.actions.clients = {
             {Kind::add, name, "", client_key()},
             {Kind::grant, name, "", {}, "", dice_.any_of<std::uint8_t>({rights_of_roles, right_read, right_write})}};
+        next.actions.clients.push_back({Kind::grant, name, "", {}, "a", right_read | right_write});
         next.actions.compact_revision = dice_.below(4);
     }
 }

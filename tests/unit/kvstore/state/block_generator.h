@@ -46,6 +46,7 @@ class BlockGenerator {
     [[nodiscard]] Operation data_operation(const StateMachine& state);
     [[nodiscard]] Operation at_limits(Operation operation);
     [[nodiscard]] Operation admin_operation();
+    [[nodiscard]] Operation guest_operation(const StateMachine& state);
     [[nodiscard]] consensus::Envelope membership_envelope(const StateMachine& state);
     [[nodiscard]] consensus::Roster next_roster(const consensus::Roster& current);
     void draw_policy(const consensus::Roster& current, consensus::Roster& next);

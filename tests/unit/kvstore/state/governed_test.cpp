@@ -26,8 +26,30 @@ consensus::Policy three_organizations() {
 class Consortium {
  public:
     explicit Consortium(std::optional<consensus::Policy> policy = three_organizations(),
-                        StateFormat format = tested_format(), WorkLimits work = {})
-        : machine(options(std::move(policy), format, work)) {}
+                        StateFormat format = tested_format(), WorkLimits work = {},
+                        Holding held = organization_holding_max)
+        : machine(options(std::move(policy), format, work, held)) {}
+
+    // Returns an envelope that opens a new session, and acknowledges nothing.
+    consensus::Envelope in_new_session(char client, std::vector<Operation> operations) {
+        return test::envelope_of({test::key_of(client), 1'000 + ++sent_, 1, std::move(operations), soon()});
+    }
+    // Executes the envelopes in one block, and returns the status of the last operation of each.
+    std::vector<Status> in_one_block(const std::vector<consensus::Envelope>& envelopes) {
+        const ExecutedBlock block = machine.execute(envelopes);
+        std::vector<Status> statuses;
+        for (const Replies& each : block.replies) {
+            statuses.push_back(each.outcomes.back().status);
+        }
+        return statuses;
+    }
+    void restart() {
+        machine.flush();
+        machine.reopen();
+    }
+    std::vector<GuestUsage> guests(char client) {
+        return test::must(decode_usage_report(ask(client, UsageQuery{true}).result)).guests;
+    }
 
     Outcome by(char client, Operation operation, std::uint8_t rules = consensus::execution_rules_newest) {
         const auto envelope =
@@ -98,8 +120,10 @@ class Consortium {
 
  private:
     [[nodiscard]] consensus::Hlc soon() const { return {machine.now_ms() + 50'000, 0}; }
-    StateMachineOptions options(std::optional<consensus::Policy> policy, StateFormat format, WorkLimits work) {
+    StateMachineOptions options(std::optional<consensus::Policy> policy, StateFormat format, WorkLimits work,
+                                Holding held) {
         StateMachineOptions made;
+        made.organization_limit = held;
         founders_->previous = test::test_context().cluster_id;
         founders_->approvals = 2;
         founders_->window = 1;
@@ -172,14 +196,17 @@ Operation attempt_on_clients() {
     const Bytes prefix = bytes_of(test::pick<std::string>({"", "a", "a", "aa", "b", "ba"}));
     const auto rights =
         static_cast<std::uint8_t>(1 + test::one_of(prefix.empty() ? rights_all | rights_of_roles : rights_all));
-    switch (test::one_of(8)) {
+    switch (test::one_of(10)) {
+        case 8: return RightSuspend{name, prefix, rights, test::maybe()};
+        case 9: return GuestLimit{test::pick<std::string>({"", "a", "b"}), test::one_of(2)};
         case 0: return ClientAdd{name, test::key_of(test::pick({'p', 'q', 'u', 'y'}))};
         case 1: return ClientRemove{name};
         case 2: return RightRevoke{name, prefix, rights};
-        case 3: return ClientQuery{test::maybe() ? name : "", static_cast<std::uint32_t>(test::one_of(3))};
+        case 3:
+            return ClientQuery{test::maybe() ? name : "", static_cast<std::uint32_t>(test::one_of(3)), test::maybe()};
         case 4:
             return test::pick<Operation>(
-                {SnapshotTake{}, UsageQuery{}, MembersQuery{}, Compact{Revision(3), false, true}});
+                {SnapshotTake{}, UsageQuery{test::maybe()}, MembersQuery{}, Compact{Revision(3), false, true}});
         default: return RightGrant{name, prefix, rights};
     }
 }
@@ -398,6 +425,248 @@ TEST(GovernedCluster, many_approved_changes_do_not_prolong_the_charges_for_histo
     cluster.by('x', test::put("a", ""));
     cluster.wait(retained_ms * 3 / 4);
     EXPECT_EQ(cluster.usage('x').history_bytes, 1 + record_overhead_bytes);
+}
+
+// ---- Guests
+
+// Returns a put for which a guest is charged `bytes`: the key and the value, and the key again for its tombstone.
+Put guest_put(std::string_view key, std::size_t bytes) {
+    return test::put(key, std::string(bytes - 2 * (key.size() + record_overhead_bytes), 'v'));
+}
+
+// The clients 'u' and 'v' of organization b, and 'w' of c, may read and write below "a".
+void invite_guests(Consortium& cluster) {
+    cluster.add('y', 'u', "b");
+    cluster.add('y', 'v', "b");
+    cluster.add('z', 'w', "c");
+    cluster.change(cluster.with({granting('u', "b", "a", read_write), granting('v', "b", "a", read_write),
+                                 granting('w', "c", "a", read_write)}));
+}
+
+TEST(Guests, the_keys_of_a_guest_share_one_limit_that_only_the_owner_can_change) {
+    Consortium cluster;
+    invite_guests(cluster);
+    constexpr std::uint64_t limit = roomy_quota / 4;
+    EXPECT_EQ(cluster.status('u', guest_put("a1", limit / 2)), Status::ok);
+    EXPECT_EQ(cluster.status('v', guest_put("a2", limit / 2)), Status::ok);
+    cluster.restart();
+    EXPECT_THAT(cluster.machine->quota_use(), testing::Contains(QuotaUse{"a", "b", limit, limit}));
+    const Put small = test::put("a3", "");
+    const LeaseId lease(*decode_count(cluster.by('u', LeaseGrant{1'000}).result));
+    for (const Operation& write : std::vector<Operation>{small, test::cas("a3", std::nullopt, ""), Txn{{}, {small}, {}},
+                                                         LockAcquire{small.key, lease}}) {
+        const Outcome outcome = cluster.by('u', write);
+        EXPECT_THAT(explain_status(write, outcome.status, outcome.result), HasSubstr("guest limit of 262144 bytes"));
+    }
+    EXPECT_EQ(cluster.status('w', small), Status::ok);
+    EXPECT_THAT(cluster.guests('u'), ElementsAre(GuestUsage{"a", "b", limit, limit}));
+    EXPECT_EQ(cluster.guests('x').size(), 2U);
+
+    // The owner's delete and overwrite free the guest's limit, but only after the retention.
+    EXPECT_EQ(cluster.status('x', test::del("a1")), Status::ok);
+    EXPECT_EQ(cluster.status('x', test::put("a2", "")), Status::ok);
+    EXPECT_EQ(cluster.status('u', small), Status::exhausted);
+    cluster.wait(retained_ms * 9 / 8);
+    EXPECT_EQ(cluster.guests('u').at(0).used_bytes, 0U);
+
+    EXPECT_EQ(cluster.status('u', GuestLimit{"b", roomy_quota}), Status::denied);
+    EXPECT_EQ(cluster.status('y', GuestLimit{"b", roomy_quota}), Status::not_found);
+    EXPECT_EQ(cluster.status('x', GuestLimit{"d", roomy_quota}), Status::not_found);
+    EXPECT_EQ(cluster.status('x', GuestLimit{"b", 3 * limit}), Status::ok);
+    cluster.change(cluster.next());
+    cluster.restart();
+    EXPECT_EQ(cluster.status('u', guest_put("a1", 3 * limit)), Status::ok);
+    EXPECT_EQ(cluster.status('u', small), Status::exhausted);
+    EXPECT_EQ(cluster.status('x', GuestLimit{"b"}), Status::ok);
+    EXPECT_THAT(cluster.guests('u'), ElementsAre(GuestUsage{"a", "b", 3 * limit, limit}));
+    EXPECT_EQ(cluster.status('u', test::get("a1")), Status::ok);
+    EXPECT_EQ(cluster.status('u', test::del("a1")), Status::ok);
+}
+
+TEST(Guests, all_guests_together_leave_half_of_what_the_owner_does_not_use) {
+    Consortium cluster;
+    invite_guests(cluster);
+    EXPECT_EQ(cluster.status('x', guest_put("a", roomy_quota * 3 / 4)), Status::ok);
+    for (const char guest : {'u', 'w'}) {
+        for (const std::size_t bytes : {60'000U, 6'000U, 300U}) {
+            while (cluster.status(guest, guest_put("a1", bytes)) == Status::ok) {
+            }
+        }
+    }
+    EXPECT_GT(cluster.guests('u').at(0).used_bytes, roomy_quota / 9);
+    EXPECT_EQ(cluster.status('x', guest_put("a2", roomy_quota / 8)), Status::ok);
+}
+
+// Changing the owner's prefixes makes the ledger count all records again, as after a restore.
+RC_GTEST_PROP(GovernedProperty, the_usage_of_guests_equals_a_recount_and_stays_within_their_limits, ()) {
+    consensus::Policy policy = three_organizations();
+    policy.organizations[0].quota_bytes = 8'000;
+    Consortium cluster(policy, test::maybe() ? StateFormat::tree : StateFormat::linked_tables);
+    invite_guests(cluster);
+    for (const char client : {'u', 'w', 'x'}) {
+        cluster.by(client, LeaseGrant{limits::lease_ttl_ms_max, LeaseId(static_cast<std::uint64_t>(client))});
+    }
+    for (std::uint64_t left = 10 + test::up_to(20); left > 0; --left) {
+        const char client = test::pick({'u', 'u', 'w', 'x'});
+        const Bytes key = bytes_of(test::pick({"a", "a1", "a2"})), value(test::one_of(400), 'v');
+        const LeaseId lease(static_cast<std::uint64_t>(client));
+        cluster.by(client, test::pick<Operation>({Put{key, value}, Put{key, value, lease}, Delete{key},
+                                                  Txn{{}, {Put{key, value}, test::put("a3", "")}, {}},
+                                                  Delete{bytes_of("a"), bytes_of("b")}, LockAcquire{key, lease, value},
+                                                  LockRelease{key, lease}}));
+        for (const GuestUsage& guest : cluster.guests('x')) {
+            RC_ASSERT(guest.used_bytes <= guest.limit_bytes);
+        }
+    }
+    const auto charged = [&] {
+        std::map<std::string, std::uint64_t> bytes{{"b", 0}, {"c", 0}};
+        for (const GuestUsage& guest : cluster.guests('x')) {
+            bytes[guest.guest] = guest.used_bytes;
+        }
+        return bytes;
+    };
+    const auto before = charged();
+    for (const char* prefix : {"d", "a"}) {
+        consensus::Roster roster = cluster.next();
+        roster.policy->organizations[0].prefixes = {prefix};
+        cluster.change(roster);
+    }
+    RC_ASSERT(charged() == before);
+}
+
+TEST(Guests, the_owner_alone_suspends_resumes_and_revokes_a_grant_but_cannot_extend_it) {
+    Consortium cluster;
+    cluster.add('y', 'u', "b");
+    cluster.change(cluster.with({granting('u', "b", "ai", right_write), granting('y', "b", "ai", right_write)}));
+    const Put put = test::put("ai", "");
+    const RightSuspend suspend{"u", put.key, read_write}, resume{"u", put.key, rights_all, true};
+    EXPECT_EQ(cluster.status('z', suspend), Status::denied);
+    EXPECT_EQ(cluster.status('x', RightSuspend{"u", bytes_of("b"), right_write}), Status::denied);
+    EXPECT_EQ(cluster.status('x', RightSuspend{"x", bytes_of("a"), right_write}), Status::last_operator);
+    EXPECT_EQ(cluster.status('x', suspend), Status::ok);
+    EXPECT_EQ(cluster.status('x', RightSuspend{"y", put.key, right_write}), Status::ok);
+    cluster.change(cluster.next());
+    cluster.restart();
+    EXPECT_EQ(cluster.status('u', put), Status::denied);
+    EXPECT_EQ(cluster.status('y', put), Status::denied);
+    EXPECT_EQ(cluster.status('u', test::put("b", "")), Status::ok);
+    const auto listed = [&](bool suspended) {
+        return test::must(decode_client_report(cluster.ask('x', ClientQuery{"", 0, suspended}).result)).clients.at(0);
+    };
+    EXPECT_THAT(listed(true).grants, ElementsAre(Grant{put.key, 0, right_write}));
+    EXPECT_THAT(listed(false).grants, ElementsAre()) << "release 0.3.0 cannot decode a suspended permission";
+
+    EXPECT_EQ(cluster.status('y', resume), Status::denied);
+    EXPECT_EQ(cluster.status('x', RightSuspend{"u", bytes_of("a"), right_write, true}), Status::no_client);
+    EXPECT_EQ(cluster.status('x', resume), Status::ok);
+    EXPECT_THAT(listed(true).grants, ElementsAre(Grant{put.key, right_write}));
+    EXPECT_EQ(cluster.status('x', RightSuspend{"y", put.key, right_write, true}), Status::ok);
+    EXPECT_EQ(cluster.status('y', put), Status::ok);
+
+    EXPECT_EQ(cluster.status('x', suspend), Status::ok);
+    EXPECT_EQ(cluster.status('x', RightRevoke{"u", bytes_of("b"), right_write}), Status::denied);
+    EXPECT_EQ(cluster.status('x', RightRevoke{"u", put.key, right_write}), Status::ok);
+    EXPECT_EQ(cluster.status('x', resume), Status::no_client);
+    EXPECT_EQ(cluster.status('x', RightGrant{"u", put.key, right_write}), Status::denied);
+    EXPECT_EQ(cluster.status('u', put), Status::denied);
+}
+
+// ---- Limits per organization
+
+TEST(OrganizationLimits, more_keys_and_removed_keys_gain_nothing_and_the_admin_can_still_approve) {
+    Consortium cluster(three_organizations(), tested_format(), {}, {2, 3, 6, 1'000});
+    cluster.add('x', 'p', "a");
+    cluster.add('x', 'q', "a");
+    cluster.add('y', 'u', "b");
+    const auto in_new_session = [&](char client, std::size_t operations = 1) {
+        return cluster.in_one_block({cluster.in_new_session(client, {operations, test::put("a", "")})}).at(0);
+    };
+    const LeaseGrant grant{limits::lease_ttl_ms_max};
+    EXPECT_EQ(cluster.status('p', grant), Status::ok);
+    EXPECT_EQ(cluster.status('p', grant), Status::ok);
+    EXPECT_EQ(cluster.status('q', grant), Status::exhausted);
+    EXPECT_EQ(in_new_session('p'), Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    cluster.restart();
+    const Put expiring{bytes_of("a"), {}, {}, 1'000};
+    EXPECT_EQ(cluster.status('q', expiring), Status::exhausted);
+    EXPECT_EQ(cluster.status('q', Txn{{}, {expiring}, {}}), Status::exhausted);
+    EXPECT_EQ(in_new_session('q'), Status::no_session);
+    EXPECT_EQ(cluster.status('u', grant), Status::ok);
+
+    // The idle sessions of the removed client make room, first for a session and then for cached outcomes.
+    cluster.wait(limits::session_horizon_ms + 1);
+    EXPECT_EQ(in_new_session('q', 4), Status::ok);
+    EXPECT_EQ(in_new_session('q', 2), Status::ok);
+    cluster.add('x', 'r', "a");
+    EXPECT_EQ(in_new_session('r'), Status::window);
+    const auto grant_long_prefix = [&](char last) {
+        return cluster.status('x', RightGrant{"q", bytes_of(std::string(470, 'a') + last), right_read});
+    };
+    EXPECT_EQ(grant_long_prefix('1'), Status::ok);
+    EXPECT_EQ(grant_long_prefix('2'), Status::exhausted);
+    EXPECT_THAT(cluster.in_one_block({cluster.in_new_session('x', {cluster.proposal('x', cluster.next())})}),
+                ElementsAre(Status::ok));
+}
+
+TEST(OrganizationLimits, the_record_of_a_removed_client_is_deleted_with_its_last_holding) {
+    Consortium cluster(three_organizations(), StateFormat::linked_tables, {}, {1, 1, 10, 1'000});
+    const auto is_stored = [&](char client) {
+        cluster.machine.flush();
+        const auto txn = test::must(cluster.machine.store().begin_read());
+        return test::must(txn->get(clients_table, test::client_of(client).bytes)).has_value();
+    };
+    for (const char client : {'p', 'q', 'r'}) {
+        cluster.add('x', client, "a");
+    }
+    EXPECT_EQ(cluster.status('p', test::put("a", "")), Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"p"}), Status::ok);
+    EXPECT_EQ(cluster.status('x', ClientRemove{"q"}), Status::ok);
+    EXPECT_TRUE(is_stored('p'));
+    EXPECT_FALSE(is_stored('q'));
+    cluster.wait(limits::session_horizon_ms + 1);
+    EXPECT_EQ(cluster.status('r', test::put("a", "")), Status::ok);
+    EXPECT_FALSE(is_stored('p'));
+}
+
+TEST(OrganizationLimits, the_keys_of_an_organization_share_one_part_of_a_block) {
+    Consortium cluster(three_organizations(), tested_format(), {.own = 8, .operation = 400, .client = 500});
+    cluster.add('x', 'p', "a");
+    cluster.add('x', 'q', "a");
+    for (int i = 0; i < 50; ++i) {
+        cluster.by('x', test::put("a" + std::to_string(i), ""));
+        cluster.by('y', test::put("b" + std::to_string(i), ""));
+    }
+    const std::vector<Operation> scans(50, test::between("a", "b"));
+    EXPECT_THAT(cluster.in_one_block({cluster.in_new_session('p', scans), cluster.in_new_session('q', scans),
+                                      cluster.in_new_session('x', scans),
+                                      cluster.in_new_session('x', {cluster.proposal('x', cluster.next())}),
+                                      cluster.in_new_session('y', {test::between("b", "c")})}),
+                ElementsAre(Status::too_large, Status::too_large, Status::too_large, Status::ok, Status::ok));
+}
+
+TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_holdings_stay_valid) {
+    Consortium cluster(three_organizations(), tested_format(), {}, {1, 10, 10, 1'000});
+    invite_guests(cluster);
+    cluster.restart();  // A real cluster never returns to an older version.
+    const auto in_version_6 = [&](char client, const Operation& operation) {
+        return cluster.by(client, operation, consensus::execution_rules_governed).status;
+    };
+    for (const Operation& operation :
+         std::vector<Operation>{RightSuspend{"u", bytes_of("a"), right_write}, GuestLimit{"b"}, UsageQuery{true},
+                                ClientQuery{"", 0, true}}) {
+        EXPECT_EQ(in_version_6('x', operation), Status::invalid);
+    }
+    EXPECT_EQ(in_version_6('x', RightRevoke{"u", bytes_of("a"), right_write}), Status::denied);
+    EXPECT_EQ(in_version_6('u', guest_put("a", roomy_quota / 2)), Status::ok);
+    EXPECT_EQ(in_version_6('u', LeaseGrant{60'000}), Status::ok);
+    EXPECT_EQ(in_version_6('u', LeaseGrant{60'000}), Status::ok);
+    EXPECT_THAT(cluster.guests('x'), ElementsAre());
+
+    EXPECT_EQ(cluster.status('u', LeaseGrant{60'000}), Status::exhausted);
+    EXPECT_EQ(cluster.status('u', LeaseKeepAlive{LeaseId(2)}), Status::ok);
+    EXPECT_EQ(cluster.status('u', guest_put("a1", roomy_quota / 3)), Status::exhausted);
+    EXPECT_EQ(cluster.status('u', test::del("a")), Status::ok);
 }
 
 // ---- Existing clusters

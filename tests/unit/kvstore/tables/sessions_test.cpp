@@ -233,6 +233,19 @@ TEST(Sessions, a_client_is_remembered_up_to_a_bound_that_acknowledging_gives_bac
     EXPECT_EQ(machine.submit(more).at(0).status, Status::ok);
 }
 
+TEST(Sessions, the_outcomes_of_idle_sessions_are_evicted_when_a_client_is_at_its_bound) {
+    StateMachineOptions options = test::two_clients();
+    options.session_bounds.operations_per_client_max = 2;
+    Machine machine(options);
+    EXPECT_EQ(machine.submit(puts(1, 2)).at(1).status, Status::ok);
+    Submission later = puts(1, 1, "later");
+    later.session = 1000;
+    EXPECT_EQ(machine.submit(later).at(0).status, Status::window);
+    machine.execute_at({}, machine.now_ms() + limits::session_horizon_ms);
+    later.not_after = consensus::Hlc(machine.now_ms() + 1'000, 0);
+    EXPECT_EQ(machine.submit(later).at(0).status, Status::ok);
+}
+
 TEST(Sessions, replicas_that_restart_evict_the_same_session) {
     Machine steady;
     Machine restarted;
