@@ -1,5 +1,5 @@
-// `loyal auth` (list, add-client, remove-client, grant, revoke): manages the clients and their permissions, which are
-// stored in the replicated state.
+// `loyal auth` (list, add-client, remove-client, grant, revoke, suspend, resume, limit): manages the clients and their
+// permissions, which are stored in the replicated state.
 #include <filesystem>
 #include <memory>
 
@@ -10,6 +10,8 @@
 #include "base/limits.h"
 #include "cli/cluster/known_clients.h"
 #include "cli/cluster/new_client_key.h"
+#include "cli/cluster/policy_settings.h"
+#include "cli/cluster/policy_text.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/terminal/bytes_argument.h"
@@ -33,11 +35,12 @@ Answer<Connection> connect_as_admin(const Globals& globals) {
     return connect(globals, {.fallback_key = "admin", .timeout_ms = default_timeout_ms, .fail_fast = true});
 }
 
-tl::unexpected<Failure> refuse_beyond_organization() {
+tl::unexpected<Failure> refuse_beyond_organization(const std::string& note = "") {
     return refuse(
         Exit::not_allowed, "not_allowed",
         "not applied: in a governed cluster, only an organization's admin manages its clients, and only within "
-        "its own prefixes (see `loyal members`); anything else needs approvals, so use `loyal propose`");
+        "its own prefixes (see `loyal members`); anything else needs approvals, so use `loyal propose`" +
+            note);
 }
 
 bool is_governed(const client::Client& client) {
@@ -48,9 +51,25 @@ Answer<client::WriteResult> change(client::Client& client, kvstore::Operation op
     if (const Result<void> checked = kvstore::check_operation(operation); !checked) {
         return refuse_input(checked.error().message);
     }
+    const bool is_revocation = std::holds_alternative<kvstore::RightRevoke>(operation);
+    const bool needs_policy = kvstore::execution_rules_of(operation) >= consensus::execution_rules_organization_limits;
     client::WriteResult result = client.write_sync(std::move(operation));
+    if (needs_policy && (result.denied || result.malformed) && !is_governed(client)) {
+        return refuse(Exit::negative, "not_governed",
+                      "this cluster is not governed, so it has no guests; use `loyal auth revoke` instead");
+    }
+    if (needs_policy && result.malformed) {
+        return refuse(Exit::negative, "upgrade_needed",
+                      "not applied: this needs feature version 7; upgrade all replicas to release 0.4.0 or later");
+    }
     if (result.denied && is_governed(client)) {
-        return refuse_beyond_organization();
+        return refuse_beyond_organization(is_revocation ? ". A prefix's owner can revoke another organization's "
+                                                          "permissions on it once all replicas run release 0.4.0"
+                                                        : "");
+    }
+    if (result.outcome.status == kvstore::Status::not_found) {
+        return refuse(Exit::negative, "not_found",
+                      "no other organization has that name; `loyal members` lists the organizations");
     }
     if (result.outcome.status == kvstore::Status::last_operator && is_governed(client)) {
         return refuse(
@@ -93,6 +112,14 @@ std::string place_text(const Bytes& prefix, TextForm form) {
 
 // ---- list
 
+std::string grant_text(const kvstore::Grant& grant) {
+    if (grant.suspended == 0) {
+        return rights_text(grant.rights);
+    }
+    return fmt::format("{}{}(suspended: {})", rights_text(grant.rights), grant.rights != 0 ? " " : "",
+                       rights_text(grant.suspended));
+}
+
 std::string organization_text(const kvstore::Affiliation& affiliation) {
     return affiliation.organization.empty() ? "(none)" : printable(view_of(affiliation.organization), TextForm::plain);
 }
@@ -105,6 +132,9 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
             for (const kvstore::Grant& grant : client.grants) {
                 grants.push_back(
                     {{"prefix", json_of(grant.prefix)}, {"rights", config::names_of_rights(grant.rights)}});
+                if (grant.suspended != 0) {
+                    grants.back()["suspended"] = config::names_of_rights(grant.suspended);
+                }
             }
             document.push_back(
                 {{"name", client.name}, {"public_key", to_hex(client.key.bytes)}, {"grants", std::move(grants)}});
@@ -126,7 +156,7 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
             rows.push_back({client.name, "none", "", to_hex(client.key.bytes)});
         }
         for (const kvstore::Grant& grant : client.grants) {
-            rows.push_back({client.name, rights_text(grant.rights),
+            rows.push_back({client.name, grant_text(grant),
                             grant.prefix.empty() ? "(all keys)" : printable(grant.prefix, form),
                             to_hex(client.key.bytes)});
         }
@@ -139,7 +169,14 @@ void print_clients(const std::vector<kvstore::ClientRecord>& clients, const Glob
 
 Answer<Exit> list_clients(const Globals& globals, TextForm form) {
     Connection connection = TRY(connect_as_admin(globals));
-    const std::vector<kvstore::ClientRecord> clients = TRY(known_clients(*connection.client));
+    std::vector<kvstore::ClientRecord> clients = TRY(known_clients(*connection.client));
+    if (is_governed(*connection.client)) {
+        if (auto all = known_clients(*connection.client, true)) {
+            clients = std::move(*all);
+        } else {
+            warn_of_omission(*connection.client, "the suspended permissions");
+        }
+    }
     print_clients(clients, globals, form);
     return Exit::done;
 }
@@ -244,7 +281,7 @@ Answer<Exit> add_client(const Globals& globals, const AuthOptions& options) {
             : fmt::format("{} added: {} on {}", options.client, rights_text(rights), place_text(prefix, options.form)));
 }
 
-// ---- remove-client, grant, revoke
+// ---- remove-client, grant, revoke, suspend, resume, limit
 
 Answer<Exit> remove_client(const Globals& globals, const AuthOptions& options) {
     Connection connection = TRY(connect_as_admin(globals));
@@ -253,17 +290,33 @@ Answer<Exit> remove_client(const Globals& globals, const AuthOptions& options) {
 }
 
 template <class Right>
-Answer<Exit> change_right(const Globals& globals, const AuthOptions& options, std::string_view verb) {
+Answer<Exit> change_right(const Globals& globals, const AuthOptions& options, std::string_view verb, Right right = {}) {
     const Result<std::uint8_t> rights = config::parse_rights(options.rights);
     if (!rights) {
         return refuse_input(rights.error().message);
     }
     const Bytes prefix = TRY(decode_text(options.prefix, options.form, "prefix"));
+    right.client = options.client;
+    right.prefix = prefix;
+    right.rights = *rights;
     Connection connection = TRY(connect_as_admin(globals));
-    const client::WriteResult done = TRY(change(*connection.client, Right{options.client, prefix, *rights}));
+    const client::WriteResult done = TRY(change(*connection.client, std::move(right)));
     return tell(
         globals, done,
         fmt::format("{}: {} {} on {}", options.client, verb, rights_text(*rights), place_text(prefix, options.form)));
+}
+
+Answer<Exit> limit_guest(const Globals& globals, const std::string& guest, const std::string& size) {
+    kvstore::GuestLimit limit{guest == kvstore::guest_without_organization ? "" : guest};
+    if (size != "default") {
+        limit.bytes = TRY(read_quota(size));
+    }
+    Connection connection = TRY(connect_as_admin(globals));
+    const client::WriteResult done = TRY(change(*connection.client, limit));
+    return tell(globals, done,
+                fmt::format("{}: the storage limit below this organization's prefixes is now {}",
+                            guest.empty() ? kvstore::guest_without_organization : std::string_view(guest),
+                            limit.bytes ? quota_text(*limit.bytes) : "the default"));
 }
 
 void add_prefix(CLI::App* command, AuthOptions& options) {
@@ -333,10 +386,39 @@ void add_auth_commands(CLI::App& app, CommandContext& context) {
                            return change_right<kvstore::RightGrant>(globals, o, "granted");
                        });
     add_rights_command(*auth, context, "revoke",
-                       "Revoke permissions that a client was granted on exactly this key prefix",
+                       "Revoke permissions that a client was granted on exactly this key prefix. In a governed "
+                       "cluster, the prefix's owner can also revoke those of another organization's client",
                        [](const Globals& globals, const AuthOptions& o) {
                            return change_right<kvstore::RightRevoke>(globals, o, "revoked");
                        });
+    add_rights_command(*auth, context, "suspend",
+                       "In a governed cluster, suspend permissions that a client of any organization was granted on "
+                       "exactly this prefix of yours, until you resume them",
+                       [](const Globals& globals, const AuthOptions& o) {
+                           return change_right<kvstore::RightSuspend>(globals, o, "suspended");
+                       });
+    add_rights_command(*auth, context, "resume",
+                       "Resume suspended permissions. This needs no approvals, and adds no permission that the client "
+                       "was not granted",
+                       [](const Globals& globals, const AuthOptions& o) {
+                           kvstore::RightSuspend resume;
+                           resume.resume = true;
+                           return change_right(globals, o, "resumed", resume);
+                       });
+
+    auto words = std::make_shared<std::pair<std::string, std::string>>();
+    CLI::App* limit = add_command(*auth, "limit",
+                                  "In a governed cluster, set how much another organization may store below your "
+                                  "prefixes. `loyal usage` shows the limits",
+                                  "loyal auth limit org-b 1GiB --as org-a-admin\n  loyal auth limit org-b default");
+    limit->add_option("organization", words->first, "The guest, or \"(none)\" for the clients without an organization")
+        ->required();
+    limit
+        ->add_option("size", words->second,
+                     "A size such as 500MiB, or \"default\": a quarter of your quota, and less if that is nearly full")
+        ->required();
+    when_chosen(limit, context,
+                [&context, words] { return limit_guest(context.globals, words->first, words->second); });
 }
 
 }  // namespace loyal::cli

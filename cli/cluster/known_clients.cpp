@@ -1,12 +1,15 @@
 #include "cli/cluster/known_clients.h"
 
+#include "cli/terminal/output.h"
+
 namespace loyal::cli {
 
-Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client) {
+Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client, bool with_suspended) {
     std::vector<kvstore::ClientRecord> clients;
-    kvstore::ClientQuery query;
+    kvstore::ClientQuery query{.suspended = with_suspended};
     for (bool more = true; more;) {
-        const client::ReadResult page = client.read_sync(query);
+        // Only through consensus do replicas of an earlier release reject the newer query with a reply.
+        const client::ReadResult page = with_suspended ? client.read_in_order_sync(query) : client.read_sync(query);
         TRY(judge(page));
         auto report = kvstore::decode_client_report(page.result);
         if (!report || (report->more && report->clients.empty())) {
@@ -19,6 +22,12 @@ Answer<std::vector<kvstore::ClientRecord>> known_clients(client::Client& client)
         clients.insert(clients.end(), report->clients.begin(), report->clients.end());
     }
     return clients;
+}
+
+void warn_of_omission(client::Client& client, const std::string& what) {
+    if (!client.write_sync(kvstore::UsageQuery{true}).malformed) {
+        print_error("warning: " + what + " could not be read and are not shown; run the command again\n");
+    }
 }
 
 }  // namespace loyal::cli

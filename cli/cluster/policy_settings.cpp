@@ -16,19 +16,6 @@ namespace {
 using consensus::Organization;
 using consensus::Policy;
 
-Answer<std::uint64_t> read_quota(const std::string& text) {
-    std::uint64_t count = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-    for (const QuantityUnit& unit : size_units) {
-        if (error == std::errc() && unit.name == end && count <= consensus::quota_bytes_max / unit.factor) {
-            return count * unit.factor;
-        }
-    }
-    return refuse_input(
-        fmt::format("\"{}\" is not a valid quota; use a whole number and B, KiB, MiB, GiB or TiB, up to {}", text,
-                    quota_text(consensus::quota_bytes_max)));
-}
-
 std::vector<std::string> sorted_prefixes(std::string_view list) {
     std::vector<std::string> prefixes;
     for (std::size_t comma = 0; comma != std::string_view::npos; list.remove_prefix(comma + 1)) {
@@ -86,6 +73,19 @@ Answer<void> apply_policy_setting(Policy& policy, const std::string& name, const
 }
 
 }  // namespace
+
+Answer<std::uint64_t> read_quota(const std::string& text) {
+    std::uint64_t count = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+    for (const QuantityUnit& unit : size_units) {
+        if (error == std::errc() && unit.name == end && count <= consensus::quota_bytes_max / unit.factor) {
+            return count * unit.factor;
+        }
+    }
+    return refuse_input(
+        fmt::format("\"{}\" is not a valid quota; use a whole number and B, KiB, MiB, GiB or TiB, up to {}", text,
+                    quota_text(consensus::quota_bytes_max)));
+}
 
 bool is_policy_setting(const std::string& name) {
     return name == "retention" || name == "quota" || name.starts_with("quota.") || name.starts_with("prefixes.") ||

@@ -17,6 +17,8 @@ inline constexpr const char* policy_settings_help =
     "and removes it if the list is empty) and admin.ORG=APPROVER (empty for shared prefixes)";
 
 [[nodiscard]] bool is_policy_setting(const std::string& name);
+// Parses a size such as "8GiB".
+[[nodiscard]] Answer<std::uint64_t> read_quota(const std::string& text);
 
 // Adds the organization that the approver NAME-admin manages. It is called NAME and owns the prefix NAME/, where a
 // leading "org-" is dropped. Its quota is the smallest one in the policy. Does nothing if the approver has another kind

@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "cli/cluster/known_clients.h"
 #include "cli/command.h"
 #include "cli/data/transfer_progress.h"
 
@@ -23,10 +24,22 @@ void print_storage_usage(const kvstore::UsageReport& report, OutputFormat format
                         size(each.data_bytes) + (each.is_counting ? " (still counting)" : ""), size(each.history_bytes),
                         size(each.quota_bytes - used), size(each.quota_bytes)});
     }
+    Json guests = Json::array();
+    std::vector<std::vector<std::string>> guest_rows{{"GUEST", "OWNER", "USED", "LIMIT"}};
+    for (const kvstore::GuestUsage& each : report.guests) {
+        guests.push_back({{"name", json_of(view_of(each.guest))},
+                          {"owner", json_of(view_of(each.organization))},
+                          {"used_bytes", each.used_bytes},
+                          {"limit_bytes", each.limit_bytes},
+                          {"default_limit", each.is_default}});
+        guest_rows.push_back({printable(view_of(each.guest), TextForm::plain),
+                              printable(view_of(each.organization), TextForm::plain), size(each.used_bytes),
+                              size(each.limit_bytes) + (each.is_default ? " (default)" : "")});
+    }
     if (format == OutputFormat::json) {
-        print_json({{"organizations", organizations}});
+        print_json({{"organizations", organizations}, {"guests", guests}});
     } else {
-        print(table(rows));
+        print(table(rows) + (report.guests.empty() ? "" : "\n" + table(guest_rows)));
     }
 }
 
@@ -43,7 +56,11 @@ Answer<Exit> show_storage_usage(const Globals& globals) {
         return refuse(Exit::negative, "not_governed",
                       "this cluster is not governed, so it has no storage quotas; `loyal status` shows its disk usage");
     }
-    print_storage_usage(*report, globals.format);
+    const client::ReadResult with_guests = connection.client->read_in_order_sync(kvstore::UsageQuery{true});
+    if (!with_guests.ok) {
+        warn_of_omission(*connection.client, "the guests");
+    }
+    print_storage_usage(kvstore::decode_usage_report(with_guests.result).value_or(*report), globals.format);
     return Exit::done;
 }
 
@@ -53,7 +70,7 @@ void add_usage_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =
         add_command(app, "usage",
                     "In a governed cluster, show the storage quota and usage of each organization on whose prefixes "
-                    "this client has a permission",
+                    "this client has a permission, and the storage limits of its guests",
                     "loyal usage --as org-a-admin");
     when_chosen(command, context, [&context] { return show_storage_usage(context.globals); });
 }

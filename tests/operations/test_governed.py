@@ -54,6 +54,20 @@ def check_gateway(d, at_end):
     assert "ResourceExhausted" in run(f"{etcdctl} put d/large {'x' * 1024}", 1)
 
 
+def check_guest(a, b, c):
+    """b-app becomes a guest of org-a. It ends with one key there, a limit of 1 KiB and a suspended grant."""
+    grant = "b-app write --prefix a/inbox/"
+    agree([a, b, c], f"propose grant {grant} --organization org-b")
+    as_client(b, "b-app", "put a/inbox/1 x")
+    assert re.search(r"org-b +org-a +275 B +2.0 GiB \(default\)", a.loyal("usage"))
+    assert "no other organization" in a.loyal("auth limit org-x 1KiB", 1)
+    a.loyal("auth limit org-b 1KiB")
+    assert "loyal auth limit" in as_client(b, "b-app", f"put a/inbox/2 {'x' * 1024}", 1)
+    a.loyal(f"auth suspend {grant}")
+    assert "(suspended: write)" in a.loyal("auth list")
+    b.loyal(f"auth resume {grant}", 5)
+
+
 def check_restores(tmp_path, parties, backup, at_end):
     def restore(name, *options):
         return notes_of("restore", backup, tmp_path / name, *options)
@@ -84,6 +98,12 @@ def check_restores(tmp_path, parties, backup, at_end):
     assert "storage quota" in kept.loyal(f"--key {d.folder}/org-d-admin.key put d/large {'x' * 1024}", 1)
     usage = kept.json(f"--key {b.folder}/org-b-admin.key usage")
     assert usage["organizations"][0]["data_bytes"] == len("b/ledger100") + 128
+    owner = f"--key {parties[0].folder}/org-a-admin.key"
+    assert kept.json(f"{owner} usage")["guests"] == [
+        {"name": "org-b", "owner": "org-a", "used_bytes": 275, "limit_bytes": 1024, "default_limit": False}]
+    kept.loyal(f"--key {b.folder}/b-app.key put a/inbox/2 x", 5)
+    kept.loyal(f"{owner} auth resume b-app write --prefix a/inbox/")
+    kept.loyal(f"--key {b.folder}/b-app.key put a/inbox/2 x")
 
 
 def test_assemble_checks_the_policy_and_the_cluster_id_covers_it(tmp_path, parties):
@@ -123,6 +143,7 @@ def test_one_organization_acts_alone_only_within_its_prefix(tmp_path, parties, a
     as_client(a, "audit", "get b/ledger", 5)
     as_client(a, "audit", "defragment", 5)
     check_gateway(d, at_end)
+    check_guest(a, b, c)
 
     new_client(c, "vault")
     shown = agree([c, a, b], "propose add-client vault.toml --rights backup")
