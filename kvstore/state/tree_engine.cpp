@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "consensus/messages.h"
 #include "kvstore/state/state_engine.h"
 #include "kvstore/state/tree_layout.h"
 #include "kvstore/tree/tree_commit.h"
@@ -68,6 +69,10 @@ class TreeEngine final : public StateEngine {
         label.is_extra_checkpoint = is_extra_checkpoint(meta, grid_);
         TreeCommit commit{label, sorted.changes(), generation.versions.segments(), generation.released};
         commit.base = from;
+        // An earlier release, which could still open the data directory, would take provisional nodes for canonical.
+        if (generation.rules >= consensus::execution_rules_provisional_nodes) {
+            commit.shifted_max = shifted_nodes_max;
+        }
         TRY(commit_tree(store_, commit, durability));
         reached_.raise(meta.height);
         return {};

@@ -15,10 +15,13 @@ Result<void> commit_tree(Store& store, const TreeCommit& commit, Durability dura
     }
     // The old nodes are read in a transaction of their own, because a write invalidates the views of its transaction.
     auto old = TRY(store.begin_read());
-    const NodeRef root = TRY(merge_into_tree(*old, before.node, commit.changes, writer));
+    ProvisionalNodes provisional = TRY(read_provisional_nodes(*old, before));
+    const bool must_be_canonical = commit.label.is_kept || provisional.size() > provisional_nodes_max;
+    const auto shifted_max = must_be_canonical ? std::nullopt : commit.shifted_max;
+    const NodeRef root = TRY(merge_into_tree(*old, before.node, commit.changes, writer, provisional, shifted_max));
     old.reset();
     writer.release(commit.released);
-    return writer.finish(root, commit.label, durability);
+    return writer.finish(root, commit.label, durability, provisional);
 }
 
 }  // namespace loyal::kvstore

@@ -8,6 +8,12 @@
 
 namespace loyal::kvstore {
 
+// Ordinary keys rarely shift this many nodes.
+inline constexpr std::size_t shifted_nodes_max = 32;
+// Every commit rewrites the list of provisional nodes, so a commit that finds more than this many restores the
+// canonical shape.
+inline constexpr std::size_t provisional_nodes_max = 16'384;
+
 struct TreeCommit {
     TreeLabel label;
     std::span<const TreeChange> changes;
@@ -15,6 +21,8 @@ struct TreeCommit {
     std::span<const ChangeId> released;        // The versions that the new tree does not refer to any more.
     std::size_t transaction_bytes = tree_transaction_bytes;
     consensus::Height base = {};  // The commit fails with Errc::corrupted if the store's tree is older than this.
+    // The limit of merge_into_tree(). It does not apply to a kept tree, whose root must be the same on all replicas.
+    std::optional<std::size_t> shifted_max = {};
 };
 
 // Only one thread may commit to a store. After an error, the previous commit is still current, and the call may be

@@ -1,6 +1,7 @@
 #include "kvstore/tree/tree_merge.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace loyal::kvstore {
 
@@ -8,10 +9,16 @@ namespace {
 
 // Feeds all records of the new tree to a TreeAssembler, except that it reuses an unchanged subtree whole
 // if a node has just ended on each of that subtree's levels.
-class TreeMerger {
+class TreeMerger final : private NodeSink {
  public:
-    TreeMerger(const ReadTxn& txn, std::span<const TreeChange> changes, NodeSink& sink)
-        : txn_(txn), changes_(changes), sink_(sink), tree_(sink) {
+    TreeMerger(const ReadTxn& txn, std::span<const TreeChange> changes, NodeSink& sink, ProvisionalNodes& provisional,
+               std::optional<std::size_t> shifted_max)
+        : txn_(txn),
+          changes_(changes),
+          sink_(sink),
+          provisional_(provisional),
+          shifted_max_(shifted_max),
+          tree_(*this) {
         load_change_key();
     }
 
@@ -22,27 +29,90 @@ class TreeMerger {
         while (!changes_.empty()) {
             TRY(apply_change());
         }
+        if (!shifted_max_) {
+            provisional_.clear();
+        }
         return tree_.finish();
     }
 
  private:
+    Result<NodeBuilder::Built> store(NodeBuilder& node) override {
+        const bool is_provisional =
+            std::exchange(is_cutting_, false) ||
+            std::ranges::any_of(node.children(), [this](std::uint64_t child) { return provisional_.contains(child); });
+        auto built = sink_.store(node);
+        if (built && is_provisional) {
+            provisional_.insert(built->ref.number);
+        }
+        return built;
+    }
+
+    void replaced(std::uint64_t number) override {
+        provisional_.erase(number);
+        sink_.replaced(number);
+    }
+
     // The last node of a level was ended by the end of the tree and not by its content, so it is never reused.
     Result<void> rewrite(const NodeRef& ref, bool is_last) {
         const NodeView node = TRY(read_tree_node(txn_, ref));
-        sink_.replaced(ref.number);
+        replaced(ref.number);
         Bytes key;
         for (std::size_t i = 0; i < node.size(); ++i) {
             node.copy_key(i, key);
             const bool is_last_child = is_last && i + 1 == node.size();
             if (node.is_leaf()) {
                 TRY(merge_record(key, node.content(i)));
-            } else if (is_last_child || has_change_up_to(key) || !tree_.are_empty_below(node.level())) {
+            } else if (is_last_child || has_change_up_to(key)) {
                 TRY(rewrite(node.child(i), is_last_child));
             } else {
-                TRY(tree_.add_child(node.level(), key, node.child(i)));
+                TRY(add_unchanged(node.level(), key, node.child(i)));
             }
         }
         return {};
+    }
+
+    // Adds a subtree without changes, whose parent is at `level`.
+    Result<void> add_unchanged(std::size_t level, ByteView last_key, const NodeRef& child) {
+        if (tree_.are_empty_below(level)) {
+            const bool is_reusable = shifted_max_ || !provisional_.contains(child.number);
+            return is_reusable ? tree_.add_child(level, last_key, child) : rewrite(child, false);
+        }
+        if (!shifted_max_ || shifted_ < *shifted_max_) {
+            ++shifted_;
+            return rewrite(child, false);
+        }
+        for (std::size_t below = 0; below < level; ++below) {
+            const std::size_t entries = tree_.builder(below).size();
+            if (below > 0 && entries == 1) {
+                // Inner nodes with one child would let repeated cuts raise the tree's height without limit.
+                return below + 1 == level ? borrow_from(child) : rewrite(child, false);
+            }
+            if (entries > 0) {
+                TRY(cut(below));
+            }
+        }
+        return tree_.add_child(level, last_key, child);
+    }
+
+    // Ends an inner node that has only one child so far, with the first child of the unchanged node `next`. If that
+    // would leave `next` with one child, the two nodes become one.
+    Result<void> borrow_from(const NodeRef& next) {
+        const NodeView node = TRY(read_tree_node(txn_, next));
+        replaced(next.number);
+        Bytes key;
+        for (std::size_t i = 0; i < node.size(); ++i) {
+            node.copy_key(i, key);
+            (void)tree_.builder(node.level()).add_child(key, node.child(i));
+            if ((i == 0 && node.size() > 2) || i + 1 == node.size()) {
+                TRY(cut(node.level()));
+            }
+        }
+        return {};
+    }
+
+    Result<void> cut(std::size_t level) {
+        is_cutting_ = true;
+        return tree_.end_node(level);
     }
 
     Result<void> merge_record(ByteView key, ByteView content) {
@@ -63,6 +133,7 @@ class TreeMerger {
             TRY(tree_.add_record(change_key_, *content));
         }
         changes_ = changes_.subspan(1);
+        shifted_ = 0;
         load_change_key();
         return {};
     }
@@ -80,6 +151,10 @@ class TreeMerger {
     std::span<const TreeChange> changes_;  // The changes that have not been applied yet.
     Bytes change_key_;                     // The tree key of the first of them.
     NodeSink& sink_;
+    ProvisionalNodes& provisional_;
+    std::optional<std::size_t> shifted_max_;
+    std::size_t shifted_ = 0;  // The unchanged nodes that have been rewritten since the last change.
+    bool is_cutting_ = false;  // True if the next node to be stored ends against the rule.
     TreeAssembler tree_;
 };
 
@@ -127,8 +202,8 @@ Result<NodeRef> TreeAssembler::finish() {
 }
 
 Result<NodeRef> merge_into_tree(const ReadTxn& txn, const NodeRef& root, std::span<const TreeChange> changes,
-                                NodeSink& sink) {
-    return TreeMerger(txn, changes, sink).merge(root);
+                                NodeSink& sink, ProvisionalNodes& provisional, std::optional<std::size_t> shifted_max) {
+    return TreeMerger(txn, changes, sink, provisional, shifted_max).merge(root);
 }
 
 }  // namespace loyal::kvstore

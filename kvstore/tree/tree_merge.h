@@ -1,6 +1,9 @@
 // Merges sorted changes into the state's tree by copy-on-write. Node boundaries are defined by the content
 // (NodeBuilder), as in the prolly trees of Noms and Dolt. The same records therefore give the same tree, however the
 // changes were batched, and each replica can flush at its own pace. Merging into the empty tree is a bulk load.
+//
+// With chosen keys, one change can shift the boundaries of any number of following nodes. A merge whose root is not
+// needed can therefore stop such a shift by ending nodes early. A later merge restores the canonical shape.
 #pragma once
 
 #include <deque>
@@ -40,18 +43,24 @@ class TreeAssembler {
     // Ends the last node of each level, and returns the root.
     [[nodiscard]] Result<NodeRef> finish();
 
- private:
+    // These two methods let a caller end nodes at other places than the canonical ones.
     [[nodiscard]] NodeBuilder& builder(std::size_t level);
-    [[nodiscard]] bool are_empty(std::size_t begin, std::size_t end) const;
     [[nodiscard]] Result<void> end_node(std::size_t level);
+
+ private:
+    [[nodiscard]] bool are_empty(std::size_t begin, std::size_t end) const;
 
     NodeSink& sink_;
     std::deque<NodeBuilder> builders_;
 };
 
 // Returns the root of the new tree, and leaves the old one intact. `changes` must be sorted by table and key, without
-// duplicates. Fails with the errors of read_tree_node() and of the sink.
+// duplicates. `provisional` holds the provisional nodes of the old tree, and afterwards those of the new one.
+//
+// Without `shifted_max`, the new tree is canonical. With it, each change rewrites at most that many unchanged nodes,
+// plus a few per level to stop the shift. Fails with the errors of read_tree_node() and of the sink.
 [[nodiscard]] Result<NodeRef> merge_into_tree(const ReadTxn& txn, const NodeRef& root,
-                                              std::span<const TreeChange> changes, NodeSink& sink);
+                                              std::span<const TreeChange> changes, NodeSink& sink,
+                                              ProvisionalNodes& provisional, std::optional<std::size_t> shifted_max);
 
 }  // namespace loyal::kvstore

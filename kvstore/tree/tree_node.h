@@ -11,6 +11,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "crypto/digest.h"
@@ -27,6 +28,10 @@ struct NodeRef {
     // leading a descent in a cycle.
     std::optional<std::size_t> level = {};
 };
+
+// The numbers of the nodes in which a tree may differ from the canonical tree of its records: those that were ended
+// against the rule of NodeBuilder (tree_merge.h), and their ancestors.
+using ProvisionalNodes = std::set<std::uint64_t>;
 
 [[nodiscard]] Bytes node_key(std::uint64_t number);
 
@@ -84,6 +89,7 @@ class NodeBuilder {
     [[nodiscard]] bool add_child(ByteView last_key, const NodeRef& child);
 
     [[nodiscard]] std::size_t size() const { return slots_.size(); }
+    [[nodiscard]] const std::vector<std::uint64_t>& children() const { return children_; }
     [[nodiscard]] const NodeRef& last_child() const { return last_child_; }
 
     struct Built {

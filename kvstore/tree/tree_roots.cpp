@@ -10,8 +10,8 @@ namespace loyal::kvstore {
 
 namespace {
 
-constexpr std::string_view roots_key = "roots";
-constexpr unsigned root_is_snapshot = 1, root_is_evicted = 2, root_is_extra_checkpoint = 4;
+constexpr std::string_view roots_key = "roots", provisional_key = "provisional";
+constexpr unsigned root_is_snapshot = 1, root_is_evicted = 2, root_is_extra_checkpoint = 4, root_is_provisional = 8;
 
 TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     TreeRoot root;
@@ -26,13 +26,15 @@ TreeRoot read_tree_root(crypto::CanonicalReader& in) {
     root.is_snapshot = (flags & root_is_snapshot) != 0;
     root.is_evicted = (flags & root_is_evicted) != 0;
     root.is_extra_checkpoint = (flags & root_is_extra_checkpoint) != 0;
+    root.is_provisional = (flags & root_is_provisional) != 0;
     return root;
 }
 
 void write_tree_root(crypto::CanonicalWriter& out, const TreeRoot& root) {
     out.numbers(root.height.value, root.revision.value, root.next_node, root.node.number);
     const unsigned flags = (root.is_snapshot ? root_is_snapshot : 0) | (root.is_evicted ? root_is_evicted : 0) |
-                           (root.is_extra_checkpoint ? root_is_extra_checkpoint : 0);
+                           (root.is_extra_checkpoint ? root_is_extra_checkpoint : 0) |
+                           (root.is_provisional ? root_is_provisional : 0);
     out.digest(root.node.digest).numbers(root.node.keys, root.node.records, static_cast<std::uint8_t>(flags));
 }
 
@@ -87,6 +89,37 @@ Result<TreeRoots> read_complete_tree_roots(const ReadTxn& txn) {
                                            std::to_string(roots.current.height.value) + " is incomplete");
     }
     return roots;
+}
+
+// The root is an ancestor of every provisional node, so a list without it belongs to another version of the tree.
+Result<ProvisionalNodes> read_provisional_nodes(const ReadTxn& txn, const TreeRoot& current) {
+    ProvisionalNodes nodes;
+    if (!current.is_provisional) {
+        return nodes;
+    }
+    const ByteView key = view_of(provisional_key);
+    const auto stored = TRY(txn.get(tree_roots.index, key));
+    const ByteView content = TRY(crypto::verify_checksum(tree_roots.name, key, stored.value_or(ByteView())));
+    crypto::CanonicalReader in(content);
+    while (in.ok() && in.left() > 0) {
+        nodes.insert(nodes.end(), in.number<std::uint64_t>());
+    }
+    if (!in.finish() || !nodes.contains(current.node.number)) {
+        return fail(Errc::corrupted, "the list of provisional nodes in table tree_roots is malformed or outdated");
+    }
+    return nodes;
+}
+
+Result<void> write_provisional_nodes(WriteTxn& txn, const ProvisionalNodes& nodes) {
+    const ByteView key = view_of(provisional_key);
+    if (nodes.empty()) {
+        return txn.erase(tree_roots.index, key);
+    }
+    crypto::CanonicalWriter out;
+    for (const std::uint64_t node : nodes) {
+        out.number(node);
+    }
+    return txn.put(tree_roots.index, key, crypto::with_checksum(tree_roots.name, key, out.view()));
 }
 
 Result<void> update_tree_roots(Store& store, const std::function<void(TreeRoots&)>& update) {

@@ -3,8 +3,10 @@
 //
 //   "roots"  ->  phase u8 | interval u64 | (height u64 | revision u64 | next node u64 | node u64 | digest 32 | keys u64
 //                | records u64 | flags u8)* | checksum
+//   "provisional"  ->  (node u64)* | checksum
 //
-// The first entry is the current version. The functions fail with Errc::corrupted or with the store's errors.
+// The first entry of "roots" is the current version. The record "provisional" exists only while that version has
+// provisional nodes. The functions fail with Errc::corrupted or with the store's errors.
 #pragma once
 
 #include <functional>
@@ -26,6 +28,8 @@ struct TreeRoot {
     // True if the tree's garbage was freed for lack of disk space, so that only its digest is still valid.
     bool is_evicted = false;
     bool is_extra_checkpoint = false;  // True if execution took an extra checkpoint here (protocol rule S8).
+    // True if the tree has provisional nodes, so that its digest is not the state root. A kept tree never has any.
+    bool is_provisional = false;
 
     // Returns true if this kept root is a checkpoint. The root that a state transfer installs has no flags.
     [[nodiscard]] bool is_checkpoint(const consensus::CheckpointGrid& grid) const {
@@ -56,7 +60,10 @@ struct TreeRoots {
 [[nodiscard]] Result<void> write_tree_roots(WriteTxn& txn, const TreeRoots& roots);
 // Works like read_tree_roots(), but fails with Errc::unavailable if a state transfer into the store is incomplete.
 [[nodiscard]] Result<TreeRoots> read_complete_tree_roots(const ReadTxn& txn);
-// Changes the record in a transaction of its own.
+// Returns the provisional nodes of the current version of the tree.
+[[nodiscard]] Result<ProvisionalNodes> read_provisional_nodes(const ReadTxn& txn, const TreeRoot& current);
+[[nodiscard]] Result<void> write_provisional_nodes(WriteTxn& txn, const ProvisionalNodes& nodes);
+// Changes the record "roots" in a transaction of its own.
 [[nodiscard]] Result<void> update_tree_roots(Store& store, const std::function<void(TreeRoots&)>& update);
 
 }  // namespace loyal::kvstore

@@ -78,6 +78,9 @@ Result<std::uint64_t> TreeScrubber::check_stored(const ReadTxn& txn) {
 }
 
 Result<std::uint64_t> TreeScrubber::check_references(const ReadTxn& txn, const TreeRoot& current) {
+    if (last_key_.empty()) {
+        TRY(read_provisional_nodes(txn, current));
+    }
     TreeCursor cursor(txn, current.node, false);
     TRY(cursor.start(last_key_));
     std::uint64_t records = 0;

@@ -58,11 +58,16 @@ void TreeWriter::release(std::span<const ChangeId> versions) {
 }
 
 // The kept roots are read again, because another thread can have released some between two transactions.
-Result<void> TreeWriter::finish(const NodeRef& root, const TreeLabel& label, Durability durability) {
+Result<void> TreeWriter::finish(const NodeRef& root, const TreeLabel& label, Durability durability,
+                                const ProvisionalNodes& provisional) {
     TreeRoots roots = TRY(read_tree_roots(*txn_));
     TRY(write_garbage(*txn_, label.height, roots.kept, std::move(garbage_)));
-    roots.current = {label.height, label.revision,           next_node_, root, label.is_snapshot,
-                     false,        label.is_extra_checkpoint};
+    if (roots.current.is_provisional || !provisional.empty()) {
+        TRY(write_provisional_nodes(*txn_, provisional));
+    }
+    roots.current = {label.height, label.revision, next_node_, root, label.is_snapshot};
+    roots.current.is_extra_checkpoint = label.is_extra_checkpoint;
+    roots.current.is_provisional = !provisional.empty();
     if (label.is_kept) {
         roots.kept.push_back(roots.current);
     }

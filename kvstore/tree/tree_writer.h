@@ -41,7 +41,8 @@ class TreeWriter final : public NodeSink {
     void release(std::span<const ChangeId> versions);
     // Returns a transaction that sees what has been appended. It is valid until the next write.
     [[nodiscard]] const ReadTxn& written() const { return *txn_; }
-    [[nodiscard]] Result<void> finish(const NodeRef& root, const TreeLabel& label, Durability durability);
+    [[nodiscard]] Result<void> finish(const NodeRef& root, const TreeLabel& label, Durability durability,
+                                      const ProvisionalNodes& provisional = {});
 
  private:
     [[nodiscard]] Result<void> count_written(std::size_t bytes);

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/state/block_budget.h"
+#include "kvstore/transfer/tree_builder.h"
 #include "tests/unit/kvstore/tree/stepped_state.h"
 
 namespace loyal::kvstore {
@@ -96,7 +97,9 @@ class DisturbedRun {
 
     void note_roots(Store& store) {
         TreeRoots roots = test::roots_in(store);
-        roots.kept.push_back(roots.current);
+        if (!roots.current.is_provisional) {
+            roots.kept.push_back(roots.current);
+        }
         for (const TreeRoot& root : roots.kept) {
             EXPECT_EQ(roots_.emplace(root.height, root.node.digest).first->second, root.node.digest)
                 << root.height.value;
@@ -124,6 +127,88 @@ TEST(TreeState, flushes_restarts_and_garbage_collection_change_no_response_and_n
     for (const char* event : {"thaw", "collection", "restart"}) {
         EXPECT_GT(events[event], 0) << event;
     }
+}
+
+// Stores chosen keys in two state machines. Only `eager` is flushed after every block.
+class ChosenKeys : public testing::Test {
+ protected:
+    static constexpr std::uint64_t interval = 16;
+
+    void import(std::uint8_t rules) {
+        rules_ = rules;
+        for (std::size_t first = 10; first < keys_.size(); first += 200) {
+            std::vector<Operation> puts;
+            for (std::size_t i = first; i < first + 200; ++i) {
+                puts.emplace_back(test::put(keys_[i], "v"));
+            }
+            execute(std::move(puts));
+        }
+    }
+    // Returns the number of nodes that `eager` wrote.
+    std::uint64_t put_in_front() { return execute({test::put(keys_.at(next_key_++), "v")}); }
+    std::uint64_t execute(std::vector<Operation> operations) {
+        test::Submission submission{test::key_of('o'), 1, next_seq_, std::move(operations)};
+        submission.ack_low = next_seq_;
+        next_seq_ += submission.operations.size();
+        last_ = test::block_on(last_, {test::envelope_of(submission)}, test::start_ms + next_seq_, {}, rules_);
+        const std::uint64_t before = test::roots_in(eager.store).current.next_node;
+        expect_same_block(eager.execute(*last_), lazy.execute(*last_));
+        eager.flush();
+        return test::roots_in(eager.store).current.next_node - before;
+    }
+
+    SteppedState eager{test::WrittenState::options_with(interval), StateFormat::tree};
+    SteppedState lazy{test::WrittenState::options_with(interval), StateFormat::tree};
+
+ private:
+    const std::vector<std::string> keys_ = test::chosen_keys(StateTable::keys, 1'610, false);
+    std::size_t next_key_ = 0;
+    std::uint8_t rules_ = 0;
+    consensus::BlockPtr last_;
+    std::uint64_t next_seq_ = 1;
+};
+
+TEST_F(ChosenKeys, a_put_writes_few_nodes_and_replicas_agree_on_snapshots_and_checkpoints) {
+    import(consensus::execution_rules_provisional_nodes);
+    EXPECT_LT(put_in_front(), 50U);
+    ASSERT_TRUE(test::roots_in(eager.store).current.is_provisional);
+    execute({SnapshotTake{}});
+    while (eager->executed().value + 1 < interval) {
+        EXPECT_LT(put_in_front(), 50U);
+        eager.open();
+    }
+    ASSERT_TRUE(test::roots_in(eager.store).current.is_provisional);
+    put_in_front();
+    lazy.flush();
+    const TreeRoots actual = test::roots_in(eager.store), expected = test::roots_in(lazy.store);
+    ASSERT_EQ(actual.kept.size(), 2U);
+    for (std::size_t i = 0; i < actual.kept.size(); ++i) {
+        EXPECT_EQ(actual.kept[i].node.digest, expected.kept.at(i).node.digest);
+    }
+}
+
+TEST_F(ChosenKeys, the_tree_stays_canonical_while_release_0_3_0_can_open_it) {
+    import(consensus::execution_rules_tree);
+    EXPECT_GT(put_in_front(), 150U);
+    EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
+    EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
+}
+
+TEST_F(ChosenKeys, a_repair_in_place_discards_the_provisional_nodes) {
+    import(consensus::execution_rules_provisional_nodes);
+    execute({SnapshotTake{}});
+    put_in_front();
+    const TreeRoots before = test::roots_in(eager.store);
+    ASSERT_TRUE(before.current.is_provisional);
+    const auto builder =
+        TreeBuilder::begin_in_place(eager.store, {before.kept.at(0).height, before.kept[0].node.digest});
+    while (must(builder->work())) {
+    }
+    ASSERT_TRUE(builder->is_complete());
+    must(builder->finish());
+    EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
+    EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
+    EXPECT_TRUE(test::holds_only_what_is_needed(eager.store));
 }
 
 // A state in format 3 that a test fills with operations.

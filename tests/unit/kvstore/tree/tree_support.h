@@ -6,6 +6,7 @@
 #include "base/big_endian.h"
 #include "kvstore/tree/garbage.h"
 #include "kvstore/tree/segments.h"
+#include "kvstore/tree/tree_entries.h"
 #include "kvstore/tree/tree_tables.h"
 #include "tests/unit/kvstore/memory_store.h"
 #include "tests/unit/kvstore/support.h"
@@ -20,6 +21,23 @@ inline Result<void> release_tree_roots(Store& store, consensus::Height below) {
     return update_tree_roots(store, [&](TreeRoots& roots) {
         std::erase_if(roots.kept, [&](const TreeRoot& root) { return root.height < below; });
     });
+}
+
+// Returns `count` ascending keys of 420 bytes whose hashes end a node on each of the lowest three levels, or on none.
+inline std::vector<std::string> chosen_keys(StateTable table, std::size_t count, bool end_nodes) {
+    std::vector<std::string> keys;
+    for (std::uint64_t number = 1'000'000; keys.size() < count; ++number) {
+        const std::string key = std::to_string(number) + std::string(413, '.');
+        const auto is_as_wanted = [&](std::size_t level) {
+            NodeBuilder node(level);
+            (void)node.add(Bytes{0}, Bytes(2'500));  // At this size, the next key's hash decides.
+            return node.add(tree_key(table, view_of(key)), {}) == end_nodes;
+        };
+        if (is_as_wanted(0) && is_as_wanted(1) && is_as_wanted(2)) {
+            keys.push_back(key);
+        }
+    }
+    return keys;
 }
 
 // The nodes and versions in a store, or those that some roots need.
