@@ -17,6 +17,7 @@ class LinkedRecordCursor final : public RecordCursor {
     [[nodiscard]] ByteView key() const override { return cursor_.entry() ? cursor_.entry()->key : ByteView(); }
     [[nodiscard]] ByteView content() const override { return cursor_.entry()->content; }
     Result<void> advance() override { return cursor_.advance(); }
+    Result<void> skip_to(ByteView from) override { return cursor_.start(from); }
 
  private:
     LinkedCursor cursor_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 
 #include "base/limits.h"
 #include "kvstore/operation/long_keys.h"
@@ -23,7 +24,14 @@ class Source {
     // Nothing when it is marked as deleted.
     [[nodiscard]] virtual std::optional<ByteView> content() const = 0;
     [[nodiscard]] virtual Result<void> advance() = 0;
+    // Passes the entries that the walk would meet before `bound`.
+    [[nodiscard]] virtual Result<void> skip_to(ByteView bound) = 0;
 };
+
+// Returns true if a walk meets `key` before `bound`, where a reverse walk continues at the last key below it.
+bool precedes(ByteView key, ByteView bound, bool reverse) {
+    return key_less(key, bound) != reverse;
+}
 
 class GenerationSource final : public Source {
  public:
@@ -56,6 +64,26 @@ class GenerationSource final : public Source {
         settle();
         return {};
     }
+    // A galloping search, whose cost depends on the distance and not on the size of the generation.
+    Result<void> skip_to(ByteView bound) override {
+        const auto skip = [&](std::ptrdiff_t count) {
+            if (std::abs(last_ - first_) < count ||
+                !precedes(first_[reverse_ ? -count : count - 1]->key, bound, reverse_)) {
+                return false;
+            }
+            first_ += reverse_ ? -count : count;
+            return true;
+        };
+        std::ptrdiff_t count = 1;
+        while (skip(count)) {
+            count *= 2;
+        }
+        for (count /= 2; count > 0; count /= 2) {
+            skip(count);
+        }
+        settle();
+        return {};
+    }
 
  private:
     using Iterator = ChangedRecords::Ordered::const_iterator;
@@ -65,8 +93,8 @@ class GenerationSource final : public Source {
 
     bool reverse_;
     bool at_end_ = true;
-    Iterator first_;
-    Iterator last_;
+    Iterator first_ = {};
+    Iterator last_ = {};
 };
 
 class StoreSource final : public Source {
@@ -80,6 +108,12 @@ class StoreSource final : public Source {
     std::optional<ByteView> content() const override { return cursor_->content(); }
     Result<void> advance() override {
         return cursor_->advance().map([this] { settle(); });
+    }
+    Result<void> skip_to(ByteView bound) override {
+        if (key_.empty() || !precedes(key_, bound, reverse_)) {
+            return {};
+        }
+        return cursor_->skip_to(bound).map([this] { settle(); });
     }
 
  private:
@@ -111,6 +145,35 @@ Source* next_of(const std::array<Source*, 3>& sources, bool reverse) {
     }
     return best;
 }
+
+// The markers of erased records, and the skipped tombstones, that a walk has passed in the overlay since its last
+// record. A run becomes an empty span if it has several of them, or more than one known span.
+class MarkerRun {
+ public:
+    explicit MarkerRun(EmptySpans& spans) : spans_(spans) {}
+
+    // Returns the known span that contains the marker, or null. `key` must stay valid until close().
+    const EmptySpans::Span* pass(ByteView key) {
+        const EmptySpans::Span* known = spans_.containing(key);
+        first_ = length_ == 0 ? key : first_;
+        last_ = key;
+        length_ += known != nullptr ? length_min - 1 : 1;
+        return known;
+    }
+    void close() {
+        if (std::exchange(length_, 0) >= length_min) {
+            const auto [low, high] = std::minmax(first_, last_, key_less);
+            spans_.add(Bytes(low.begin(), low.end()), successor_of(high));
+        }
+    }
+
+ private:
+    static constexpr std::size_t length_min = 4;  // skipping a shorter run costs more than passing it
+
+    EmptySpans& spans_;
+    ByteView first_, last_;
+    std::size_t length_ = 0;
+};
 
 }  // namespace
 
@@ -159,43 +222,6 @@ Result<std::shared_ptr<const ExecutedWindow>> StateView::session(const SessionKe
         [](ExecutedWindow&& session) -> Pointer { return std::make_shared<const ExecutedWindow>(std::move(session)); });
 }
 
-// The markers of erased records, and the skipped tombstones, that a walk has passed in the overlay since its last
-// record. A long run becomes an empty span.
-class StateView::MarkerRun {
- public:
-    // The first `stepped` markers of a run are passed one by one, even inside a known span.
-    MarkerRun(EmptySpans& spans, std::size_t stepped) : spans_(spans), stepped_(stepped) {}
-
-    // Returns the known span that the walk should skip, which contains the marker, or null.
-    const EmptySpans::Span* pass(ByteView key) {
-        const EmptySpans::Span* known = length_ < stepped_ ? nullptr : spans_.containing(key);
-        const ByteView begin = known != nullptr ? ByteView(known->first) : key;
-        Bytes end = known != nullptr ? known->second : successor_of(key);
-        if (length_ == 0 || key_less(begin, begin_)) {
-            begin_.assign(begin.begin(), begin.end());
-        }
-        if (length_ == 0 || key_less(end_, end)) {
-            end_ = std::move(end);
-        }
-        ++length_;
-        return known;
-    }
-    void close() {
-        if (std::exchange(length_, 0) >= std::max(length_min, stepped_)) {
-            spans_.add(begin_, end_);
-        }
-    }
-
- private:
-    static constexpr std::size_t length_min = 4;  // skipping a shorter run costs more than passing it
-
-    EmptySpans& spans_;
-    std::size_t stepped_;
-    Bytes begin_;
-    Bytes end_;
-    std::size_t length_ = 0;
-};
-
 Result<void> StateView::walk(StateTable table, ByteView begin, ByteView end, bool reverse, const Visitor& visit) {
     return walk_all({table, reverse, false}, begin, end, visit);
 }
@@ -205,32 +231,13 @@ Result<void> StateView::walk_keys(ByteView begin, ByteView end, bool reverse, co
 }
 
 Result<void> StateView::walk_all(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit) {
-    // Skipping a span descends the tree again, which costs about as much as passing this many tombstones. Many short
-    // runs between existing keys therefore cause no descents, and a long run causes one.
-    constexpr std::size_t tombstones_per_descent = 32;
-    const auto is_empty = [&] { return !end.empty() && !key_less(begin, end); };
-    if (is_empty()) {
+    if (!end.empty() && !key_less(begin, end)) {
         return {};
     }
     TRY(meter_.check());
     count_read(price::seek, 0);
-    MarkerRun markers = walk.skips_tombstones ? MarkerRun(overlay_.keyless_spans(), tombstones_per_descent)
-                                              : MarkerRun(overlay_.empty_spans(walk.table), 0);
-    std::optional<Bytes> bound;
-    while (!is_empty()) {
-        bound = TRY(walk_part(walk, begin, end, visit, markers));
-        if (!bound) {
-            break;
-        }
-        (walk.reverse ? end : begin) = *bound;
-    }
-    markers.close();
-    return {};
-}
-
-Result<std::optional<Bytes>> StateView::walk_part(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit,
-                                                  MarkerRun& markers) {
     const auto [table, reverse, skips_tombstones] = walk;
+    MarkerRun markers(skips_tombstones ? overlay_.keyless_spans() : overlay_.empty_spans(table));
     GenerationSource active(&overlay_.active(), table, begin, end, reverse);
     GenerationSource frozen(overlay_.frozen(), table, begin, end, reverse);
     const ByteView from = reverse ? end : begin;
@@ -251,7 +258,10 @@ Result<std::optional<Bytes>> StateView::walk_part(const Walk& walk, ByteView beg
         } else {
             ++reads_.markers;
             if (const EmptySpans::Span* known = markers.pass(key); known != nullptr) {
-                return std::optional(reverse ? known->first : known->second);
+                for (Source* source : sources) {
+                    TRY(source->skip_to(reverse ? known->first : known->second));
+                }
+                continue;
             }
         }
         for (Source* source : sources) {
@@ -261,7 +271,8 @@ Result<std::optional<Bytes>> StateView::walk_part(const Walk& walk, ByteView beg
         }
         TRY(best->advance());
     }
-    return std::optional<Bytes>();
+    markers.close();
+    return {};
 }
 
 }  // namespace loyal::kvstore

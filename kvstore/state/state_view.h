@@ -57,7 +57,6 @@ class StateView {
     void count_read(std::uint64_t units, std::size_t bytes);
 
  private:
-    class MarkerRun;
     struct Walk {
         StateTable table = StateTable::keys;
         bool reverse = false;
@@ -66,10 +65,6 @@ class StateView {
 
     [[nodiscard]] Result<std::optional<ByteView>> look_up(StateTable table, ByteView key);
     [[nodiscard]] Result<void> walk_all(const Walk& walk, ByteView begin, ByteView end, const Visitor& visit);
-    // Scans like walk_all(), but stops on reaching a key range that is known to be empty, so that the caller can skip
-    // that range. Returns the key at which the caller should resume the scan, or nullopt if the scan is complete.
-    [[nodiscard]] Result<std::optional<Bytes>> walk_part(const Walk& walk, ByteView begin, ByteView end,
-                                                         const Visitor& visit, MarkerRun& markers);
 
     const Overlay& overlay_;
     StateEngine::Access access_;

@@ -20,6 +20,8 @@ class RecordCursor {
     [[nodiscard]] virtual ByteView key() const = 0;
     [[nodiscard]] virtual ByteView content() const = 0;
     [[nodiscard]] virtual Result<void> advance() = 0;
+    // Moves to where a new scan at `from` would start, which must be ahead of the cursor. `from` must not be empty.
+    [[nodiscard]] virtual Result<void> skip_to(ByteView from) = 0;
 };
 
 class StoredRecords {

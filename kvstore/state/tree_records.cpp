@@ -22,6 +22,7 @@ class TreeRecordCursor final : public RecordCursor {
     }
     [[nodiscard]] ByteView content() const override { return cursor_.content(); }
     Result<void> advance() override { return cursor_.advance(); }
+    Result<void> skip_to(ByteView from) override { return cursor_.skip_to(tree_key(StateTable(table_), from)); }
 
  private:
     TreeCursor cursor_;

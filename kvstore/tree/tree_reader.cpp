@@ -55,18 +55,33 @@ Result<std::uint64_t> keys_below(const ReadTxn& txn, const NodeRef& root, ByteVi
 
 Result<void> TreeCursor::start(ByteView from) {
     path_.clear();
-    for (NodeRef ref = root_; ref.number != 0;) {
-        const NodeView node = TRY(read_tree_node(txn_, ref));
-        const std::size_t found = node.lower_bound(from);
-        const std::size_t index = std::min(found, node.size() - 1);
-        path_.push_back({node, index});
-        if (node.is_leaf()) {
-            // The cursor is at the first key >= `from`, or at the tree's last key if there is none.
-            return (found == index) == reverse_ ? advance() : settle();
-        }
-        ref = node.child(index);
+    if (root_.number == 0) {
+        return {};
     }
-    return {};
+    const NodeView root = TRY(read_tree_node(txn_, root_));
+    path_.push_back({root});
+    return descend(from);
+}
+
+Result<void> TreeCursor::skip_to(ByteView from) {
+    while (path_.size() > 1 && path_.back().node.lower_bound(from) == (reverse_ ? 0 : path_.back().node.size())) {
+        path_.pop_back();
+    }
+    return path_.empty() ? Result<void>() : descend(from);
+}
+
+Result<void> TreeCursor::descend(ByteView from) {
+    while (true) {
+        Step& last = path_.back();
+        const std::size_t found = last.node.lower_bound(from);
+        last.index = std::min(found, last.node.size() - 1);
+        if (last.node.is_leaf()) {
+            // The cursor is at the first key >= `from`, or at the tree's last key if there is none.
+            return (found == last.index) == reverse_ ? advance() : settle();
+        }
+        const NodeView child = TRY(read_tree_node(txn_, last.node.child(last.index)));
+        path_.push_back({child});
+    }
 }
 
 Result<void> TreeCursor::advance() {

@@ -51,6 +51,8 @@ class TreeCursor {
     // Positions a forward cursor at the first key >= `from`, and a reverse cursor at the last key < `from`.
     [[nodiscard]] Result<void> start(ByteView from);
     [[nodiscard]] Result<void> advance();
+    // Works like start() for a position ahead of the cursor, but does not read the nodes that contain both again.
+    [[nodiscard]] Result<void> skip_to(ByteView from);
 
     [[nodiscard]] bool at_end() const { return path_.empty(); }
     [[nodiscard]] ByteView key() const { return key_; }  // Valid until the cursor moves.
@@ -62,6 +64,8 @@ class TreeCursor {
         std::size_t index = 0;
     };
 
+    // Positions the cursor for `from`, starting in the last node of the path.
+    [[nodiscard]] Result<void> descend(ByteView from);
     // Moves to the next entry of the lowest node in the path that has one.
     void step();
     // Moves from the current entry to the nearest record in or behind it that the cursor visits.

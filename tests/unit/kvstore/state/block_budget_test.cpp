@@ -328,8 +328,6 @@ INSTANTIATE_TEST_SUITE_P(Version, ErasedMarkers,
 
 TEST_P(ErasedMarkers, are_passed_once) {
     rules = GetParam();
-    // From version 7 on, each read steps over 32 markers before it skips the rest of a run.
-    const std::uint64_t stepped = rules >= consensus::execution_rules_live_scans ? 200 * 32 : 0;
     fill(0, 1'000);
     machine.flush();
     erase(0, 1'000);
@@ -339,7 +337,7 @@ TEST_P(ErasedMarkers, are_passed_once) {
         const ExecutedBlock block = execute({from('r', std::vector<Operation>(200, all))});
         EXPECT_EQ(block.replies.at(0).outcomes.back().status, Status::ok);
         EXPECT_GE(block.work.operations.markers, reverse ? 200U : 1'000U);
-        EXPECT_LE(block.work.operations.markers, 1'200 + stepped);
+        EXPECT_LE(block.work.operations.markers, 1'200U);
     }
     fill(500, 1);
     EXPECT_EQ(test::keys_of(machine.read(test::between("k", "l"))), std::vector{key(500)});

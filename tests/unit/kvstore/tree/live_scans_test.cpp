@@ -188,10 +188,33 @@ TEST(LiveScans, a_queue_does_not_pass_its_consumed_items_in_the_overlay_again) {
     for (std::uint64_t head = 2'500; head < 2'700; ++head) {
         const ExecutedBlock block = state.run({first, test::del(state.key(head))});
         ASSERT_EQ(keys_in(block.replies.at(0).outcomes.at(0).result), Keys{state.key(head)});
-        ASSERT_LT(block.work.operations.markers, 40U);
+        ASSERT_LT(block.work.operations.markers, 4U);
     }
     state.fill(1'000, 1'001);
     EXPECT_EQ(keys_in(state.one(first).result), Keys{state.key(1'000)}) << "a new key inside the skipped span";
+}
+
+TEST(LiveScans, a_repeated_scan_takes_few_steps_per_key_whatever_lies_between_the_keys) {
+    constexpr std::uint64_t keys = 20;
+    for (const std::uint64_t gap : {3U, 4U, 31U, 33U, 100U}) {
+        ScannedState state(version_7);
+        state.fill(0, keys * (gap + 1));
+        state.flush();
+        for (std::uint64_t i = 0; i < keys; ++i) {
+            state.erase(i * (gap + 1) + 1, (i + 1) * (gap + 1));
+            if (i == keys / 2) {
+                state.advance_flush();  // The first half is in the frozen generation.
+            }
+        }
+        Range range = test::between("k", "l");
+        EXPECT_EQ(state.run({range}).work.operations.markers, keys * gap);
+        for (const bool reverse : {false, true}) {
+            range.reverse = reverse;
+            const ExecutedBlock block = state.run({range});
+            EXPECT_EQ(keys_in(block.replies.at(0).outcomes.at(0).result).size(), keys);
+            EXPECT_EQ(block.work.operations.markers, gap < 4 ? keys * gap : keys) << gap;
+        }
+    }
 }
 
 class CountingTxn final : public ReadTxn {

@@ -7,6 +7,7 @@
 #include "kvstore/state/key_tally.h"
 #include "kvstore/tree/tree_commit.h"
 #include "kvstore/tree/tree_reader.h"
+#include "kvstore/tree/tree_scrubber.h"
 #include "kvstore/tree/tree_tables.h"
 #include "tests/unit/kvstore/state/block_generator.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
@@ -90,8 +91,9 @@ class TreeModel {
         }
     }
 
-    Result<void> commit_to(Store& store, bool is_kept) const {
-        return commit(store, batch_, {{{}, revision_, is_kept}, {}, versions_.segments(), released_, 40'000});
+    Result<void> commit_to(Store& store, bool is_kept, std::optional<std::size_t> shifted_max = {}) const {
+        return commit(store, batch_,
+                      {{{}, revision_, is_kept}, {}, versions_.segments(), released_, 40'000, {}, shifted_max});
     }
 
     Records records;
@@ -191,6 +193,77 @@ TEST(Tree, a_crash_after_any_transaction_loses_and_leaks_nothing) {
     EXPECT_GT(crashes, 60U);
 }
 
+// Returns the number of inner nodes with one child, apart from the last node of each level.
+std::size_t single_children(const ReadTxn& txn, const NodeRef& ref, bool is_last = true) {
+    const NodeView node = must(read_tree_node(txn, ref));
+    std::size_t count = !node.is_leaf() && node.size() == 1 && !is_last ? 1 : 0;
+    for (std::size_t i = 0; node.level() > 1 && i < node.size(); ++i) {
+        count += single_children(txn, node.child(i), is_last && i + 1 == node.size());
+    }
+    return count;
+}
+
+TEST(Tree, provisional_nodes_change_no_read_and_no_kept_root_across_crashes) {
+    std::size_t provisional = 0;
+    for (std::uint64_t seed = 0; seed < 12 && !HasFailure(); ++seed) {
+        TreeModel model(seed);
+        MemoryStore store;
+        for (std::uint64_t height = 1; height <= 21; ++height) {
+            SCOPED_TRACE("seed " + std::to_string(seed) + ", height " + std::to_string(height));
+            const bool is_kept = height % 7 == 0;
+            model.draw_batch();
+            store.commits_left = height % 3;
+            const bool is_done = model.commit_to(store, is_kept, seed % 3).has_value();
+            store.commits_left.reset();
+            if (!is_done) {
+                store.crash(height % 2);
+                must(model.commit_to(store, is_kept, seed % 3));
+            }
+            const TreeRoot root = roots_in(store).current;
+            if (root.is_provisional) {
+                ++provisional;
+                ASSERT_FALSE(is_kept);
+                EXPECT_EQ(single_children(*must(store.begin_read()), root.node), 0U);
+            } else {
+                ASSERT_EQ(root.node.digest, bulk_loaded_root(model.records));
+            }
+            expect_same_reads(store, model.records, model.key());
+            must(store.sync());
+        }
+        must(release_tree_roots(store, Height(22)));
+        EXPECT_TRUE(test::holds_only_what_is_needed(store));
+        EXPECT_EQ(store.tables[tree_roots.index].size(), 1U);
+    }
+    EXPECT_GT(provisional, 30U);
+}
+
+TEST(Tree, a_cursor_that_skips_arrives_where_a_new_one_starts) {
+    for (std::uint64_t seed = 0; seed < 4; ++seed) {
+        TreeModel model(seed);
+        MemoryStore store;
+        while (model.records.size() < 200) {
+            model.draw_batch();
+            must(model.commit_to(store, false));
+        }
+        const auto txn = must(store.begin_read());
+        const NodeRef root = roots_in(store).current.node;
+        for (int round = 0; round < 200; ++round) {
+            const bool reverse = round % 2 == 0;
+            const auto visits = round % 4 < 2 ? TreeCursor::Visits::all_records : TreeCursor::Visits::existing_keys;
+            TreeCursor skipping(*txn, root, reverse, visits), fresh(*txn, root, reverse, visits);
+            must(skipping.start(reverse ? Bytes{0xff} : Bytes()));
+            for (int skips = 0; skips < 20 && !skipping.at_end(); ++skips) {
+                if (const Bytes from = model.key(); key_less(skipping.key(), from) != reverse) {
+                    must(skipping.skip_to(from));
+                    must(fresh.start(from));
+                    ASSERT_EQ(skipping.at_end(), fresh.at_end());
+                    ASSERT_TRUE(fresh.at_end() || text_of(skipping.key()) == text_of(fresh.key()));
+                }
+            }
+        }
+    }
+}
+
 TEST(Tree, a_smaller_commit_erases_the_records_of_an_interrupted_one) {
     TreeModel model(2);
     while (model.records.size() < 100) {
@@ -234,6 +307,120 @@ TEST(Tree, an_insertion_rewrites_few_nodes_whatever_the_length_of_the_keys) {
         const std::uint64_t each = (roots_in(store).current.next_node - loaded) / insertions;
         EXPECT_LT(each, padding < 900 ? 12U : 40U) << "padding " << padding << ", of " << loaded << " nodes";
     }
+}
+
+// A tree that holds a range of chosen keys, followed by one ordinary record.
+class ChosenRange {
+ public:
+    ChosenRange(StateTable table, std::size_t count, bool end_nodes) {
+        Batch all{{tree_key(StateTable::clients, view_of("last")), Bytes(45)}};
+        for (const std::string& key : test::chosen_keys(table, count, end_nodes)) {
+            all[keys.emplace_back(tree_key(table, view_of(key)))] = Bytes(45);
+        }
+        write(all, true);
+    }
+
+    // Returns the number of nodes that the commit wrote.
+    std::uint64_t write(const Batch& batch, bool is_kept = false) {
+        const std::uint64_t before = root().next_node;
+        TreeCommit options;
+        options.label.is_kept = is_kept;
+        options.shifted_max = shifted_nodes_max;
+        must(commit(store, batch, options));
+        must(store.sync());
+        for (const auto& [key, content] : batch) {
+            content ? void(records[key] = *content) : void(records.erase(key));
+        }
+        return root().next_node - before;
+    }
+    [[nodiscard]] TreeRoot root() { return roots_in(store).current; }
+    [[nodiscard]] std::size_t levels() {
+        return must(read_tree_node(*must(store.begin_read()), root().node)).level() + 1;
+    }
+
+    MemoryStore store;
+    std::vector<Bytes> keys;
+    Records records;
+};
+
+TEST(Tree, a_change_among_chosen_keys_rewrites_their_range_only_in_a_kept_tree) {
+    for (const auto& [table, end_nodes] : {std::pair(StateTable::locks, false), {StateTable::lease_items, true}}) {
+        ChosenRange range(table, 2'500, end_nodes);
+        const std::uint64_t nodes = range.root().next_node, nodes_max = shifted_nodes_max + 4 * range.levels();
+        ASSERT_GT(nodes, 6 * nodes_max);
+        const std::vector<Bytes>& keys = range.keys;
+        const std::vector<Batch> batches{
+            {{keys[0], std::nullopt}},  {{keys[0], Bytes(45)}},
+            {{keys[40], Bytes(3'000)}},  // A record of this size ends its leaf, until it is deleted.
+            {{keys[40], std::nullopt}}, {{keys[1], std::nullopt}, {keys[2], std::nullopt}},
+        };
+        for (const Batch& batch : batches) {
+            EXPECT_LE(range.write(batch), nodes_max);
+        }
+        EXPECT_TRUE(range.root().is_provisional);
+        EXPECT_GT(range.write({}, true), nodes / 2) << "the keys must really shift their range";
+        EXPECT_EQ(range.root().node.digest, bulk_loaded_root(range.records));
+        EXPECT_LE(range.write({}, true), range.levels());
+    }
+}
+
+// Each of these records is a leaf of its own, so only the inner nodes shift.
+TEST(Tree, insertions_at_one_place_shift_few_inner_nodes_and_keep_the_tree_low) {
+    ChosenRange range(StateTable::locks, 1'200, false);
+    const auto large = [&](std::size_t index) { return Batch{{range.keys[index], Bytes(2'000)}}; };
+    Batch all;
+    for (std::size_t i = 0; i < range.keys.size(); ++i) {
+        all.merge(i < 100 ? Batch{{range.keys[i], std::nullopt}} : large(i));
+    }
+    range.write(all, true);
+    const std::size_t levels = range.levels();
+    for (std::size_t i = 100; i-- > 0;) {
+        ASSERT_LE(range.write(large(i)), shifted_nodes_max + 4 * levels);
+    }
+    ASSERT_TRUE(range.root().is_provisional);
+    EXPECT_EQ(single_children(*must(range.store.begin_read()), range.root().node), 0U);
+    EXPECT_LE(range.levels(), levels + 1);
+    range.write({}, true);
+    EXPECT_EQ(range.root().node.digest, bulk_loaded_root(range.records));
+}
+
+TEST(Tree, a_lost_or_outdated_list_of_provisional_nodes_is_corrupt) {
+    ChosenRange range(StateTable::locks, 600, false);
+    range.write({{range.keys[0], std::nullopt}});
+    MemoryStore::Table& roots = range.store.tables[tree_roots.index];
+    const Bytes key = bytes_of("provisional"), outdated = roots.at(key);
+    range.write({{range.keys[1], std::nullopt}});
+    for (const bool is_lost : {false, true}) {
+        is_lost ? void(roots.erase(key)) : void(roots[key] = outdated);
+        const auto txn = must(range.store.begin_read());
+        TreeScrubber scrubber;
+        auto step = scrubber.step(*txn);
+        while (step && !step->wrapped) {
+            step = scrubber.step(*txn);
+        }
+        ASSERT_FALSE(step);
+        EXPECT_EQ(step.error().code, Errc::corrupted);
+    }
+    const Result<void> committed = commit(range.store, {});
+    ASSERT_FALSE(committed);
+    EXPECT_EQ(committed.error().code, Errc::corrupted);
+}
+
+TEST(Tree, becomes_canonical_when_it_has_too_many_provisional_nodes) {
+    ChosenRange range(StateTable::locks, 600, false);
+    range.write({{range.keys[0], std::nullopt}});
+    const TreeRoot root = range.root();
+    ASSERT_TRUE(root.is_provisional);
+    const auto txn = must(range.store.begin_write());
+    ProvisionalNodes nodes = must(read_provisional_nodes(*txn, root));
+    while (nodes.size() <= provisional_nodes_max) {
+        nodes.insert(1'000'000 + nodes.size());
+    }
+    must(write_provisional_nodes(*txn, nodes));
+    must(txn->commit(Durability::lazy));
+    range.write({});
+    EXPECT_FALSE(range.root().is_provisional);
+    EXPECT_EQ(range.root().node.digest, bulk_loaded_root(range.records));
 }
 
 // All replicas must compute this root, so it changes only with a new state format.
