@@ -16,6 +16,9 @@ inline constexpr std::size_t client_name_bytes_max = 64;
 // Maximum number of clients, including those added at run time.
 inline constexpr std::size_t known_clients_max = 10'000;
 inline constexpr std::size_t grants_per_client_max = 64;
+// An organization of a governed cluster may hold as many leases, sessions and cached outcomes as this many clients.
+inline constexpr std::size_t keys_per_organization_limit = 4;
+inline constexpr std::size_t client_bytes_per_organization_max = 16U << 20;  // Total size of its client records.
 
 // ---- Membership changes (docs/internals/protocol/membership.md)
 inline constexpr std::uint64_t views_per_epoch = 1'000'000'000;
@@ -144,28 +147,24 @@ inline constexpr std::size_t session_envelopes_in_flight = 2;
 inline constexpr std::uint64_t session_horizon_ms = 15 * 60 * 1000;  // How long an idle client session is kept.
 
 // ---- Queues and memory
-inline constexpr std::size_t peer_inbound_bytes_max = 8U << 20;
+// A replica takes no more input from a party while its worker threads have this many of the party's inputs, or this
+// many bytes of them. The second pair of limits applies to all clients together.
+inline constexpr std::size_t party_inputs_max = 256, party_input_bytes_max = 8U << 20;
+inline constexpr std::size_t client_inputs_max = 4096, client_input_bytes_max = 32U << 20;
 inline constexpr std::size_t peer_outbound_bytes_max = 32U << 20;
 inline constexpr std::size_t client_connections_max = 1024;
-inline constexpr std::size_t client_inbound_bytes_max = 8U << 20;
 inline constexpr std::size_t client_outbound_bytes_max = 16U << 20;
 // Maximum total bytes buffered on all client connections, in both directions.
 inline constexpr std::size_t client_links_bytes_max = std::size_t{512} << 20;
 inline constexpr std::size_t envelope_pool_max = 8192;
 inline constexpr std::size_t envelope_pool_bytes_max = 64U << 20;
-// The next two limits are one client's share of the pool of requests (envelopes) that wait to be ordered. They keep one
-// client from starving the others.
-inline constexpr std::size_t envelope_pool_of_client_max = envelope_pool_max / 4;
-inline constexpr std::size_t envelope_pool_bytes_of_client_max = envelope_pool_bytes_max / 4;
 inline constexpr std::size_t pending_reads_max = 4096;
-inline constexpr std::size_t pending_reads_of_link_max = pending_reads_max / 4;
 inline constexpr std::size_t range_items_max = 1000;  // Maximum number of items in one page of a range read.
 inline constexpr std::size_t range_bytes_max = 2U << 20;
-// Maximum total size of the read responses that are waiting to be sent.
-inline constexpr std::size_t read_answers_bytes_max = 64U << 20;
+// The executor serves no reads while the results that the event loop has not collected exceed this size.
+inline constexpr std::size_t read_answers_bytes_max = 8U << 20;
 inline constexpr std::size_t overlay_bytes_max = 64U << 20;
-inline constexpr std::size_t verify_queue_max = 4096;
-static_assert(peer_inbound_bytes_max >= 2 * frame_bytes_max);
+static_assert(party_input_bytes_max >= 2 * frame_bytes_max);
 static_assert(peer_outbound_bytes_max >= 4 * frame_bytes_max);
 static_assert(range_bytes_max + value_bytes_max <= frame_bytes_max);
 
@@ -175,7 +174,7 @@ static_assert(range_bytes_max + value_bytes_max <= frame_bytes_max);
 inline constexpr std::size_t receipt_heights_max = 1024;
 inline constexpr std::size_t receipt_bytes_max = std::size_t{32} << 20;
 // ---- Watches (docs/develop/watch.md)
-inline constexpr std::size_t watches_per_link_max = 16'384;
+inline constexpr std::size_t watches_per_link_max = 16'384;  // The client library enforces it, replicas do not.
 inline constexpr std::size_t watches_max = 100'000;  // Maximum number of watches on one replica, over all clients.
 inline constexpr std::size_t watch_run_changes_max = 1'000;  // Maximum number of change events in one watch message.
 // A watch message is full once its change events reach this size. The last event may take it over the limit.

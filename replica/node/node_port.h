@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "consensus/input_effect.h"
+#include "consensus/principal.h"
 #include "kvstore/operation/history.h"
 #include "replica/node/outgoing_frame.h"
 #include "replica/node/quorum_first.h"
@@ -57,6 +58,13 @@ class NodePort : public ProposalQueues {
     virtual void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) = 0;
     // Returns the number of bytes queued for sending on this client connection.
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
+    // Returns the principal that is charged for this client's requests. The result can change when a block changes the
+    // clients, so a holder of a share must remember the principal that it charged.
+    [[nodiscard]] virtual consensus::Principal principal_of(const consensus::ClientId& client) {
+        return consensus::Principal::alone(client);
+    }
+    // Reports that a request or holding of this principal was refused or evicted, because it exceeded its share.
+    virtual void throttled(const consensus::Principal& /*principal*/, consensus::Resource /*resource*/) {}
     // Reads committed blocks from the log for a lagging peer that requested them. If the response has space left, the
     // uncommitted blocks listed in `request` are appended. The resulting BLOCKS message goes to Node::served().
     virtual void serve_committed(const consensus::ServeCommitted& request) = 0;
