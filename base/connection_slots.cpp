@@ -12,8 +12,9 @@ namespace {
 // A host needs this many times more connections to lose one that is progressing before another host loses an idle one.
 constexpr std::size_t idle_connection_weight = 8;
 
-// One machine can use every address of its /64.
-std::string slot_host_of(const std::string& address) {
+}  // namespace
+
+std::string host_of_address(const std::string& address) {
     in6_addr parsed{};
     if (::inet_pton(AF_INET6, address.substr(0, address.find('%')).c_str(), &parsed) != 1 ||
         IN6_IS_ADDR_V4MAPPED(&parsed)) {
@@ -21,8 +22,6 @@ std::string slot_host_of(const std::string& address) {
     }
     return std::string(parsed.s6_addr, parsed.s6_addr + 8) + "/64";
 }
-
-}  // namespace
 
 struct ConnectionSlots::State {
     using Hosts = std::map<std::string, std::size_t>;
@@ -102,7 +101,7 @@ std::size_t ConnectionSlots::total_max() const {
 }
 
 std::unique_ptr<ConnectionSlots::Slot> ConnectionSlots::take(const std::string& address, Clock::time_point now) {
-    const std::string host = slot_host_of(address);
+    const std::string host = host_of_address(address);
     if (is_full() && !evict_for(host, now)) {
         return nullptr;
     }

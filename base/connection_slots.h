@@ -15,6 +15,9 @@
 
 namespace loyal {
 
+// Returns a key that is equal for the IP addresses of one host. One machine can use every address of its IPv6 /64.
+[[nodiscard]] std::string host_of_address(const std::string& address);
+
 class ConnectionSlots {
     struct State;
 

@@ -5,8 +5,8 @@
 namespace loyal::replica {
 namespace {
 
-constexpr const char* background_busy_text =
-    "too many backup and proof requests are queued on this replica; try again later";
+// The estimated cost of a request to the background thread, such as a page of a proof or a part of a backup.
+constexpr std::chrono::milliseconds background_request_cost{1};
 
 bool may_send(const kvstore::ClientRecord& client, const faults::ControlCommand& command) {
     return std::holds_alternative<faults::EvidenceList>(command) ? kvstore::may_inspect(client)
@@ -23,6 +23,12 @@ AuditLog::Caller caller_of(const ClientLinks& clients, LinkId link, const consen
 
 void AdminRequests::refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why) {
     sockets_.send(link, wire::Refusal{node_.standing().self, code, true, {}, nonce, std::move(why)});
+}
+
+void AdminRequests::submit(ServeClient task) {
+    if (const Link* link = clients_.find(task.link)) {
+        background_.submit(std::move(task), std::make_shared<const Charge>(link->payer(), 0, background_request_cost));
+    }
 }
 
 // Until a replica has a state of the governed epochs, it knows only permissions that the policy has replaced.
@@ -53,11 +59,7 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
         return deny();
     }
     if (const auto* defragment = std::get_if<faults::Defragment>(&*command)) {
-        if (!background_.submit_client(
-                {.link = link, .nonce = request.nonce, .request = {}, .defragment = defragment->id})) {
-            refuse(link, request.nonce, wire::RefusalCode::busy, background_busy_text);
-        }
-        return;
+        return submit({.link = link, .nonce = request.nonce, .request = {}, .defragment = defragment->id});
     }
     if (faults::is_experiment(*command)) {
         if (experiments_ == nullptr) {
@@ -107,9 +109,7 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
     if (!task.request) {
         audit_.served(caller_of(clients_, link, client), "backup");
     }
-    if (!background_.submit_client(std::move(task))) {
-        refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
-    }
+    submit(std::move(task));
 }
 
 void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::StateProofAsk ask) {
@@ -121,22 +121,13 @@ void AdminRequests::prove(LinkId link, const consensus::ClientId& client, wire::
                       ask.end ? "this client does not have permission to read that range"
                               : "this client does not have permission to read that key");
     }
-    // A page of a range costs milliseconds, so one client must not fill the background thread's queue with them.
-    constexpr std::ptrdiff_t pages_per_client_max = 16;
-    const bool is_page = ask.end.has_value();
-    const auto is_own = [&](const auto& entry) { return entry.second == client; };
-    if ((is_page && std::count_if(pages_.begin(), pages_.end(), is_own) >= pages_per_client_max) ||
-        !background_.submit_client({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}})) {
-        return refuse(link, nonce, wire::RefusalCode::busy, background_busy_text);
-    }
-    if (is_page) {
-        pages_.emplace(std::pair(link, nonce), client);
-    }
+    submit({link, nonce, std::nullopt, ProofTask{std::move(ask), *record}});
 }
 
 void AdminRequests::reply(AnswerClient answer) {
-    if (const auto page = pages_.find({answer.link, answer.nonce}); page != pages_.end()) {
-        pages_.erase(page);
+    const Link* link = clients_.find(answer.link);
+    if (link != nullptr && !link->has_room_for_large_frame()) {
+        return refuse(answer.link, answer.nonce, wire::RefusalCode::busy, unread_responses_text);
     }
     if (auto* chunk = std::get_if<consensus::StateChunk>(&answer.answer)) {
         node_.client_backup(answer.link, wire::StateAnswer{answer.nonce, std::move(*chunk)});

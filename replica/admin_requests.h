@@ -4,7 +4,6 @@
 // loop.
 #pragma once
 
-#include <map>
 #include <string>
 
 #include "faults/control.h"
@@ -47,6 +46,7 @@ class AdminRequests {
     // Returns the client's record, or null if the client is unknown or its permissions are out of date.
     [[nodiscard]] const kvstore::ClientRecord* current_record(const consensus::ClientId& client) const;
     [[nodiscard]] Result<std::string> run(const faults::ControlCommand& command);
+    void submit(ServeClient task);
     void refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode code, std::string why);
 
     const std::uint16_t own_id_;
@@ -57,8 +57,6 @@ class AdminRequests {
     AuditLog& audit_;
     const EvidenceStore& evidence_;
     Experiments* const experiments_;
-    // The client of each request for a page of a range proof that is being served, by connection and nonce.
-    std::multimap<std::pair<LinkId, std::uint64_t>, consensus::ClientId> pages_;
 };
 
 }  // namespace loyal::replica

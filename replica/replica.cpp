@@ -73,38 +73,42 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
       self_(place_in(membership_, identity_.public_key(), data_.recovered.voting)),
       verifier_(membership_, signatures_, rules_left_out()),
       clock_(machine_clocks(), read_clock_record(data_.path)),
-      peers_(loop_, cluster_, self_, identity_, signatures_,
-             PeerEvents{[this](consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
-                            on_peer_frames(from, link, std::move(frames));
+      peers_(loop_, scheduler_, cluster_, self_, identity_, signatures_,
+             PeerEvents{[this](consensus::ReplicaId from, Link& link, Bytes&& frame) {
+                            on_peer_frame(from, link, std::move(frame));
                         },
                         [this](consensus::ReplicaId peer, bool up, const std::string& detail) {
                             on_peer_state(peer, up, detail);
                         },
                         [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
                         [this](const consensus::Transfer& transfer) { on_peer_transfer(transfer); }}),
-      clients_(loop_, cluster_, identity_, signatures_,
-               ClientEvents{[this](Link& link, const consensus::ClientId& client) {
-                                spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
-                                node_.client_connected(link.id(), client);
-                            },
-                            [this](Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
-                                on_client_frames(link, client, std::move(frames));
-                            },
-                            [this](LinkId link) {
-                                transport_.client_closed(link);
-                                node_.client_disconnected(link);
-                            },
-                            [this](const FailedHandshake& failure) {
-                                services_.audit().handshake_failed("client", failure.host, failure.refusal.reason,
-                                                                   failure.why);
-                            },
-                            [this] { return early_greeting(); }}),
+      clients_(loop_, scheduler_, cluster_, identity_, signatures_,
+               ClientEvents{
+                   [this](Link& link, const consensus::ClientId& client) {
+                       spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
+                       node_.client_connected(link.id(), client);
+                   },
+                   [this](Link& link, const consensus::ClientId& client, Bytes&& frame) {
+                       verify({link.id(), ClientFrame{client}, std::move(frame), link.received_at()}, link.payer());
+                   },
+                   [this](LinkId link) {
+                       transport_.client_closed(link);
+                       node_.client_disconnected(link);
+                   },
+                   [this](const FailedHandshake& failure) {
+                       services_.audit().handshake_failed("client", failure.host, failure.refusal.reason, failure.why);
+                   },
+                   [this] { return early_greeting(); }}),
       sockets_(peers_, clients_, [this](VerifyResult result) { deliver(std::move(result)); }),
       http_(
           loop_, [this](const std::string& path) { return http_answer(path); },
           HttpDoor{[this] { return services_.http_access(); },
                    [this](const std::string& address, const std::string& why) {
                        services_.audit().turned_away("http", address, why);
+                   },
+                   [this](const std::string& address, Scheduler::Job respond) {
+                       const auto caller = consensus::Principal::unauthenticated(host_of_address(address) + " http");
+                       scheduler_.post_input(scheduler_.payer(caller), std::move(respond));
                    }}),
       first_fault_(first_model()),
       node_(node_options(cluster_, self_, data_, options_.upgrade), verifier_, identity_, data_.recovered, *this),
@@ -131,7 +135,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                             [this](consensus::ReplicaId peer) {
                                 const Link* link = peers_.entry_of(peer) == nullptr ? nullptr : peers_.link_of(peer);
                                 return link == nullptr ? 0 : link->outbound_bulk_bytes();
-                            }}),
+                            },
+                            [this](consensus::ReplicaId peer) { return charge(relay_from(peer), 0, {}); }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
@@ -141,6 +146,29 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
     clients_.answer_strangers(tell);
     progress_.at = std::chrono::steady_clock::now();
     progress_.committed = node_.stance().committed.height;
+}
+
+SchedulerHooks Replica::scheduler_hooks() {
+    SchedulerHooks hooks;
+    // A client pays for sending its responses. What a peer's message sets off is the cluster's work.
+    hooks.after_turn = [this](const consensus::Principal& principal) {
+        if (principal.party.kind == consensus::Party::Kind::client) {
+            flush();
+        }
+    };
+    hooks.after_slice = [this](bool has_more) {
+        relieve_pressure();
+        flush();
+        if (has_more) {
+            batch_.turns_left = 0;  // The core acts only at the end of a batch, which a flood must not postpone.
+        }
+    };
+    hooks.is_needed = [this](const consensus::Party& party) {
+        return party.kind == consensus::Party::Kind::member &&
+               (party == consensus::Principal::member(node_.standing().primary).party || !node_.core().serving() ||
+                node_.stance().in_view_change);
+    };
+    return hooks;
 }
 
 KeeperOptions Replica::keeper_options() const {
@@ -262,6 +290,7 @@ void Replica::begin_stop(const std::string& why) {
         spdlog::info("event=stopping why={}", why);
     }
     flush();
+    scheduler_.stop();
     http_.stop();
     clients_.stop();
     peers_.stop();

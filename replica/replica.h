@@ -1,8 +1,8 @@
 // Replica runs loyald for one epoch, connecting the Node to sockets, threads and the disk
 // (docs/internals/architecture.md). The event loop thread owns the node, the timers and the sockets. Worker threads
 // verify signatures, write the log, execute blocks, flush the state and serve lagging peers (workers.h). The threads
-// communicate through queues. When a queue grows too long, the loop stops reading from clients first, and then from
-// peers.
+// communicate through queues. Every input is charged to a principal, and the Scheduler takes no more input from a party
+// that has used up its share (docs/internals/shares.md).
 #pragma once
 
 #include <array>
@@ -39,6 +39,7 @@
 #include "replica/operations/host_services.h"
 #include "replica/peer_log.h"
 #include "replica/report.h"
+#include "replica/shares/scheduler.h"
 #include "replica/slowness_monitor.h"
 #include "replica/stage_times.h"
 #include "replica/storage_manager.h"
@@ -100,10 +101,6 @@ class Replica final : private NodePort {
         std::size_t turns_left = 0;
         // Number of signed messages that the event loop may still verify itself in the current batch of inputs.
         std::size_t checks_left = 4;
-        // Number of read requests and votes that the event loop may still decode itself in the current batch of inputs.
-        // Votes share this allowance with reads because they are just as cheap to decode: their signatures are verified
-        // later.
-        std::size_t reads_left = 128;
         // Number of blocks and admission checks that the event loop may still run inline in the current batch.
         std::size_t tasks_left = 16;
         // Number of single-key reads that the event loop may still run inline in the current batch.
@@ -131,6 +128,12 @@ class Replica final : private NodePort {
     void read(LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
+    consensus::Principal principal_of(const consensus::ClientId& client) override {
+        return clients_.principal_of(client);
+    }
+    void throttled(const consensus::Principal& principal, consensus::Resource resource) override {
+        scheduler_.throttles().add(principal, resource);
+    }
     void serve_committed(const consensus::ServeCommitted& request) override;
     void stable(const consensus::Stable& checkpoint) override;
     void fetch_state(const consensus::FetchState& target) override;
@@ -143,14 +146,20 @@ class Replica final : private NodePort {
 
     // ---- Handlers for the input that arrives from sockets and worker threads (replica_inputs.cpp)
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);
-    [[nodiscard]] bool check_here(const VerifyTask& task);
-    void verify(VerifyTask task);
+    [[nodiscard]] bool check_here(const VerifyTask& task, const Payer& payer);
+    void verify(VerifyTask task, const Payer& payer);
     void on_peer_transfer(const consensus::Transfer& transfer);
-    void on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames);
-    void on_client_frames(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames);
+    void on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame);
     void on_bell();
     void take_verified();
-    void give_executor(ExecutorTask task);
+    [[nodiscard]] bool execute_here(ExecutorTask& task);
+    // Returns who pays for the requests of a connection, which may be a pseudo connection (node_port.h). Returns
+    // nullopt if the connection is closed, or stands for this replica itself.
+    [[nodiscard]] std::optional<Payer> payer_of(LinkId link);
+    [[nodiscard]] ChargePtr charge(LinkId link, std::size_t bytes, CpuTime estimate);
+    void charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time);
+    void charge_clients(const kvstore::ExecutedBlock& block);
+    void in_turn_of(consensus::ReplicaId peer, Scheduler::Job job);
     void take_executed();
     void on_verified(VerifyResult result);
     void deliver(VerifyResult result);
@@ -158,6 +167,7 @@ class Replica final : private NodePort {
     void on_client_result(const consensus::ClientId& client, VerifyResult result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
+    void on_read_done(ReadDone done);
     void on_served(ServedRange range);
     void on_keeper_event(KeeperEvent event);
 
@@ -177,9 +187,11 @@ class Replica final : private NodePort {
 
     // ---- Methods that report the replica's status and metrics (replica_report.cpp)
     [[nodiscard]] Report report() const;
+    [[nodiscard]] Throttled describe(const ThrottleLog::Entry& entry) const;
     [[nodiscard]] HttpAnswer http_answer(const std::string& path) const;
     void watch_progress();
 
+    [[nodiscard]] SchedulerHooks scheduler_hooks();
     [[nodiscard]] KeeperOptions keeper_options() const;
     [[nodiscard]] Result<std::unique_ptr<faults::FaultModel>> first_model();
     void begin_stop(const std::string& why);
@@ -203,6 +215,7 @@ class Replica final : private NodePort {
     bool stopping_ = false;
     Ending ending_;
 
+    Scheduler scheduler_{loop_, scheduler_hooks()};
     PeerTransport peers_;
     ClientLinks clients_;
     SocketTransport sockets_;

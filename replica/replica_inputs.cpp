@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "replica/replica.h"
 #include "wire/codec.h"
+#include "wire/message_costs.h"
 
 namespace loyal::replica {
 namespace {
@@ -17,6 +18,10 @@ constexpr std::size_t other_sources = 2;  // Input sources besides connections: 
 constexpr std::size_t turns_max = 128;    // Limits a batch, because the core acts only at its end.
 // Longer messages always go to a worker: votes and small envelopes are shorter.
 constexpr std::size_t check_here_bytes_max = 1024;
+// Every valid WATCH and UNWATCH is shorter than this, so they are all decoded inline, and keep their order.
+constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
+// A longer result of a read is hashed and sent in a turn of its client.
+constexpr std::size_t short_result_bytes = std::size_t{8} << 10U;
 
 bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
     return answer && !answer->result.empty() &&
@@ -51,34 +56,39 @@ void Replica::on_peer_state(consensus::ReplicaId peer, bool up, const std::strin
     }
 }
 
-// A short message is verified inline if the pool is idle, and a short read always is, because waking a worker takes
-// longer than verifying a signature. The number per batch is limited, so that a flood still goes through the pool's
-// fair scheduling.
-bool Replica::check_here(const VerifyTask& task) {
-    if (task.frame.size() > check_here_bytes_max || !takes(FastPath::work_on_loop)) {
+// Votes and clients' requests without a signature are decoded inline; a vote's signature is verified later. Another
+// short message is verified inline if the pool is idle, because waking a worker takes longer than verifying a
+// signature. It must not overtake the earlier messages of its party.
+bool Replica::check_here(const VerifyTask& task, const Payer& payer) {
+    if (!takes(FastPath::work_on_loop)) {
         return false;
     }
-    if (std::holds_alternative<ClientFrame>(task.author) && wire::begins_as_read(task.frame)) {
-        return take_one(batch_.reads_left);
+    const bool is_from_client = std::holds_alternative<ClientFrame>(task.author);
+    if (is_from_client && !wire::begins_as_submit(task.frame)) {
+        return task.frame.size() <= decode_here_bytes_max;
     }
-    const bool is_vote =
-        std::holds_alternative<PeerFrame>(task.author) && wire::kind_of(task.frame) == wire::PeerFrameKind::vote;
-    return workers_.pool.waiting() == 0 && take_one(is_vote ? batch_.reads_left : batch_.checks_left);
+    if (task.frame.size() > check_here_bytes_max) {
+        return false;
+    }
+    return (!is_from_client && wire::kind_of(task.frame) == wire::PeerFrameKind::vote) ||
+           (workers_.pool.waiting() == 0 && payer.account->own.inputs == 0 && take_one(batch_.checks_left));
 }
 
-void Replica::verify(VerifyTask task) {
-    if (!check_here(task)) {
-        workers_.pool.submit(std::move(task));
-        return;
+void Replica::verify(VerifyTask task, const Payer& payer) {
+    if (check_here(task, payer)) {
+        return on_verified(workers_.pool.verify(std::move(task)));
     }
-    begin_input();
-    take_verified();  // Keeps the order: an earlier frame of this connection may have just left the pool.
-    on_verified(workers_.pool.verify(std::move(task)));
+    const bool is_from_peer = std::holds_alternative<PeerFrame>(task.author);
+    task.charge = std::make_shared<const Charge>(
+        payer, task.frame.size(),
+        is_from_peer ? wire::peer_frame_cost(task.frame) : wire::client_frame_cost(task.frame));
+    workers_.pool.submit(std::move(task));
 }
 
 void Replica::take_verified() {
     for (VerifyResult& result : workers_.verified.take()) {
-        on_verified(std::move(result));
+        const Payer payer = result.charge->payer();
+        scheduler_.post_result(payer, [this, result = std::move(result)]() mutable { on_verified(std::move(result)); });
     }
 }
 
@@ -93,26 +103,12 @@ void Replica::on_peer_transfer(const consensus::Transfer& transfer) {
     peers_.flush();  // The node may have sent padded probes.
 }
 
-void Replica::on_peer_frames(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
-    for (Bytes& frame : frames) {
-        if (wire::kind_of(frame) == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
-            rejected_.add("peer: blocks that nobody asked for");
-            link.handled(frame.size());
-            continue;
-        }
-        verify({link.id(), PeerFrame{from}, std::move(frame)});
+void Replica::on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame) {
+    if (wire::kind_of(frame) == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
+        rejected_.add("peer: blocks that nobody asked for");
+        return;
     }
-    relieve_pressure();
-    flush();
-}
-
-void Replica::on_client_frames(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames) {
-    const auto now = std::chrono::steady_clock::now();
-    for (Bytes& frame : frames) {
-        verify({link.id(), ClientFrame{client}, std::move(frame), now});
-    }
-    relieve_pressure();
-    flush();
+    verify({link.id(), PeerFrame{from}, std::move(frame)}, link.payer());
 }
 
 // ---- From the other threads
@@ -126,7 +122,7 @@ void Replica::on_bell() {
     if (stopping_) {
         return;
     }
-    if (!on_disk_now.empty() || !workers_.executor_results.empty() || !workers_.verified.empty() || !of_state.empty()) {
+    if (!on_disk_now.empty() || !workers_.executor_results.empty() || !of_state.empty()) {
         begin_input();
     }
     if (!on_disk_now.empty()) {
@@ -137,7 +133,8 @@ void Replica::on_bell() {
     take_executed();
     take_verified();
     for (ServedRange& range : ranges) {
-        on_served(std::move(range));
+        const consensus::ReplicaId requester = range.to;
+        in_turn_of(requester, [this, range = std::move(range)]() mutable { on_served(std::move(range)); });
     }
     for (const DiskUse& use : disk_uses) {
         storage_.disk_measured(use);
@@ -145,18 +142,21 @@ void Replica::on_bell() {
     for (KeeperEvent& event : of_state) {
         on_keeper_event(std::move(event));
     }
+    scheduler_.resume();
     relieve_pressure();
     flush();
 }
 
+void Replica::in_turn_of(consensus::ReplicaId peer, Scheduler::Job job) {
+    scheduler_.post_result(scheduler_.payer(consensus::Principal::member(peer)), std::move(job));
+}
+
 void Replica::on_verified(VerifyResult result) {
-    const auto* peer = std::get_if<PeerFrame>(&result.author);
-    Link* link = peer != nullptr ? peers_.link_of(peer->from) : clients_.find(result.link);
-    if (link != nullptr && link->id() == result.link) {
-        link->handled(result.frame_bytes);
-    } else if (peer == nullptr) {
+    if (std::holds_alternative<ClientFrame>(result.author) && clients_.find(result.link) == nullptr) {
         return;  // the client's connection closed meanwhile
     }
+    result.charge = nullptr;  // An injected delay must not count against the sender.
+    begin_input();
     transport_.receive(std::move(result));
 }
 
@@ -216,7 +216,8 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&request)) {
         node_.client_unwatch(link, *unwatch);
     } else if (const auto* status = std::get_if<wire::StatusRequest>(&request)) {
-        sockets_.send(link, wire::StatusReply{status->nonce, status_json(report())});
+        const Report visible = visible_to(report(), clients_.clients().find(client), membership_.roster().policy);
+        sockets_.send(link, wire::StatusReply{status->nonce, status_json(visible)});
     } else if (const auto* fault = std::get_if<wire::Control>(&request)) {
         admin_.control(link, client, *fault);
     } else if (const auto* ask = std::get_if<wire::CheckpointAsk>(&request)) {
@@ -242,6 +243,7 @@ void Replica::on_executor_result(ExecutorResult result) {
         if (block->clients) {
             clients_.set_clients(block->clients);
         }
+        charge_clients(*block);
         clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
@@ -251,16 +253,17 @@ void Replica::on_executor_result(ExecutorResult result) {
             node_.admitted(admission->link, std::move(admission->envelope), *admission->result);
         }
     } else if (auto* answer = std::get_if<ReadDone>(&result)) {
-        if (answer->answer && workers_.executor) {
-            workers_.executor->answer_taken(answer->answer->result.size());
+        if (!answer->charge || !answer->answer || answer->answer->result.size() <= short_result_bytes) {
+            return on_read_done(std::move(*answer));
         }
-        if (!answer->answer && answer->answer.error().code == Errc::io) {
-            alarms_.set("state", "cannot read the state store: " + answer->answer.error().message);
-        }
-        if (const auto* client = is_denial(answer->answer) ? clients_.client_of(answer->link) : nullptr) {
-            services_.audit().denied(caller_of(clients_, answer->link, *client), "", answer->request.query);
-        }
-        node_.read_done(answer->link, answer->request, answer->lock, std::move(answer->answer));
+        const Payer payer = answer->charge->payer();
+        scheduler_.post_result(payer,
+                               [this, done = std::move(*answer), started = workers_.executors_started]() mutable {
+                                   if (started == workers_.executors_started) {
+                                       begin_input();
+                                       on_read_done(std::move(done));
+                                   }
+                               });
     } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
         if (changes->denied) {
             services_.audit().denied(caller_of(clients_, 0, changes->denied->client), "watch",
@@ -270,6 +273,25 @@ void Replica::on_executor_result(ExecutorResult result) {
     } else if (const auto* failed = std::get_if<StateFailed>(&result)) {
         storage_.state_damaged(failed->error.message);
     }
+}
+
+void Replica::on_read_done(ReadDone done) {
+    if (done.answer && workers_.executor) {
+        workers_.executor->answer_taken(done.answer->result.size());
+    }
+    if (!done.answer && done.answer.error().code == Errc::io) {
+        alarms_.set("state", "cannot read the state store: " + done.answer.error().message);
+    }
+    if (const auto* client = is_denial(done.answer) ? clients_.client_of(done.link) : nullptr) {
+        services_.audit().denied(caller_of(clients_, done.link, *client), "", done.request.query);
+    }
+    const std::size_t bytes = done.answer ? done.answer->result.size() : 0;
+    if (const Link* link = bytes > short_result_bytes && done.request.wants(bytes) ? clients_.find(done.link) : nullptr;
+        link != nullptr && !link->has_room_for_large_frame()) {
+        throttled(link->payer().principal, consensus::Resource::replies);
+        done.answer = fail(Errc::unavailable, unread_responses_text);
+    }
+    node_.read_done(done.link, done.request, done.lock, std::move(done.answer));
 }
 
 void Replica::on_served(ServedRange range) {
@@ -297,9 +319,17 @@ void Replica::on_keeper_event(KeeperEvent event) {
             send(ask->to, node_.frame_for(ask->to, std::move(ask->request)));
         }
     } else if (auto* answer = std::get_if<AnswerPeer>(&event)) {
-        storage_.state_served(answer->to, std::move(answer->chunk));
+        const consensus::ReplicaId requester = answer->to;
+        in_turn_of(requester, [this, served = std::move(*answer)]() mutable {
+            storage_.state_served(served.to, std::move(served.chunk));
+        });
     } else if (auto* to_client = std::get_if<AnswerClient>(&event)) {
-        admin_.reply(std::move(*to_client));
+        const std::optional<Payer> payer = payer_of(to_client->link);
+        const CpuTime before = thread_cpu_time();
+        admin_.reply(std::move(*to_client));  // It does not wait for a turn, so that no responses pile up.
+        if (payer) {
+            scheduler_.charge(*payer, thread_cpu_time() - before);
+        }
     } else if (auto* whole = std::get_if<StateRebuilt>(&event)) {
         storage_.state_rebuilt(std::move(*whole));
     }

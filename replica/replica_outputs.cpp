@@ -14,6 +14,11 @@ namespace {
 
 constexpr std::size_t short_write_records = 4;
 constexpr std::size_t short_write_bytes = 4096;
+// Estimates that are reserved until a task is finished, and then replaced by its measured time.
+constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
+// What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
+// envelopes, so it cannot be measured for one client.
+constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{250};
 
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.
 bool is_short(const consensus::Persist& persist) {
@@ -84,21 +89,57 @@ void Replica::hand_over_writes() {
     }
 }
 
-// Precondition: the executor exists.
-void Replica::give_executor(ExecutorTask task) {
-    std::size_t& left = std::holds_alternative<ReadTask>(task) ? batch_.lookups_left : batch_.tasks_left;
-    if (left > 0 && workers_.executor->run_here(task)) {
-        --left;
-        executed_here_ = true;  // flush() collects the results, so that the node is not reentered.
-    } else {
-        workers_.executor->submit(std::move(task));
+std::optional<Payer> Replica::payer_of(LinkId link) {
+    if (const auto peer = relayed_by(link)) {
+        return scheduler_.payer(consensus::Principal::member(*peer));
+    }
+    const Link* from = clients_.find(link);
+    return from == nullptr ? std::nullopt : std::optional(from->payer());
+}
+
+ChargePtr Replica::charge(LinkId link, std::size_t bytes, CpuTime estimate) {
+    std::optional<Payer> payer = payer_of(link);
+    return payer ? std::make_shared<const Charge>(std::move(*payer), bytes, estimate) : nullptr;
+}
+
+void Replica::charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time) {
+    if (clients_.clients().find(client) != nullptr) {
+        const Payer payer = scheduler_.payer(principal_of(client));
+        payer.account->requests += operations;
+        payer.account->spend(time);
     }
 }
 
+void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
+    for (const kvstore::Replies& replies : block.replies) {
+        charge_client(replies.client, replies.outcomes.size(),
+                      envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units));
+    }
+}
+
+// Precondition: the executor exists.
+bool Replica::execute_here(ExecutorTask& task) {
+    std::size_t& left = std::holds_alternative<ReadTask>(task) ? batch_.lookups_left : batch_.tasks_left;
+    if (left == 0 || !workers_.executor->run_here(task)) {
+        return false;
+    }
+    --left;
+    executed_here_ = true;  // flush() collects the results, so that the node is not reentered.
+    return true;
+}
+
 void Replica::execute(consensus::BlockPtr block) {
-    if (workers_.executor) {  // Without one the state is lost, and the restarted core will submit the block again.
-        stage_times_.ordered(*block);
-        give_executor(ExecuteTask{std::move(block), node_.watches().wanted()});
+    if (!workers_.executor) {
+        return;  // The state is lost, and the restarted core will submit the block again.
+    }
+    stage_times_.ordered(*block);
+    for (const consensus::Envelope& envelope : block->envelopes) {
+        if (envelope.bytes.size() > short_write_bytes) {
+            charge_client(envelope.client, 0, envelope_byte_cost * static_cast<std::int64_t>(envelope.bytes.size()));
+        }
+    }
+    if (ExecutorTask task = ExecuteTask{std::move(block), node_.watches().wanted()}; !execute_here(task)) {
+        workers_.executor->submit(std::move(task));
     }
 }
 
@@ -108,7 +149,14 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
             AdmitDone{link, std::move(envelope), fail(Errc::unavailable, "this replica is recovering its state")});
         return;
     }
-    give_executor(AdmitTask{link, std::move(envelope)});
+    const std::size_t bytes = envelope->bytes.size();
+    if (ExecutorTask task = AdmitTask{link, std::move(envelope)}; !execute_here(task)) {
+        // The node bounds the relayed envelopes. If they filled a peer's queue, clients could hold up its votes.
+        std::get<AdmitTask>(task).charge = relayed_by(link)
+                                               ? std::make_shared<const Charge>(payer_of(link).value(), 0, CpuTime(), 0)
+                                               : charge(link, bytes, lookup_cost);
+        workers_.executor->submit(std::move(task));
+    }
 }
 
 void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
@@ -116,33 +164,42 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
     if (client == nullptr) {
         return;  // closed meanwhile
     }
-    if (!workers_.executor || workers_.executor->waiting() > limits::pending_reads_max) {
-        const char* why = workers_.executor ? "too many reads are queued on this replica; try again"
-                                            : "this replica is recovering its state";
-        workers_.executor_results.push(ReadDone{link, std::move(request), lock, fail(Errc::unavailable, why)});
+    if (!workers_.executor) {
+        workers_.executor_results.push(
+            ReadDone{link, std::move(request), lock, fail(Errc::unavailable, "this replica is recovering its state")});
         return;
     }
-    give_executor(ReadTask{link, *client, std::move(request), lock});
+    if (ExecutorTask task = ReadTask{link, *client, std::move(request), lock}; !execute_here(task)) {
+        auto& queued = std::get<ReadTask>(task);
+        const auto* range = std::get_if<kvstore::Range>(&queued.request.query);
+        const bool is_lookup = range != nullptr && !range->end;
+        queued.charge = is_lookup ? charge(link, range->begin.size(), lookup_cost)
+                                  : charge(link, kvstore::encode_query(queued.request.query).size(), scan_cost);
+        workers_.executor->submit(std::move(task));
+    }
 }
 
 void Replica::read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) {
     const consensus::ClientId* client = clients_.client_of(link);
-    if (client == nullptr || !workers_.executor || workers_.executor->waiting() > limits::pending_reads_max) {
+    if (client == nullptr || !workers_.executor) {
         workers_.executor_results.push(
             ChangesDone{ticket, fail(Errc::unavailable, "this replica cannot read the history at the moment"), {}});
         return;
     }
-    workers_.executor->submit(ChangesTask{*client, ticket, std::move(query)});
+    workers_.executor->submit(ChangesTask{*client, ticket, std::move(query), charge(link, 0, lookup_cost)});
 }
 
 std::size_t Replica::client_backlog(LinkId link) {
     const Link* target = clients_.find(link);
-    return target == nullptr ? 0 : target->outbound_bytes();
+    if (target == nullptr) {
+        return 0;
+    }
+    return target->has_room_for_large_frame() ? target->outbound_bytes() : limits::client_outbound_bytes_max;
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {
     if (answers_.begin(request)) {
-        workers_.background.submit(request);
+        workers_.background.submit(request, charge(relay_from(request.to), 0, scan_cost));
     }
 }
 
@@ -159,7 +216,7 @@ void Replica::serve_state(consensus::ReplicaId to, consensus::StateRequest reque
 }
 
 void Replica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
-    workers_.background.submit(TakeChunk{from, std::move(chunk)});
+    workers_.background.submit(TakeChunk{from, std::move(chunk)}, charge(relay_from(from), 0, lookup_cost));
 }
 
 std::uint64_t Replica::wall_us() {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/operation/principals.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/health.h"
 #include "replica/replica.h"
@@ -46,6 +47,25 @@ void Replica::watch_progress() {
         }
         slowness_.look(workers_.log_writer.durations(), SlownessMonitor::this_thread(), now);
     }
+}
+
+Throttled Replica::describe(const ThrottleLog::Entry& entry) const {
+    const auto& [party, key] = entry.principal;
+    const auto lasted = std::chrono::duration_cast<std::chrono::seconds>(entry.last - entry.since);
+    Throttled result{"unauthenticated", "", entry.resource, static_cast<std::uint64_t>(lasted.count())};
+    if (party.kind == consensus::Party::Kind::member) {
+        const config::ReplicaEntry* peer = peers_.entry_of(consensus::ReplicaId(party.id.front()));
+        result.kind = "replica";
+        result.name = peer == nullptr ? "unknown" : std::to_string(peer->id);
+    } else if (party.kind == consensus::Party::Kind::client) {
+        const kvstore::ClientRecord* record = clients_.clients().find(key);
+        const bool is_organization = kvstore::shares_with_organization(record);
+        result.kind = is_organization ? "organization" : "client";
+        result.name = is_organization     ? record->affiliation->organization
+                      : record != nullptr ? record->name
+                                          : to_hex(key.bytes);
+    }
+    return result;
 }
 
 Report Replica::report() const {
@@ -107,6 +127,17 @@ Report Replica::report() const {
     r.overlay_bytes = workers_.executor ? workers_.executor->overlay_bytes() : 0;
     r.clients_paused = overload_.clients;
     r.peers_paused = overload_.peers;
+    for (const ThrottleLog::Entry& entry : scheduler_.throttles().recent()) {
+        r.throttled.push_back(describe(entry));
+    }
+    r.throttle_counts = scheduler_.throttles().counts();
+    for (std::size_t kind = 0; kind < Scheduler::kinds; ++kind) {
+        r.charged_ns.at(kind) = static_cast<std::uint64_t>(scheduler_.usage(kind).spent_ns.load());
+        r.queued_bytes.at(kind) = scheduler_.usage(kind).bytes;
+    }
+    if (workers_.executor) {
+        r.quotas = workers_.executor->quota_use();
+    }
     r.log_transactions = workers_.log_writer.transactions();
     r.log_persists = workers_.log_writer.persists();
     r.log_durations = &workers_.log_writer.durations();

@@ -64,7 +64,7 @@ void StorageManager::state_served(consensus::ReplicaId to, consensus::StateChunk
 
 void StorageManager::serve_waiting() {
     for (auto& [to, request] : serve_queue_.take(hooks_.peer_backlog)) {
-        workers_.background.submit(ServeState{to, std::move(request)});
+        workers_.background.submit(ServeState{to, std::move(request)}, hooks_.charge(to));
     }
 }
 

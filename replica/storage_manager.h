@@ -29,6 +29,8 @@ struct StorageHooks {
     std::function<void()> hand_over_writes;
     // Returns the number of bytes of bulk data that wait to be sent to a peer.
     std::function<std::size_t(consensus::ReplicaId)> peer_backlog;
+    // Returns the charge for a request of this peer that is passed to the background thread.
+    std::function<ChargePtr(consensus::ReplicaId)> charge;
 };
 
 class StorageManager {

@@ -4,17 +4,12 @@
 #include <thread>
 #include <utility>
 
-#include "base/limits.h"
-
 namespace loyal::replica {
 namespace {
 
 // Queue lengths at which the loop stops reading clients, and then peers. It reads on below half of them.
 constexpr std::size_t log_queue_clients = 64, log_queue_peers = 512;
-constexpr std::size_t executor_queue_clients = 2 * limits::pending_reads_max, executor_queue_peers = 16'384;
-constexpr std::size_t verify_queue_clients = limits::verify_queue_max / 2,
-                      verify_queue_peers = limits::verify_queue_max;
-constexpr std::size_t verify_bytes_clients = 4 * limits::client_inbound_bytes_max;
+constexpr std::size_t blocks_queue_clients = 8'192, blocks_queue_peers = 16'384;
 
 bool over(std::size_t value, std::size_t limit, bool already) {
     return value > (already ? limit / 2 : limit);
@@ -38,6 +33,7 @@ Workers::Workers(std::function<void()> wake, const consensus::MessageVerifier& v
 }
 
 void Workers::open_state(OpenState& state) {
+    ++executors_started;
     executor.emplace(*state.machine, *state.store, executor_results, room, executor_options);
 }
 
@@ -60,13 +56,9 @@ void Workers::stop() {
 
 Overload Workers::overload(const Overload& now) const {
     const std::size_t to_log = log_writer.waiting();
-    const std::size_t to_execute = executor ? executor->waiting() : 0;
-    const std::size_t to_verify = pool.waiting();
-    return {over(to_log, log_queue_clients, now.clients) || over(to_execute, executor_queue_clients, now.clients) ||
-                over(to_verify, verify_queue_clients, now.clients) ||
-                over(pool.waiting_bytes(), verify_bytes_clients, now.clients),
-            over(to_log, log_queue_peers, now.peers) || over(to_execute, executor_queue_peers, now.peers) ||
-                over(to_verify, verify_queue_peers, now.peers)};
+    const std::size_t to_execute = executor ? executor->waiting_blocks() : 0;
+    return {over(to_log, log_queue_clients, now.clients) || over(to_execute, blocks_queue_clients, now.clients),
+            over(to_log, log_queue_peers, now.peers) || over(to_execute, blocks_queue_peers, now.peers)};
 }
 
 }  // namespace loyal::replica

@@ -15,7 +15,8 @@
 
 namespace loyal::replica {
 
-// Backpressure state: whether reading from clients and from peers is paused because the work queues are too long.
+// Backpressure state: whether reading from all clients and from all peers is paused, because this replica's log or
+// executor has fallen behind the cluster. The backlog of a single party pauses only that party (Scheduler).
 struct Overload {
     bool clients = false;
     bool peers = false;
@@ -50,7 +51,8 @@ struct Workers {
     LogWriter log_writer;
     VerifyPool pool;
     Background background;
-    std::optional<Executor> executor;  // The executor thread. Nullopt while the state is being recovered.
+    std::uint64_t executors_started = 0;  // Distinguishes the results of an earlier executor.
+    std::optional<Executor> executor;     // The executor thread. Nullopt while the state is being recovered.
 };
 
 }  // namespace loyal::replica

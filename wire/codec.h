@@ -35,9 +35,6 @@ enum class PeerFrameKind : std::uint8_t {
 
 [[nodiscard]] Bytes encode(const ClientMessage& message);
 [[nodiscard]] Result<ClientMessage> decode_client(ByteView frame);
-// Returns true if the frame starts like a Read message. Such a frame is either a Read or malformed, so handling it
-// needs no signature check.
-[[nodiscard]] bool begins_as_read(ByteView client_frame);
 
 [[nodiscard]] Bytes encode(const ReplicaMessage& message);
 // Encodes a response to a client into one or more frames, because the results can exceed the size of a single frame. A

@@ -4,6 +4,7 @@
 #include "wire/codec_recovery.h"
 #include "wire/codec_support.h"
 #include "wire/codec_watch.h"
+#include "wire/message_costs.h"
 
 namespace loyal::wire {
 
@@ -98,17 +99,10 @@ Bytes encode(const ClientMessage& message) {
     return serialize(frame);
 }
 
-bool begins_as_read(ByteView client_frame) {
-    constexpr unsigned length_delimited = 2;  // Protobuf's wire type for an embedded message.
-    constexpr auto tag =
-        static_cast<std::uint8_t>(unsigned{v1::ClientFrame::kReadFieldNumber} << 3U | length_delimited);
-    return !client_frame.empty() && client_frame.front() == tag;
-}
-
 Result<ClientMessage> decode_client(ByteView bytes) {
     v1::ClientFrame frame;
     TRY(parse(frame, bytes, "client frame"));
-    if (begins_as_read(bytes) && !frame.has_read()) {
+    if (frame.has_submit() && !begins_as_submit(bytes)) {
         return malformed("client frame", "contains more than one message");
     }
     switch (frame.message_case()) {

@@ -1,6 +1,7 @@
 #include "wire/framing.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 
@@ -42,6 +43,15 @@ void FrameReader::feed(ByteView bytes) {
         buffer_.reserve(std::min(growth * (buffer_.size() + bytes.size()), frame_bytes_max_ + bytes.size()));
     }
     buffer_.insert(buffer_.end(), bytes.begin(), bytes.end());
+}
+
+void FrameReader::shrink() {
+    const auto rest = buffer_.begin() + static_cast<std::ptrdiff_t>(std::exchange(taken_, 0));
+    if (buffer_.capacity() > 2 * compact_bytes) {
+        buffer_ = Bytes(rest, buffer_.end());
+    } else {
+        buffer_.erase(buffer_.begin(), rest);
+    }
 }
 
 Result<std::optional<ByteView>> FrameReader::next() {

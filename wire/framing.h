@@ -28,6 +28,8 @@ class FrameReader {
     [[nodiscard]] Result<std::optional<ByteView>> next();
     // Changes the size limit for all frames that have not been returned yet.
     void set_frame_bytes_max(std::size_t bytes) { frame_bytes_max_ = bytes; }
+    // Frees the memory that frames which were already returned have needed. It invalidates the views of those frames.
+    void shrink();
     [[nodiscard]] std::size_t buffered_bytes() const { return buffer_.size() - taken_; }
 
  private:

@@ -188,6 +188,10 @@ std::size_t SecureChannel::buffered_bytes() const {
     return state_->reader.buffered_bytes();
 }
 
+void SecureChannel::shrink() {
+    state_->reader.shrink();
+}
+
 const crypto::LinkPeer& SecureChannel::peer() const {
     LOYAL_ASSERT(established(), "peer() requires an established connection");
     return state_->handshake.peer();

@@ -80,6 +80,8 @@ class SecureChannel {
     [[nodiscard]] bool established() const;
     // Returns the number of buffered bytes that belong to an incomplete frame.
     [[nodiscard]] std::size_t buffered_bytes() const;
+    // Frees the memory that the frames received so far have needed. It copies the buffered bytes.
+    void shrink();
     [[nodiscard]] const crypto::LinkPeer& peer() const;  // Returns the authenticated peer. Requires established().
     // Encrypts one frame and returns it with its length prefix. Asserts that the connection is established and that the
     // size is between 1 and limits::frame_bytes_max.

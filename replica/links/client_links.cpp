@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kvstore/operation/principals.h"
 #include "replica/links/descriptor_budget.h"
 
 namespace loyal::replica {
@@ -15,8 +16,6 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
     LinkSetOptions result;
     result.identity = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::replica, &signer, &verifier};
     result.limits.outbound_bytes_max = options.outbound_bytes_max;
-    result.limits.unhandled_bytes_max = limits::client_inbound_bytes_max;
-    result.limits.unhandled_frames_max = 2 * limits::client_outstanding_envelopes_max;
     result.limits.handshake_timeout = options.handshake_timeout;
     result.limits.must_read = true;
     result.links_max = options.connections_max;
@@ -37,9 +36,10 @@ std::shared_ptr<const kvstore::ClientDirectory> clients_of(const config::Cluster
 
 }  // namespace
 
-ClientLinks::ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, const crypto::Signer& signer,
-                         const crypto::SignatureVerifier& verifier, ClientEvents events, ClientLinksOptions options)
-    : LinkSet(loop, link_options(cluster, signer, verifier, options)),
+ClientLinks::ClientLinks(boost::asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
+                         const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, ClientEvents events,
+                         ClientLinksOptions options)
+    : LinkSet(loop, scheduler, link_options(cluster, signer, verifier, options)),
       events_(std::move(events)),
       clients_(clients_of(cluster)) {}
 
@@ -49,6 +49,19 @@ Result<void> ClientLinks::listen(const config::ReplicaEntry& own, KeptPorts* kep
 
 bool ClientLinks::admits(const crypto::LinkPeer& caller) const {
     return caller.role == crypto::LinkRole::client && clients_->find(config::client_id_of(caller.key)) != nullptr;
+}
+
+consensus::Principal ClientLinks::principal_of(const consensus::ClientId& client) const {
+    return kvstore::principal_of(client, clients_->find(client));
+}
+
+consensus::Principal ClientLinks::principal_of(const crypto::PublicKey& key) const {
+    return principal_of(config::client_id_of(key));
+}
+
+bool ClientLinks::is_privileged(const crypto::PublicKey& key) const {
+    const kvstore::ClientRecord* record = clients_->find(config::client_id_of(key));
+    return record != nullptr && kvstore::is_operator_or_approver(*record);
 }
 
 std::vector<Bytes> ClientLinks::greeting() const {
@@ -61,8 +74,8 @@ void ClientLinks::link_up(Link& link) {
     events_.up(link, client);
 }
 
-void ClientLinks::frames_arrived(Link& link, std::vector<Bytes>&& frames) {
-    events_.frames(link, client_of_.at(link.id()), std::move(frames));
+void ClientLinks::frame_arrived(Link& link, Bytes&& frame) {
+    events_.frame(link, client_of_.at(link.id()), std::move(frame));
 }
 
 void ClientLinks::link_down(Link& link, const std::string& /*why*/) {
@@ -101,6 +114,8 @@ void ClientLinks::set_clients(std::shared_ptr<const kvstore::ClientDirectory> cl
     for (const auto& [id, client] : client_of_) {
         if (clients_->find(client) == nullptr) {
             find(id)->close("the client was removed");
+        } else {
+            reassign(*find(id));
         }
     }
 }

@@ -21,8 +21,7 @@ namespace loyal::replica {
 
 struct ClientEvents {
     std::function<void(Link& link, const consensus::ClientId& client)> up;
-    // Delivers the frames received from a client. The receiver must call Link::handled() once for each frame.
-    std::function<void(Link& link, const consensus::ClientId& client, std::vector<Bytes>&& frames)> frames;
+    std::function<void(Link& link, const consensus::ClientId& client, Bytes&& frame)> frame;
     std::function<void(std::uint64_t link)> down;
     std::function<void(const FailedHandshake&)> refused = {};
     // Returns the frames that accompany this side's handshake frame. The client is not authenticated yet.
@@ -38,9 +37,10 @@ struct ClientLinksOptions {
 
 class ClientLinks final : public LinkSet {
  public:
-    // `cluster`, `signer` and `verifier` must outlive this object.
-    ClientLinks(boost::asio::io_context& loop, const config::Cluster& cluster, const crypto::Signer& signer,
-                const crypto::SignatureVerifier& verifier, ClientEvents events, ClientLinksOptions options = {});
+    // All references must outlive this object.
+    ClientLinks(boost::asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
+                const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, ClientEvents events,
+                ClientLinksOptions options = {});
 
     // Opens the client port. Fails with Errc::conflict if the port is in use or the address is not local.
     [[nodiscard]] Result<void> listen(const config::ReplicaEntry& own, KeptPorts* kept = nullptr);
@@ -57,13 +57,16 @@ class ClientLinks final : public LinkSet {
     // Replaces the set of registered clients, and closes the connections of clients that are not in it.
     void set_clients(std::shared_ptr<const kvstore::ClientDirectory> clients);
     [[nodiscard]] const kvstore::ClientDirectory& clients() const { return *clients_; }
+    [[nodiscard]] consensus::Principal principal_of(const consensus::ClientId& client) const;
     [[nodiscard]] std::size_t connections() const { return links().size(); }
 
  private:
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
+    [[nodiscard]] consensus::Principal principal_of(const crypto::PublicKey& key) const override;
+    [[nodiscard]] bool is_privileged(const crypto::PublicKey& key) const override;
     [[nodiscard]] std::vector<Bytes> greeting() const override;
     void link_up(Link& link) override;
-    void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
+    void frame_arrived(Link& link, Bytes&& frame) override;
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;
 

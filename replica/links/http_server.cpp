@@ -137,7 +137,7 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
         stream_.expires_after(request_timeout);
         auto then = [self = shared_from_this()](const beast::error_code& error, std::size_t) {
             if (!error && !self->server_->stopped) {
-                self->respond();
+                self->schedule_response();
             } else if (error != http::error::end_of_stream && error != beast::error::timeout) {
                 self->refuse(error);
             }
@@ -159,6 +159,17 @@ class HttpServer::Connection : public std::enable_shared_from_this<Connection> {
             return "no login";
         }
         return access.token && is_token(*shown, *access.token) ? nullptr : "wrong token";
+    }
+
+    void schedule_response() {
+        if (!server_->door.schedule) {
+            return respond();
+        }
+        server_->door.schedule(counted_->to_string(), [self = shared_from_this()] {
+            if (!self->server_->stopped && self->stream_.socket().is_open()) {
+                self->respond();
+            }
+        });
     }
 
     void respond() {

@@ -28,6 +28,8 @@ struct HttpDoor {
     // revoked credentials. If it is not set, the server uses plain HTTP without authentication.
     std::function<std::shared_ptr<const HttpAccess>()> access;
     std::function<void(const std::string& address, const std::string& why)> refused;
+    // Runs `respond` in a turn of the caller at `address`. If it is not set, the server responds immediately.
+    std::function<void(const std::string& address, std::function<void()> respond)> schedule = {};
 };
 
 class HttpServer {

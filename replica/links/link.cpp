@@ -17,6 +17,10 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t read_bytes = std::size_t{64} << 10U;
+// A client's bytes are decrypted in parts of this size, because a read can hold thousands of frames.
+constexpr std::size_t decrypted_bytes_max = std::size_t{4} << 10U;
+// The cost of encrypting and writing a byte of a response, most of which happens outside the requester's turns.
+constexpr CpuTime sent_byte_cost{2};
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
 constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
 // A peer that disappears silently is detected after about 6 s: by TCP keepalive if the connection is idle, and
@@ -37,18 +41,20 @@ std::uint64_t link_clock_us() {
 }  // namespace
 
 std::shared_ptr<Link> Link::open(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events,
-                                 const LinkLimits& limits, LinkStats& stats) {
-    return std::shared_ptr<Link>(new Link(id, std::move(socket), std::move(channel), std::move(events), limits, stats));
+                                 const LinkLimits& limits, LinkStats& stats, Scheduler& scheduler) {
+    return std::shared_ptr<Link>(
+        new Link(id, std::move(socket), std::move(channel), std::move(events), limits, stats, scheduler));
 }
 
 Link::Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events, const LinkLimits& limits,
-           LinkStats& stats)
+           LinkStats& stats, Scheduler& scheduler)
     : id_(id),
       socket_(std::move(socket)),
       channel_(std::move(channel)),
       events_(std::move(events)),
       limits_(limits),
       stats_(stats),
+      scheduler_(scheduler),
       timer_(socket_.get_executor()),
       // Not cleared: that would be memory that most links never need.
       read_buffer_(std::make_unique_for_overwrite<std::uint8_t[]>(read_bytes)),
@@ -56,6 +62,19 @@ Link::Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events 
     boost::system::error_code error;
     const auto endpoint = socket_.remote_endpoint(error);
     remote_ = error ? "unknown" : endpoint.address().to_string() + ":" + std::to_string(endpoint.port());
+}
+
+void Link::assign(Payer payer, std::shared_ptr<PartyBuffers> buffers) {
+    if (buffers_) {
+        stop_receiving_large();
+        buffers_->unsent_bytes -= std::exchange(counted_unsent_, 0);
+    }
+    payer_ = std::move(payer);
+    buffers_ = std::move(buffers);
+    count_unsent();
+    if (has_stalled_) {
+        continue_input();
+    }
 }
 
 void Link::tune_socket() {
@@ -101,6 +120,8 @@ void Link::watch() {
         }
         if (self->other_side_is_gone()) {
             self->close("the remote host stopped responding");
+        } else if (self->holds_up_receivers()) {
+            self->close("the client stopped in the middle of a large request, and others are waiting to send theirs");
         } else {
             self->watch();
         }
@@ -112,17 +133,16 @@ bool Link::other_side_is_gone() {
 }
 
 void Link::read() {
-    if (reading_ || closed_ || close_after_write_) {
+    if (reading_) {
         return;
     }
-    if (backed_up_ || paused_) {
-        not_reading_since_us_ = not_reading_since_us_.value_or(link_clock_us());
-        return;
-    }
-    if (const auto since_us = std::exchange(not_reading_since_us_, std::nullopt)) {
-        receiver_.was_paused_for(link_clock_us() - *since_us);
+    if (std::exchange(has_stalled_, false) || (read_at_us_ != 0 && times_blocked_ != payer_.account->times_blocked)) {
+        receiver_.was_paused_for(link_clock_us() - read_at_us_);
     }
     reading_ = true;
+    if (receives_large_) {
+        reading_since_ = std::chrono::steady_clock::now();
+    }
     socket_.async_read_some(
         asio::buffer(read_buffer_.get(), read_bytes),
         [self = shared_from_this()](const boost::system::error_code& error, std::size_t bytes) {
@@ -141,7 +161,66 @@ void Link::read() {
 void Link::on_read(std::size_t bytes) {
     stats_.bytes_in += bytes;
     has_received_ = true;
-    auto received = channel_.receive(ByteView(read_buffer_.get(), bytes));
+    unread_ = ByteView(read_buffer_.get(), bytes);
+    read_at_us_ = link_clock_us();
+    times_blocked_ = payer_.account->times_blocked;
+    continue_input();
+}
+
+// A client that does not read its responses gets no new ones while its party is above its share of them.
+bool Link::is_stalled() const {
+    return paused_ || waits_to_receive_ || is_behind_with_party();
+}
+
+void Link::continue_input() {
+    if (closed_ || close_after_write_ || awaits_turn_) {
+        return;
+    }
+    if (!has_input()) {
+        return read();
+    }
+    if (is_stalled()) {
+        has_stalled_ = true;
+        return;
+    }
+    awaits_turn_ = true;
+    scheduler_.post_input(payer_, [link = weak_from_this()] {
+        if (const auto self = link.lock()) {
+            self->take_turn();
+        }
+    });
+}
+
+void Link::take_turn() {
+    const bool was_up = up_;  // The turn ends with the handshake, because the payer changes then.
+    for (bool is_first = true; !closed_ && !close_after_write_ && up_ == was_up && has_input() && !is_stalled() &&
+                               (is_first || scheduler_.may_continue(payer_));
+         is_first = false) {
+        if (next_frame_ == frames_.size()) {
+            decrypt();
+        }
+        if (next_frame_ < frames_.size() && !closed_ && up_ == was_up) {
+            ++stats_.frames_in;
+            ++payer_.account->requests;
+            events_.frame(*this, std::move(frames_[next_frame_++]));
+        }
+    }
+    if (is_behind_with_party()) {
+        scheduler_.throttles().add(payer_.principal, consensus::Resource::replies);
+    }
+    awaits_turn_ = false;
+    flush();
+    continue_input();
+}
+
+void Link::decrypt() {
+    if (!may_buffer_more()) {
+        return;
+    }
+    const bool takes_all = limits_.is_between_replicas && up_;
+    const ByteView bytes = unread_.first(takes_all ? unread_.size() : std::min(unread_.size(), decrypted_bytes_max));
+    unread_ = unread_.subspan(bytes.size());
+    auto received = channel_.receive(bytes);
     if (!received) {
         refuse(received.error());
         return;
@@ -157,29 +236,71 @@ void Link::on_read(std::size_t bytes) {
         watch();
         events_.up(*this);
     }
-    if (up_ && !closed_) {
-        deliver(std::move(received->frames));
-    }
-    flush();
-    read();
-}
-
-void Link::deliver(std::vector<Bytes>&& frames) {
-    if (limits_.is_between_replicas) {
-        if (const auto arrival = receiver_.read(frames, channel_.buffered_bytes(), link_clock_us())) {
+    frames_ = std::move(received->frames);
+    next_frame_ = 0;
+    if (!limits_.is_between_replicas && !frames_.empty()) {
+        channel_.shrink();
+        stop_receiving_large();
+    } else if (limits_.is_between_replicas && up_ && !closed_) {
+        if (const auto arrival = receiver_.read(frames_, channel_.buffered_bytes(), read_at_us_)) {
             events_.grows(*this, *arrival);
         }
     }
-    stats_.frames_in += frames.size();
-    unhandled_frames_ += frames.size();
-    for (const Bytes& frame : frames) {
-        unhandled_bytes_ += frame.size();
+}
+
+bool Link::may_buffer_more() {
+    if (!buffers_ || receives_large_ || channel_.buffered_bytes() <= PartyBuffers::small_frame_bytes) {
+        return true;
     }
-    // Incomplete frames count toward the limit. They cannot pause reading by themselves, as they would never complete.
-    backed_up_ = backed_up_ || (unhandled_frames_ > 0 && inbound_bytes() > limits_.unhandled_bytes_max) ||
-                 unhandled_frames_ > limits_.unhandled_frames_max;
-    if (!frames.empty() && !closed_) {
-        events_.frames(*this, std::move(frames));
+    if (buffers_->receivers < PartyBuffers::receivers_max) {
+        ++buffers_->receivers;
+        receives_large_ = true;
+        return true;
+    }
+    buffers_->waiting_receivers.push_back(this);
+    waits_to_receive_ = true;
+    scheduler_.throttles().add(payer_.principal, consensus::Resource::queue);
+    return false;
+}
+
+bool Link::holds_up_receivers() const {
+    return receives_large_ && reading_ && !buffers_->waiting_receivers.empty() &&
+           std::chrono::steady_clock::now() - reading_since_ > limits_.silence_max;
+}
+
+void Link::stop_receiving_large() {
+    if (std::exchange(waits_to_receive_, false)) {
+        buffers_->waiting_receivers.remove(this);
+    }
+    if (!std::exchange(receives_large_, false)) {
+        return;
+    }
+    if (buffers_->waiting_receivers.empty()) {
+        --buffers_->receivers;
+        return;
+    }
+    Link& next = *buffers_->waiting_receivers.front();
+    buffers_->waiting_receivers.pop_front();
+    next.waits_to_receive_ = false;
+    next.receives_large_ = true;
+    next.continue_input();
+}
+
+bool Link::is_behind_with_party() const {
+    return buffers_ && buffers_->unsent_bytes > PartyBuffers::unsent_bytes_share && counted_unsent_ > 0;
+}
+
+// The frame must fit the send queue, and leave space for the small responses that follow it.
+bool Link::has_room_for_large_frame() const {
+    return queue_.bytes() + 3 * limits::frame_bytes_max / 2 <= limits_.outbound_bytes_max && !is_behind_with_party() &&
+           (!buffers_ || buffers_->unsent_bytes <= PartyBuffers::unsent_bytes_max);
+}
+
+void Link::count_unsent() {
+    if (buffers_) {
+        buffers_->unsent_bytes -= counted_unsent_;
+        counted_unsent_ = unsent_bytes();
+        buffers_->unsent_bytes += counted_unsent_;
     }
 }
 
@@ -204,7 +325,11 @@ void Link::send(SharedBytes frame) {
         return;
     }
     const wire::PeerFrameKind kind = limits_.is_between_replicas ? wire::kind_of(*frame) : wire::PeerFrameKind::other;
+    if (!limits_.is_between_replicas || wire::send_class_of(kind, frame->size()) == wire::SendClass::bulk) {
+        payer_.account->spend(sent_byte_cost * static_cast<std::int64_t>(frame->size()));
+    }
     queue_.push(std::move(frame), kind);
+    count_unsent();
     if (queue_.bytes() > limits_.outbound_bytes_max && !limits_.drop_oldest) {
         close("send queue is full because the remote side is not reading");
     }
@@ -355,6 +480,10 @@ void Link::wrote_all() {
         Bytes().swap(in_write_);
     }
     in_write_.clear();
+    count_unsent();
+    if (has_stalled_) {
+        continue_input();
+    }
     if (close_after_write_ && handshake_out_.empty()) {
         close(refusal_, true);
     }
@@ -370,23 +499,17 @@ void Link::close(const std::string& why, bool hostile) {
     timer_.cancel();
     rate_timer_.cancel();
     queue_ = SendQueue();
+    count_unsent();
+    stop_receiving_large();
     asio::post(socket_.get_executor(),
                [self = shared_from_this(), why, hostile] { self->events_.down(*self, why, hostile); });
 }
 
-void Link::handled(std::size_t frame_bytes) {
-    unhandled_bytes_ -= frame_bytes;
-    --unhandled_frames_;
-    if (backed_up_ && (unhandled_frames_ == 0 || (inbound_bytes() < limits_.unhandled_bytes_max / 2 &&
-                                                  unhandled_frames_ < limits_.unhandled_frames_max / 2))) {
-        backed_up_ = false;
-        read();
-    }
-}
-
 void Link::pause(bool paused) {
     paused_ = paused;
-    read();
+    if (has_stalled_) {
+        continue_input();
+    }
 }
 
 }  // namespace loyal::replica

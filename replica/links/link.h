@@ -1,8 +1,12 @@
 // Link is one encrypted TCP connection to a peer or a client. It runs the framing, handshake and encryption of
 // wire/secure_channel.h on an Asio socket. Outgoing frames wait in a bounded queue as plaintext and are encrypted only
 // when the socket can take them, so that later ones can overtake them and the oldest ones can be dropped. Queued frames
-// are batched into one write, which the socket usually accepts immediately. Runs on the event loop. Callbacks are
-// invoked by the loop, never from inside a method of this class.
+// are batched into one write, which the socket usually accepts immediately.
+//
+// Received bytes are decrypted and delivered in the turns of the connection's principal (replica/shares/scheduler.h).
+// The socket is read again only when they are used up, so a party that is above its share is held back by TCP.
+//
+// Runs on the event loop. Callbacks are invoked by the loop, never from inside a method of this class.
 #pragma once
 
 #include <boost/asio/ip/tcp.hpp>
@@ -10,16 +14,17 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/bytes.h"
+#include "replica/links/party_buffers.h"
 #include "replica/links/peer_receiver.h"
 #include "replica/links/send_queue.h"
 #include "replica/links/unsent_limit.h"
+#include "replica/shares/scheduler.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::replica {
@@ -36,10 +41,6 @@ struct LinkLimits {
     std::size_t outbound_bytes_max = 0;
     // If true, a full send queue drops its oldest frames. If false, it closes the connection.
     bool drop_oldest = false;
-    // Limits on the total size and the number of frames that were received but not yet processed. If either is
-    // exceeded, reading from the socket pauses until both values are below half of their limit.
-    std::size_t unhandled_bytes_max = std::numeric_limits<std::size_t>::max();
-    std::size_t unhandled_frames_max = std::numeric_limits<std::size_t>::max();
     std::chrono::milliseconds handshake_timeout{5'000};
     // The connection is closed if the remote host acknowledges nothing for this long.
     std::chrono::milliseconds silence_max{6'000};
@@ -64,7 +65,7 @@ class Link : public std::enable_shared_from_this<Link> {
     using Socket = boost::asio::ip::tcp::socket;
     struct Events {
         std::function<void(Link&)> up;  // Called when the handshake has completed.
-        std::function<void(Link&, std::vector<Bytes>&& frames)> frames;
+        std::function<void(Link&, Bytes&& frame)> frame;
         // Called at most once per read while a large message from a replica is arriving, and before it is delivered.
         std::function<void(Link&, const Arrival&)> grows;
         // Called once, when the connection closes. `hostile` is true if it was closed because the other side sent an
@@ -72,9 +73,11 @@ class Link : public std::enable_shared_from_this<Link> {
         std::function<void(Link&, const std::string& why, bool hostile)> down;
     };
 
-    // Creates a connection on an open socket. `stats` must outlive it.
+    // Creates a connection on an open socket. `stats` and `scheduler` must outlive it.
     static std::shared_ptr<Link> open(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events,
-                                      const LinkLimits& limits, LinkStats& stats);
+                                      const LinkLimits& limits, LinkStats& stats, Scheduler& scheduler);
+    // Sets who pays for this connection from now on. `buffers` is null unless it is a client's. Call it before start().
+    void assign(Payer payer, std::shared_ptr<PartyBuffers> buffers = nullptr);
     void start();
     // Queues a frame for the next flush().
     void send(SharedBytes frame);
@@ -91,13 +94,13 @@ class Link : public std::enable_shared_from_this<Link> {
     // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
     void turn_away(std::string why) { refusal_ = std::move(why); }
 
-    // Reports that a received frame of `frame_bytes` bytes has been processed, which may let reading resume.
-    void handled(std::size_t frame_bytes);
-    // Pauses or resumes reading from the socket. This is separate from the automatic pause that occurs when too many
-    // received frames are waiting to be processed.
+    // Pauses or resumes receiving, whatever the share of the connection's party.
     void pause(bool paused);
 
     [[nodiscard]] std::uint64_t id() const { return id_; }
+    [[nodiscard]] const Payer& payer() const { return payer_; }
+    // Returns false if this connection, or its party, has too many responses that it has not read.
+    [[nodiscard]] bool has_room_for_large_frame() const;
     [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
     // Returns the remote side's authenticated key. Valid only after the handshake.
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
@@ -106,10 +109,13 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] std::size_t outbound_bulk_bytes() const { return queue_.bytes(wire::SendClass::bulk); }
     [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
     [[nodiscard]] std::size_t outbound_proposal_bytes() const { return queue_.bytes(wire::SendClass::proposal); }
-    // Returns the memory, in bytes, that this connection uses for frames that are unsent, partly received, or received
-    // but not yet processed.
+    // Returns the memory, in bytes, that this connection uses for frames that are unsent or partly received.
     [[nodiscard]] std::size_t held_bytes() const {
-        return queue_.bytes() + channel_.buffered_bytes() + inbound_bytes();
+        return unsent_bytes() + channel_.buffered_bytes() + receiver_.buffered_bytes();
+    }
+    // Returns when the bytes of the frame that is being delivered were read from the socket.
+    [[nodiscard]] std::chrono::steady_clock::time_point received_at() const {
+        return std::chrono::steady_clock::time_point(std::chrono::microseconds(read_at_us_));
     }
     [[nodiscard]] bool has_received() const { return has_received_; }
     [[nodiscard]] const std::string& remote() const { return remote_; }
@@ -117,15 +123,24 @@ class Link : public std::enable_shared_from_this<Link> {
 
  private:
     Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events, const LinkLimits& limits,
-         LinkStats& stats);
+         LinkStats& stats, Scheduler& scheduler);
     void tune_socket();
     void await_handshake();
     void watch();
     [[nodiscard]] bool other_side_is_gone();
     void read();
     void on_read(std::size_t bytes);
-    void deliver(std::vector<Bytes>&& frames);
-    [[nodiscard]] std::size_t inbound_bytes() const { return unhandled_bytes_ + receiver_.buffered_bytes(); }
+    [[nodiscard]] bool has_input() const { return !unread_.empty() || next_frame_ < frames_.size(); }
+    [[nodiscard]] bool is_stalled() const;
+    void continue_input();
+    void take_turn();
+    void decrypt();
+    [[nodiscard]] bool may_buffer_more();
+    [[nodiscard]] bool holds_up_receivers() const;
+    void stop_receiving_large();
+    [[nodiscard]] std::size_t unsent_bytes() const { return closed_ ? 0 : queue_.bytes() + in_write_.size(); }
+    [[nodiscard]] bool is_behind_with_party() const;
+    void count_unsent();
     [[nodiscard]] bool may_take_frame() const;
     [[nodiscard]] std::size_t flush_bytes_max();
     void gather(std::size_t bytes_max);
@@ -143,6 +158,13 @@ class Link : public std::enable_shared_from_this<Link> {
     Events events_;
     LinkLimits limits_;
     LinkStats& stats_;
+    Scheduler& scheduler_;
+    Payer payer_;
+    std::shared_ptr<PartyBuffers> buffers_;
+    std::size_t counted_unsent_ = 0;  // This connection's part of PartyBuffers::unsent_bytes.
+    // Whether this connection counts toward PartyBuffers::receivers, or waits to do so.
+    bool receives_large_ = false, waits_to_receive_ = false;
+    std::chrono::steady_clock::time_point reading_since_;  // When a read began while `receives_large_` was true.
     // Times out the handshake, and afterward schedules the checks that the remote host is alive.
     boost::asio::steady_timer timer_;
     std::string remote_;
@@ -152,13 +174,18 @@ class Link : public std::enable_shared_from_this<Link> {
     UnsentLimit unsent_limit_;
     Bytes in_write_;
     PeerReceiver receiver_;
-    std::size_t unhandled_bytes_ = 0, unhandled_frames_ = 0;
-    std::optional<std::uint64_t> not_reading_since_us_;  // Set while reading is paused, for either reason below.
+    ByteView unread_;            // The part of `read_buffer_` that is not decrypted yet.
+    std::vector<Bytes> frames_;  // Decrypted frames, of which those from `next_frame_` on are not delivered yet.
+    std::size_t next_frame_ = 0;
+    std::uint64_t read_at_us_ = 0;
+    // Show whether the last read had to wait for more than its turn: Account::times_blocked at that read, and whether
+    // the connection has stalled since.
+    std::uint64_t times_blocked_ = 0;
+    bool has_stalled_ = false;
+    bool awaits_turn_ = false;
     // The injected rate limit, or 0. The timer expires when the bytes that are being written have taken their time.
     std::uint64_t bytes_per_s_ = 0;
     boost::asio::steady_timer rate_timer_;
-    // True while reading from the socket is paused because too many received frames wait to be processed.
-    bool backed_up_ = false;
     bool paused_ = false;        // True while reading is paused by pause().
     bool has_received_ = false;  // True once the remote side has sent a byte.
     bool reading_ = false;

@@ -11,8 +11,9 @@
 
 namespace loyal::replica {
 
-LinkSet::LinkSet(boost::asio::io_context& loop, LinkSetOptions options)
+LinkSet::LinkSet(boost::asio::io_context& loop, Scheduler& scheduler, LinkSetOptions options)
     : loop_(loop),
+      scheduler_(scheduler),
       options_(std::move(options)),
       slots_(options_.links_max + options_.spare_handshakes, options_.handshakes_max),
       next_id_(options_.first_id) {}
@@ -50,7 +51,9 @@ void LinkSet::accepted(Link::Socket socket) {
         return;
     }
     std::unique_ptr<ConnectionSlots::Slot> slot = slots_.take(from);
+    const auto stranger = consensus::Principal::unauthenticated(host_of_address(from) + " " + std::to_string(port()));
     if (!slot) {
+        scheduler_.throttles().add(stranger, consensus::Resource::connections);
         return turn_away(std::move(socket));
     }
     slot->on_eviction([this, id = next_id_] { handshakes_.at(id)->close("too many concurrent handshakes"); });
@@ -62,6 +65,8 @@ void LinkSet::accepted(Link::Socket socket) {
         }
         const bool may = !banned(caller.key) && admits(caller);
         if (may && !admission_of(caller.key).is_admitted) {
+            // The key is not authenticated yet, so the log must not name its holder as the cause.
+            scheduler_.throttles().add(handshakes_.at(id)->payer().principal, consensus::Resource::connections);
             handshakes_.at(id)->turn_away(report_full_port(port()));
         } else if (may) {
             slot_of_.at(id)->progressed();
@@ -77,7 +82,7 @@ void LinkSet::accepted(Link::Socket socket) {
             return tell_(asked, from);
         });
     }
-    begin(std::move(socket), std::move(channel));
+    begin(std::move(socket), std::move(channel), stranger);
 }
 
 // Logs that the port is full, and returns the reason to give to the caller.
@@ -101,43 +106,63 @@ void LinkSet::turn_away(Link::Socket socket) {
     socket.write_some(boost::asio::buffer(wire::SecureChannel::refusal_frame(why)), ignored);
 }
 
-// On a full port, `key` displaces the newest connection of the key that has the most, if that key has at least twice as
-// many as `key` would. The margin keeps two keys from displacing each other in turn.
+// On a full port, `key` displaces the newest connection of a principal that holds far more.
 LinkSet::Admission LinkSet::admission_of(const crypto::PublicKey& key) const {
-    if (slot_of_.size() <= options_.links_max) {
+    if (shares_.total() < options_.links_max) {
         return {};
     }
-    std::map<crypto::PublicKey, std::size_t> held;
-    std::size_t total = 0, most = 0;
-    Link* newest = nullptr;
-    for (const auto& [id, link] : links_) {
-        if (!slot_of_.contains(id)) {
-            continue;
-        }
-        ++total;
-        if (const std::size_t count = ++held[link->peer_key()]; count >= most) {
-            most = count;
-            newest = link.get();
+    const consensus::Principal newcomer = principal_of(key);
+    const std::optional<consensus::Principal> victim = shares_.victim_for(newcomer);
+    if (!victim && !(shares_.held(newcomer) == 0 && is_privileged(key))) {
+        return {false, nullptr};
+    }
+    const auto newest = std::find_if(holder_of_.rbegin(), holder_of_.rend(), [&](const auto& entry) {
+        return victim ? entry.second == *victim : !is_privileged(links_.at(entry.first)->peer_key());
+    });
+    return newest == holder_of_.rend() ? Admission{false, nullptr} : Admission{true, links_.at(newest->first).get()};
+}
+
+void LinkSet::reassign(Link& link) {
+    const consensus::Principal principal = principal_of(link.peer_key());
+    if (principal == link.payer().principal) {
+        return;
+    }
+    std::shared_ptr<PartyBuffers> buffers;
+    if (slot_of_.contains(link.id())) {
+        release(link);
+        shares_.add(principal);
+        holder_of_.emplace(link.id(), principal);
+        if (principal.party.kind == consensus::Party::Kind::client) {
+            std::shared_ptr<PartyBuffers>& of_party = buffers_[principal.party];
+            buffers = of_party = of_party ? of_party : std::make_shared<PartyBuffers>();
         }
     }
-    if (total < options_.links_max) {
-        return {};
+    link.assign(scheduler_.payer(principal), std::move(buffers));
+}
+
+void LinkSet::release(const Link& link) {
+    if (const auto held = holder_of_.extract(link.id())) {
+        shares_.remove(held.mapped());
+        if (shares_.held(held.mapped().party) == 0) {
+            buffers_.erase(held.mapped().party);
+        }
     }
-    return most >= 2 * (held[key] + 1) ? Admission{true, newest} : Admission{false, nullptr};
 }
 
 std::uint64_t LinkSet::call(Link::Socket socket, const crypto::LinkPeer& callee) {
-    return begin(std::move(socket), wire::SecureChannel::initiator(options_.identity, callee));
+    return begin(std::move(socket), wire::SecureChannel::initiator(options_.identity, callee),
+                 principal_of(callee.key));
 }
 
-std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel) {
+std::uint64_t LinkSet::begin(Link::Socket socket, wire::SecureChannel channel, const consensus::Principal& principal) {
     Link::Events events{[this](Link& link) { on_up(link); },
-                        [this](Link& link, std::vector<Bytes>&& frames) { frames_arrived(link, std::move(frames)); },
+                        [this](Link& link, Bytes&& frame) { frame_arrived(link, std::move(frame)); },
                         [this](Link& link, const Arrival& arrival) { frame_grows(link, arrival); },
                         [this](Link& link, const std::string& why, bool hostile) { on_down(link, why, hostile); }};
-    const auto link =
-        Link::open(next_id_++, std::move(socket), std::move(channel), std::move(events), options_.limits, stats_);
+    const auto link = Link::open(next_id_++, std::move(socket), std::move(channel), std::move(events), options_.limits,
+                                 stats_, scheduler_);
     handshakes_[link->id()] = link;
+    link->assign(scheduler_.payer(principal));
     link->start();
     return link->id();
 }
@@ -147,15 +172,20 @@ void LinkSet::on_up(Link& link) {
         // Only now is the key authenticated. The port may also have filled up during the handshake.
         const Admission admission = admission_of(link.peer_key());
         if (!admission.is_admitted) {
+            scheduler_.throttles().add(principal_of(link.peer_key()), consensus::Resource::connections);
             return link.close(report_full_port(port()));
         }
         if (admission.displaced != nullptr) {
-            admission.displaced->close("the port is full, and this key has the most connections");
+            scheduler_.throttles().add(admission.displaced->payer().principal, consensus::Resource::connections);
+            admission.displaced->close(
+                "the port is full, and this client or its organization has the most connections");
+            release(*admission.displaced);
             slot_of_.erase(admission.displaced->id());
         }
         slot->second->establish();
     }
     links_.insert(handshakes_.extract(link.id()));
+    reassign(link);
     if (paused_) {
         link.pause(true);
     }
@@ -163,6 +193,7 @@ void LinkSet::on_up(Link& link) {
 }
 
 void LinkSet::on_down(Link& link, const std::string& why, bool hostile) {
+    release(link);
     const bool is_incoming = slot_of_.erase(link.id()) > 0;
     if (handshakes_.erase(link.id()) > 0) {
         if (only_asked_.erase(link.id()) > 0) {
@@ -220,17 +251,18 @@ void LinkSet::bound_memory() {
     if (held <= options_.held_bytes_max) {
         return;
     }
-    std::vector<std::pair<std::size_t, Link*>> largest;
+    consensus::Shares bytes;
+    std::map<consensus::Principal, std::multimap<std::size_t, Link*>> by_size;
     for (const auto& [id, link] : links_) {
-        largest.emplace_back(link->held_bytes(), link.get());
+        bytes.add(link->payer().principal, link->held_bytes());
+        by_size[link->payer().principal].emplace(link->held_bytes(), link.get());
     }
-    std::sort(largest.begin(), largest.end(), std::greater<>());
-    for (const auto& [bytes, link] : largest) {
-        if (held <= options_.held_bytes_max) {
-            return;
-        }
-        link->close("the memory limit for all connections was exceeded, and this connection used the most");
-        held -= bytes;
+    while (bytes.total() > options_.held_bytes_max) {
+        const consensus::Principal most = bytes.largest();
+        const auto largest = by_size[most].extract(std::prev(by_size[most].end()));
+        bytes.remove(most, largest.key());
+        scheduler_.throttles().add(most, consensus::Resource::replies);
+        largest.mapped()->close("the memory limit for all connections was exceeded, and this client used the most");
     }
 }
 

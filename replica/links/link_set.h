@@ -1,6 +1,6 @@
 // LinkSet is the common base of PeerTransport and ClientLinks. It provides the listening socket, a limit on concurrent
-// handshakes, bans for invalid messages, backpressure and counters. The subclasses decide which keys may connect, and
-// handle the frames.
+// handshakes, the principals' shares of the connections, bans for invalid messages, and counters. The subclasses decide
+// which keys may connect, and handle the frames.
 //
 // Runs on the event loop. Callbacks are invoked by the loop, never from inside a method of this class. Before the
 // object is destroyed, the loop must have stopped, or must have run the handlers that stop() canceled.
@@ -15,6 +15,7 @@
 #include "base/connection_slots.h"
 #include "base/refusal_log_limiter.h"
 #include "base/result.h"
+#include "consensus/shares.h"
 #include "crypto/signature.h"
 #include "replica/links/kept_ports.h"
 #include "replica/links/link.h"
@@ -31,14 +32,14 @@ struct LinkSetOptions {
     std::size_t links_max = std::numeric_limits<std::size_t>::max();
     // Maximum number of concurrent incoming handshakes. A further connection evicts one (base/connection_slots.h).
     std::size_t handshakes_max = 0;
-    // Handshakes allowed beyond `links_max`, to learn the caller's key. A key that holds far fewer connections than
-    // another one takes over one of them, so that no key can lock out the others.
+    // Handshakes allowed beyond `links_max`, to learn the caller's key. A principal that holds far fewer connections
+    // than another one takes over one of them, so that no party can lock out the others.
     std::size_t spare_handshakes = 0;
     // The first connection ID to assign. Peer and client connections need disjoint ID ranges, because they share the
     // signature verification pool, which tells connections apart by ID.
     std::uint64_t first_id = 1;
-    // Maximum memory that the buffers of all connections may use together. Above it, the connections that use the most
-    // are closed.
+    // Maximum memory that the buffers of all connections may use together. Above it, the largest connections of the
+    // party that uses the most are closed.
     std::size_t held_bytes_max = std::numeric_limits<std::size_t>::max();
 };
 
@@ -53,7 +54,7 @@ class LinkSet {
     void limit_handshakes(std::size_t count);
     // Writes all frames that were queued since the last call to their sockets.
     void flush();
-    // Enforces the memory limit for all connections together, by closing those that hold the most.
+    // Enforces the memory limit for all connections together, at the expense of the party that holds the most.
     void bound_memory();
     // Pauses or resumes reading on all connections, including those established while paused.
     void pause_all(bool paused);
@@ -69,15 +70,19 @@ class LinkSet {
     [[nodiscard]] std::uint16_t port() const;  // Returns the port of the first listening socket, or 0 if there is none.
 
  protected:
-    LinkSet(boost::asio::io_context& loop, LinkSetOptions options);
+    LinkSet(boost::asio::io_context& loop, Scheduler& scheduler, LinkSetOptions options);
 
     // Returns true if the key that an incoming connection presents is allowed to connect. It is called before any
     // signature is verified, so the key is not authenticated yet.
     [[nodiscard]] virtual bool admits(const crypto::LinkPeer& caller) const = 0;
+    // Returns the principal that pays for the connections of this key.
+    [[nodiscard]] virtual consensus::Principal principal_of(const crypto::PublicKey& key) const = 0;
+    // Returns true if this key must get a connection even if every other party holds only one.
+    [[nodiscard]] virtual bool is_privileged(const crypto::PublicKey& /*key*/) const { return false; }
     // Returns the frames to send to an admitted caller before it is authenticated (SecureChannel::greet_early).
     [[nodiscard]] virtual std::vector<Bytes> greeting() const { return {}; }
     virtual void link_up(Link& link) = 0;
-    virtual void frames_arrived(Link& link, std::vector<Bytes>&& frames) = 0;
+    virtual void frame_arrived(Link& link, Bytes&& frame) = 0;
     virtual void frame_grows(Link& /*link*/, const Arrival& /*arrival*/) {}
     virtual void link_down(Link& link, const std::string& why) = 0;
     virtual void handshake_failed(const Link& /*link*/, const FailedHandshake& /*failure*/) {}
@@ -86,6 +91,8 @@ class LinkSet {
     // use or the address is not local.
     [[nodiscard]] Result<void> listen(const std::string& what, const std::string& address, std::uint16_t port,
                                       KeptPorts* kept);
+    // Charges an established connection to the principal that principal_of() returns now.
+    void reassign(Link& link);
     // Starts the handshake on an outgoing connection. Returns the connection ID.
     std::uint64_t call(Link::Socket socket, const crypto::LinkPeer& callee);
     // Queues a frame in the connection's bounded send queue. The frame is dropped if `link` is null.
@@ -102,6 +109,7 @@ class LinkSet {
     [[nodiscard]] const Links& links() const { return links_; }    // Returns the established connections.
 
     boost::asio::io_context& loop_;
+    Scheduler& scheduler_;
 
  private:
     void accepted(Link::Socket socket);
@@ -112,7 +120,8 @@ class LinkSet {
         Link* displaced = nullptr;  // The connection that must close in exchange, if any.
     };
     [[nodiscard]] Admission admission_of(const crypto::PublicKey& key) const;
-    std::uint64_t begin(Link::Socket socket, wire::SecureChannel channel);
+    void release(const Link& link);
+    std::uint64_t begin(Link::Socket socket, wire::SecureChannel channel, const consensus::Principal& principal);
     void on_up(Link& link);
     void on_down(Link& link, const std::string& why, bool hostile);
 
@@ -120,6 +129,10 @@ class LinkSet {
     ConnectionSlots slots_;
     // The slot of each incoming connection, keyed by connection ID.
     std::map<std::uint64_t, std::unique_ptr<ConnectionSlots::Slot>> slot_of_;
+    // The established incoming connections: their number per principal, and the principal of each.
+    consensus::Shares shares_;
+    std::map<std::uint64_t, consensus::Principal> holder_of_;
+    std::map<consensus::Party, std::shared_ptr<PartyBuffers>> buffers_;  // Of the clients among those principals.
     OncePerMinute full_warning_;
     Links handshakes_;  // Connections whose handshake is still in progress.
     Links links_;

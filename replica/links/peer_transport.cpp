@@ -21,9 +21,6 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
                        crypto::LinkRole::replica, &signer, &verifier};
     result.limits.outbound_bytes_max = options.outbound_bytes_max;
     result.limits.drop_oldest = true;
-    result.limits.unhandled_bytes_max = limits::peer_inbound_bytes_max;
-    // Gives each peer an equal share, so that together they stay below the queue length that pauses all peers.
-    result.limits.unhandled_frames_max = limits::verify_queue_max / cluster.replicas.size();
     result.limits.handshake_timeout = options.handshake_timeout;
     result.limits.silence_max = options.silence_max;
     result.limits.must_read = options.must_read;
@@ -34,10 +31,10 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
 
 }  // namespace
 
-PeerTransport::PeerTransport(asio::io_context& loop, const config::Cluster& cluster, ReplicaId self,
-                             const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, PeerEvents events,
-                             PeerTransportOptions options)
-    : LinkSet(loop, link_options(cluster, signer, verifier, options)),
+PeerTransport::PeerTransport(asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
+                             ReplicaId self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
+                             PeerEvents events, PeerTransportOptions options)
+    : LinkSet(loop, scheduler, link_options(cluster, signer, verifier, options)),
       cluster_(cluster),
       self_(self),
       events_(std::move(events)),
@@ -120,6 +117,13 @@ bool PeerTransport::admits(const crypto::LinkPeer& caller) const {
     const auto found = ids_.find(caller.key);
     return caller.role == crypto::LinkRole::replica && found != ids_.end() &&
            (dials(found->second, self_) || dials_in_reverse(found->second, self_));
+}
+
+// The key is unknown if a learner's membership change was withdrawn during its handshake.
+consensus::Principal PeerTransport::principal_of(const crypto::PublicKey& key) const {
+    const auto found = ids_.find(key);
+    return found == ids_.end() ? consensus::Principal::unauthenticated("")
+                               : consensus::Principal::member(found->second);
 }
 
 // ---- Dialling
@@ -226,8 +230,8 @@ void PeerTransport::link_up(Link& link) {
     events_.state(id, true, link.remote());
 }
 
-void PeerTransport::frames_arrived(Link& link, std::vector<Bytes>&& frames) {
-    events_.frames(ids_.at(link.peer_key()), link, std::move(frames));
+void PeerTransport::frame_arrived(Link& link, Bytes&& frame) {
+    events_.frame(ids_.at(link.peer_key()), link, std::move(frame));
 }
 
 void PeerTransport::frame_grows(Link& link, const Arrival& arrival) {

@@ -29,9 +29,8 @@
 namespace loyal::replica {
 
 struct PeerEvents {
-    // Delivers the frames received from an authenticated peer, in order within each send class. The receiver must call
-    // Link::handled() once for each frame.
-    std::function<void(consensus::ReplicaId from, Link& link, std::vector<Bytes>&& frames)> frames;
+    // Delivers the frames received from an authenticated peer, in order within each send class.
+    std::function<void(consensus::ReplicaId from, Link& link, Bytes&& frame)> frame;
     std::function<void(consensus::ReplicaId peer, bool up, const std::string& detail)> state;
     // Called when an incoming connection fails its handshake. May be empty.
     std::function<void(const FailedHandshake&)> refused;
@@ -57,10 +56,10 @@ struct PeerTransportOptions {
 
 class PeerTransport final : public LinkSet {
  public:
-    // `cluster`, `signer` and `verifier` must outlive this object.
-    PeerTransport(boost::asio::io_context& loop, const config::Cluster& cluster, consensus::ReplicaId self,
-                  const crypto::Signer& signer, const crypto::SignatureVerifier& verifier, PeerEvents events,
-                  PeerTransportOptions options = {});
+    // All references must outlive this object.
+    PeerTransport(boost::asio::io_context& loop, Scheduler& scheduler, const config::Cluster& cluster,
+                  consensus::ReplicaId self, const crypto::Signer& signer, const crypto::SignatureVerifier& verifier,
+                  PeerEvents events, PeerTransportOptions options = {});
 
     // Opens the peer port. Fails with Errc::conflict if the port is in use or the address is not local.
     [[nodiscard]] Result<void> listen(const config::ReplicaEntry& own, KeptPorts* kept = nullptr);
@@ -109,8 +108,9 @@ class PeerTransport final : public LinkSet {
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
+    [[nodiscard]] consensus::Principal principal_of(const crypto::PublicKey& key) const override;
     void link_up(Link& link) override;
-    void frames_arrived(Link& link, std::vector<Bytes>&& frames) override;
+    void frame_arrived(Link& link, Bytes&& frame) override;
     void frame_grows(Link& link, const Arrival& arrival) override;
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/thread_name.h"
-#include "consensus/membership.h"
 #include "replica/node/serve_committed.h"
 
 namespace loyal::replica {
@@ -20,10 +19,14 @@ constexpr std::chrono::milliseconds look_every{1000};
 constexpr std::chrono::milliseconds look_for_room_every{100};
 constexpr std::chrono::milliseconds time_to_take_room{10};
 constexpr std::size_t chunk_bytes_max = std::size_t{48} << 20;
-constexpr int requests_per_peer_max = 64;
-constexpr int client_requests_max = 512;
+// The peers' and clients' requests get at least this much time between two steps of the StateKeeper.
+constexpr std::chrono::milliseconds background_slice{5};
 // Records of the log that are read again in one step of its scrub.
 constexpr std::size_t scrubbed_per_step = 16;
+
+std::size_t queued_size_of(const TakeChunk& task) {
+    return task.chunk.content ? task.chunk.content->size() : 0;
+}
 
 }  // namespace
 
@@ -50,10 +53,7 @@ Background::Background(const kvstore::ConsensusLog& log, KeeperOptions options, 
       clock_record_(data_),
       keeper_(options, log, [&events](KeeperEvent event) { events.push(std::move(event)); }),
       defragments_([&events](AnswerClient answer) { events.push(std::move(answer)); }) {
-    for (std::size_t i = 0; i < consensus::places_max; ++i) {
-        requests_[consensus::ReplicaId(static_cast<std::uint16_t>(i))] = 0;
-    }
-    room_.on_wanted([this] { queue_.push(LookForRoom{}); });
+    room_.on_wanted([this] { queue_.push({LookForRoom{}, nullptr}); });
     thread_ = std::thread([this] { run(); });
     block_thread_ = std::thread([this] { serve_blocks(); });
 }
@@ -73,21 +73,28 @@ void Background::stop() {
     }
 }
 
-void Background::submit(BackgroundTask task) {
+void Background::submit(BackgroundTask task, ChargePtr charge) {
     if (const auto* chunk = std::get_if<TakeChunk>(&task)) {
-        const std::size_t bytes = chunk->chunk.content ? chunk->chunk.content->size() + 256 : 256;
-        if (chunk_bytes_.load() + bytes > chunk_bytes_max) {
+        std::atomic<std::size_t>& bytes = chunk_bytes_.at(chunk->from.value);
+        if (bytes + queued_size_of(*chunk) > chunk_bytes_max) {
             return;
         }
-        chunk_bytes_ += bytes;
-    } else if (const auto* request = std::get_if<ServeState>(&task)) {
-        const auto waiting = requests_.find(request->to);
-        if (waiting == requests_.end() || waiting->second.load() >= requests_per_peer_max) {
-            return;
-        }
-        ++waiting->second;
+        bytes += queued_size_of(*chunk);
     }
-    queue_.push(std::move(task));
+    queue_.push({std::move(task), std::move(charge)});
+}
+
+CpuTime Background::run_task(Charged<BackgroundTask>& work) {
+    const CpuTime before = thread_cpu_time();
+    if (const auto* request = std::get_if<ServeClient>(&work.task); request != nullptr && request->defragment) {
+        defragments_.add(
+            {request->link, request->nonce, *request->defragment, std::chrono::steady_clock::now(), work.charge});
+    } else {
+        std::visit([this](auto& one) { handle(one); }, work.task);
+    }
+    const CpuTime took = thread_cpu_time() - before;
+    spend(std::exchange(work.charge, nullptr), took);
+    return took;
 }
 
 void Background::run() {
@@ -95,11 +102,26 @@ void Background::run() {
     auto next_look = std::chrono::steady_clock::now();
     auto next_step = next_look;
     Time next_room = Time::max();
+    std::chrono::steady_clock::duration slice = background_slice;
     while (!queue_.stopped()) {
-        for (BackgroundTask& task : queue_.take_until(std::min({next_look, next_step, next_room}))) {
-            std::visit([this](auto& one) { handle(one); }, task);
+        const Time wake_at =
+            requests_.has_ready() ? std::chrono::steady_clock::now() : std::min({next_look, next_step, next_room});
+        for (Charged<BackgroundTask>& work : queue_.take_until(wake_at)) {
+            if (std::holds_alternative<ServeState>(work.task) || std::holds_alternative<ServeClient>(work.task)) {
+                const Flow flow{principal_of(work.charge)};
+                requests_.push(flow, std::move(work));
+            } else {
+                run_task(work);
+            }
         }
+        const Time slice_ends = std::chrono::steady_clock::now() + slice;
+        while (requests_.has_ready() && std::chrono::steady_clock::now() < slice_ends) {
+            auto [flow, work] = requests_.pop();
+            requests_.charge(flow, run_task(work));
+        }
+        const Time step_begins = std::chrono::steady_clock::now();
         next_step = keeper_.step();
+        slice = std::max<decltype(slice)>(background_slice, std::chrono::steady_clock::now() - step_begins);
         log_pace_.look(&std::chrono::steady_clock::now, [this] { return scrub_log(); });
         if (std::chrono::steady_clock::now() >= next_look) {
             next_look = std::chrono::steady_clock::now() + look_at_disk();
@@ -115,28 +137,21 @@ void Background::run() {
 void Background::serve_blocks() {
     name_this_thread("blocks");
     // Each round serves one request per peer, so a peer with many requests does not delay the others.
-    std::map<consensus::ReplicaId, std::deque<consensus::ServeCommitted>> waiting;
+    std::map<consensus::ReplicaId, std::deque<Charged<consensus::ServeCommitted>>> waiting;
     while (!waiting.empty() || !block_requests_.stopped()) {
         if (waiting.empty() || block_requests_.size() > 0) {
-            for (consensus::ServeCommitted& request : block_requests_.take()) {
-                waiting[request.to].push_back(std::move(request));
+            for (Charged<consensus::ServeCommitted>& request : block_requests_.take()) {
+                waiting[request.task.to].push_back(std::move(request));
             }
         }
         for (auto& [peer, requests] : waiting) {
-            served_.push({peer, read_committed(log_, requests.front())});
+            const CpuTime before = thread_cpu_time();
+            served_.push({peer, read_committed(log_, requests.front().task)});
+            spend(requests.front().charge, thread_cpu_time() - before);
             requests.pop_front();
         }
         std::erase_if(waiting, [](const auto& entry) { return entry.second.empty(); });
     }
-}
-
-bool Background::submit_client(ServeClient task) {
-    if (client_requests_.load() >= client_requests_max) {
-        return false;
-    }
-    ++client_requests_;
-    queue_.push(std::move(task));
-    return true;
 }
 
 void Background::handle(KeepState& task) {
@@ -145,10 +160,7 @@ void Background::handle(KeepState& task) {
 }
 
 void Background::handle(const ServeClient& task) {
-    --client_requests_;
-    if (task.defragment) {
-        defragments_.add({task.link, task.nonce, *task.defragment, std::chrono::steady_clock::now()});
-    } else if (task.proof) {
+    if (task.proof) {
         keeper_.prove(task.link, *task.proof);
     } else if (task.snapshot != consensus::Height(0)) {
         keeper_.tell_snapshot(task.link, task.nonce, task.snapshot);
@@ -158,12 +170,11 @@ void Background::handle(const ServeClient& task) {
 }
 
 void Background::handle(const ServeState& task) {
-    --requests_.at(task.to);
     keeper_.serve(task.to, task.request);
 }
 
 void Background::handle(const TakeChunk& task) {
-    chunk_bytes_ -= task.chunk.content ? task.chunk.content->size() + 256 : 256;
+    chunk_bytes_.at(task.from.value) -= queued_size_of(task);
     keeper_.chunk(task.from, task.chunk);
 }
 

@@ -9,16 +9,19 @@
 //   space for threads whose writes are blocked.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <filesystem>
-#include <map>
 #include <thread>
 #include <variant>
 
 #include "consensus/input_effect.h"
+#include "consensus/membership.h"
 #include "kvstore/log/consensus_log.h"
 #include "replica/disk/disk_reserve.h"
 #include "replica/disk/disk_watch.h"
+#include "replica/shares/account.h"
+#include "replica/shares/fair_queue.h"
 #include "replica/workers/clock_record.h"
 #include "replica/workers/defragment_requests.h"
 #include "replica/workers/disk_space.h"
@@ -81,14 +84,14 @@ class Background {
     Background(const Background&) = delete;
     Background& operator=(const Background&) = delete;
 
-    // Queues a task for the background thread. Must always be called from the same thread. Tasks that stem from peers'
-    // messages are dropped if too many are already queued. The replica that is waiting for the data then retries or
-    // uses another peer.
-    void submit(BackgroundTask task);
+    // Queues a task for the background thread. Must always be called from the same thread. The principals take turns
+    // with their ServeState and ServeClient tasks, and the Scheduler limits their number. A peer's chunk is dropped if
+    // too many of its chunks are queued; the transfer then retries or uses another peer.
+    void submit(BackgroundTask task, ChargePtr charge = nullptr);
     // Queues a peer's request for blocks. The caller limits their number (AnswersUnderWay).
-    void submit(const consensus::ServeCommitted& request) { block_requests_.push(request); }
-    // Queues a client's request. Returns false, without queuing it, if too many client requests are already waiting.
-    [[nodiscard]] bool submit_client(ServeClient task);
+    void submit(const consensus::ServeCommitted& request, ChargePtr charge = nullptr) {
+        block_requests_.push({request, std::move(charge)});
+    }
     void stop();
     // Returns the file that saves the clock across restarts. This thread writes it once per second; after stop(), the
     // caller may write it.
@@ -100,7 +103,14 @@ class Background {
     [[nodiscard]] std::uint64_t log_scrubs() const { return log_scrubs_.load(std::memory_order_relaxed); }
 
  private:
+    template <class Task>
+    struct Charged {
+        Task task;
+        ChargePtr charge;
+    };
     void run();
+    // Returns the CPU time that the task took.
+    CpuTime run_task(Charged<BackgroundTask>& work);
     void serve_blocks();
     void handle(KeepState& task);
     void handle(const LoseState& task) { keeper_.lost(task.kind); }
@@ -127,12 +137,11 @@ class Background {
     ClockRecordFile clock_record_;
     StateKeeper keeper_;
     DefragmentRequests defragments_;
-    WorkQueue<BackgroundTask> queue_;
-    WorkQueue<consensus::ServeCommitted> block_requests_;
-    std::atomic<std::size_t> chunk_bytes_{0};  // Total size of the state transfer chunks in the queue.
-    // Number of queued state requests per peer. The set of keys never changes after construction.
-    std::map<consensus::ReplicaId, std::atomic<int>> requests_;
-    std::atomic<int> client_requests_{0};  // Number of queued requests from all clients together.
+    WorkQueue<Charged<BackgroundTask>> queue_;
+    FairQueue<Charged<BackgroundTask>> requests_;  // Only the background thread uses this queue.
+    WorkQueue<Charged<consensus::ServeCommitted>> block_requests_;
+    // Total size of each peer's state transfer chunks in the queue, by replica index.
+    std::array<std::atomic<std::size_t>, consensus::places_max> chunk_bytes_{};
     ScrubPace log_pace_;
     // Number of the next log record that the background check for corruption (the scrub) will read.
     std::uint64_t next_scrubbed_ = 0;

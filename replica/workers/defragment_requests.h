@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "replica/shares/account.h"
 #include "replica/workers/state_keeper.h"
 
 namespace loyal::replica {
@@ -19,6 +20,7 @@ class DefragmentRequests {
     struct Request {
         std::uint64_t link = 0, nonce = 0, id = 0;
         Time arrived;
+        ChargePtr charge = nullptr;  // Bounds the number of waiting requests.
     };
 
     explicit DefragmentRequests(std::function<void(AnswerClient)> send) : send_(std::move(send)) {}

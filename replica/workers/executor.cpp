@@ -25,9 +25,11 @@ constexpr std::size_t short_freeze_bytes = std::size_t{1} << 20U;
 constexpr std::chrono::milliseconds fault_check_interval{1};
 constexpr std::chrono::seconds not_here_for{1};
 constexpr std::chrono::milliseconds long_write{100}, look_at_keeper_every{5};
-constexpr std::chrono::milliseconds long_reads_slice{1};
-// Once the single-key reads of a batch of tasks have caused this many major page faults, the others are deferred.
-constexpr long cold_batch_faults = 8;
+// A backlog of reads or admission checks delays a block by about this long, plus one of them.
+constexpr std::chrono::milliseconds requests_slice{1};
+constexpr std::chrono::milliseconds copy_quota_use_every{200};
+// A party's single-key reads do not wait behind its scans.
+enum ReadLane : std::uint8_t { lookup_lane, scan_lane, history_lane };
 
 bool changes_single_keys(const consensus::Envelope& envelope) {
     const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
@@ -43,21 +45,16 @@ Error recovering() {
     return {Errc::unavailable, "this replica is recovering its state"};
 }
 
-ChangesDone unavailable_changes(const ChangesTask& task, const char* why) {
-    return {task.ticket, fail(Errc::unavailable, why), {}};
-}
-
-// Serves one time slice, so that a backlog of scans delays a block or an admission by about one scan.
-template <class Task, class Serve>
-void serve_slice(FairQueue<Task>& scans, std::chrono::steady_clock::duration slice, const Serve& serve) {
-    if (scans.empty()) {
-        return;
-    }
-    const auto until = std::chrono::steady_clock::now() + slice;
-    do {
-        Task task = scans.pop();
-        serve(task);
-    } while (!scans.empty() && std::chrono::steady_clock::now() < until);
+ChargePtr charge_of(const ExecutorTask& task) {
+    return std::visit(
+        [](const auto& one) -> ChargePtr {
+            if constexpr (requires { one.charge; }) {
+                return one.charge;
+            } else {
+                return nullptr;
+            }
+        },
+        task);
 }
 
 }  // namespace
@@ -96,7 +93,29 @@ Executor::~Executor() {
 
 void Executor::submit(ExecutorTask task) {
     unfinished_.fetch_add(1, std::memory_order_relaxed);
+    waiting_blocks_.fetch_add(std::holds_alternative<ExecuteTask>(task) ? 1 : 0, std::memory_order_relaxed);
     queue_.push(std::move(task));
+}
+
+void Executor::answer_taken(std::size_t bytes) {
+    const std::size_t before = answer_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
+    if (before > limits::read_answers_bytes_max && before - bytes <= limits::read_answers_bytes_max) {
+        submit(WrittenTask{});
+    }
+}
+
+std::vector<kvstore::QuotaUse> Executor::quota_use() const {
+    if (const std::unique_lock machine(machine_mutex_, std::try_to_lock); machine) {
+        copy_quota_use();
+    }
+    const std::lock_guard lock(quota_mutex_);
+    return quota_use_;
+}
+
+void Executor::copy_quota_use() const {
+    std::vector<kvstore::QuotaUse> use = machine_.quota_use();
+    const std::lock_guard lock(quota_mutex_);
+    quota_use_ = std::move(use);
 }
 
 void Executor::stop() {
@@ -128,71 +147,99 @@ void Executor::state_failed(const char* what, const Error& error) {
     }
 }
 
-// A watch's history read scans megabytes, so blocks and admissions overtake it too. WatchHub needs only that results
-// arrive in the order in which they were produced.
+// Blocks overtake the history reads of watches too. WatchHub needs only that results arrive in the order in which they
+// were produced.
 void Executor::run() {
     name_this_thread("executor");
-    FairQueue<ChangesTask> history_reads(limits::pending_reads_max);
+    std::chrono::steady_clock::time_point next_quota_copy;
     while (!queue_.stopped()) {
-        const bool is_idle = long_reads_.empty() && cold_reads_.empty() && history_reads.empty();
+        const bool is_idle = !admissions_.has_ready() && !(reads_.has_ready() && may_serve_reads());
         std::deque<ExecutorTask> tasks = queue_.take_until(is_idle ? next_freeze() : std::chrono::steady_clock::now());
         const std::lock_guard machine(machine_mutex_);
         const auto begin = std::chrono::steady_clock::now();
-        long read_faults = 0;
         for (ExecutorTask& task : tasks) {
-            auto* changes = std::get_if<ChangesTask>(&task);
-            if (changes == nullptr) {
-                take_task(task, read_faults);
-            } else if (const consensus::ClientId client = changes->client; history_reads.has_room_for(client)) {
-                history_reads.push(client, std::move(*changes));
-            } else {
-                finish(unavailable_changes(*changes, "too many reads are queued on this replica"));
-            }
-            unfinished_.fetch_sub(1, std::memory_order_release);
+            take_task(task);
         }
-        const auto serve = [this](auto& read) { handle(read); };
-        // Deferred reads get as much time as the batch took, so that a steady load of blocks cannot starve them.
-        serve_slice(cold_reads_, std::chrono::steady_clock::now() - begin, serve);
-        serve_slice(long_reads_, long_reads_slice, serve);
-        serve_slice(history_reads, long_reads_slice, serve);
+        // Requests get as much time as the blocks took, so that a steady load of blocks cannot starve them.
+        const auto slice =
+            std::max<std::chrono::steady_clock::duration>(requests_slice, std::chrono::steady_clock::now() - begin);
+        serve(admissions_, slice);
+        serve(reads_, slice);
         drop_written(false);
         freeze_if_due();
-    }
-    const std::lock_guard machine(machine_mutex_);
-    for (FairQueue<ReadTask>* reads : {&cold_reads_, &long_reads_}) {
-        while (!reads->empty()) {
-            ReadTask read = reads->pop();
-            refuse(read, "this replica is shutting down; try again");
+        if (begin >= next_quota_copy) {
+            next_quota_copy = begin + copy_quota_use_every;
+            copy_quota_use();
         }
     }
-    while (!history_reads.empty()) {
-        finish(unavailable_changes(history_reads.pop(), "this replica is shutting down"));
-    }
+    const std::lock_guard machine(machine_mutex_);
+    refuse_waiting_tasks();
     final_write();
 }
 
-// A read may be answered from a later state than the one it waited for, so blocks can overtake slow reads.
-void Executor::take_task(ExecutorTask& task, long& read_faults) {
-    auto* read = std::get_if<ReadTask>(&task);
-    if (read == nullptr) {
-        return std::visit([this](auto& one) { handle(one); }, task);
+// A read may be answered from a later state than the one it waited for, so blocks can overtake it.
+void Executor::take_task(ExecutorTask& task) {
+    const consensus::Principal principal = principal_of(charge_of(task));
+    if (std::holds_alternative<AdmitTask>(task)) {
+        return admissions_.push({principal}, std::move(task));
     }
-    const consensus::ClientId client = read->client;
-    if (is_short(*read) && read_faults >= cold_batch_faults && cold_reads_.has_room_for(client)) {
-        cold_reads_.push(client, std::move(*read));
-    } else if (is_short(*read)) {
-        const long before = options_.major_faults();
-        handle(*read);
-        read_faults += options_.major_faults() - before;
-    } else if (long_reads_.has_room_for(client)) {
-        long_reads_.push(client, std::move(*read));
-    } else {
-        refuse(*read, "too many reads are queued on this replica; try again");
+    if (const auto* read = std::get_if<ReadTask>(&task)) {
+        const Flow flow{principal, is_short(*read) ? lookup_lane : scan_lane};
+        reads_.push(flow, std::move(task));
+    } else if (std::holds_alternative<ChangesTask>(task)) {
+        reads_.push({principal, history_lane}, std::move(task));
+    } else if (auto* block = std::get_if<ExecuteTask>(&task)) {
+        handle(*block);
+        waiting_blocks_.fetch_sub(1, std::memory_order_relaxed);
+    }
+    unfinished_.fetch_sub(1, std::memory_order_release);
+}
+
+// The queue counts elapsed time, because a read that waits for the disk holds up the others too. The slice's CPU time
+// is divided among the accounts in proportion to it.
+void Executor::serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::duration slice) {
+    const bool are_reads = &tasks == &reads_;
+    if (!tasks.has_ready()) {
+        return;
+    }
+    const CpuTime cpu_before = thread_cpu_time();
+    const auto begin = std::chrono::steady_clock::now();
+    auto now = begin;
+    std::vector<std::pair<std::shared_ptr<Account>, CpuTime>> elapsed;
+    while (tasks.has_ready() && now < begin + slice && (!are_reads || may_serve_reads())) {
+        auto [flow, task] = tasks.pop();
+        if (const ChargePtr charge = charge_of(task);
+            elapsed.empty() || !charge || elapsed.back().first != charge->payer().account) {
+            elapsed.emplace_back(charge ? charge->payer().account : nullptr, CpuTime());
+        }
+        std::visit([this](auto& one) { handle(one); }, task);
+        unfinished_.fetch_sub(are_reads ? 0 : 1, std::memory_order_release);
+        const auto before = std::exchange(now, std::chrono::steady_clock::now());
+        tasks.charge(flow, now - before);
+        elapsed.back().second += now - before;
+    }
+    const double cpu_share = std::chrono::duration<double>(thread_cpu_time() - cpu_before) / (now - begin + CpuTime(1));
+    for (const auto& [account, time] : elapsed) {
+        if (account) {
+            account->spend(std::chrono::duration_cast<CpuTime>(time * cpu_share));
+        }
     }
 }
 
-void Executor::refuse(ReadTask& task, const char* why) {
-    finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why)});
+void Executor::refuse_waiting_tasks() {
+    const char* why = "this replica is shutting down; try again";
+    for (FairQueue<ExecutorTask>* tasks : {&admissions_, &reads_}) {
+        while (tasks->has_ready()) {
+            ExecutorTask task = tasks->pop().value;
+            if (auto* read = std::get_if<ReadTask>(&task)) {
+                finish(ReadDone{read->link, std::move(read->request), read->lock, fail(Errc::unavailable, why)});
+            } else if (auto* admission = std::get_if<AdmitTask>(&task)) {
+                finish(AdmitDone{admission->link, std::move(admission->envelope), fail(Errc::unavailable, why)});
+            } else {
+                finish(ChangesDone{std::get<ChangesTask>(task).ticket, fail(Errc::unavailable, why), {}});
+            }
+        }
+    }
 }
 
 std::chrono::steady_clock::time_point Executor::next_freeze() {
@@ -327,19 +374,14 @@ void Executor::handle(AdmitTask& task) {
 }
 
 void Executor::handle(ReadTask& task) {
-    Result<kvstore::ReadAnswer> answer =
-        fail(Errc::unavailable, "too many read results are waiting to be sent; try again");
-    if (failed_) {
-        answer = tl::unexpected(recovering());
-    } else if (answer_bytes_.load(std::memory_order_relaxed) <= limits::read_answers_bytes_max) {
-        answer = machine_.read(task.client, task.request.query);
-    }
+    Result<kvstore::ReadAnswer> answer = failed_ ? Result<kvstore::ReadAnswer>(tl::unexpected(recovering()))
+                                                 : machine_.read(task.client, task.request.query);
     if (!answer && answer.error().code == Errc::corrupted) {
         state_failed("cannot read the state", answer.error());
         answer = tl::unexpected(recovering());
     }
     answer_bytes_.fetch_add(answer ? answer->result.size() : 0, std::memory_order_relaxed);
-    finish(ReadDone{task.link, std::move(task.request), task.lock, std::move(answer)});
+    finish(ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge)});
 }
 
 void Executor::handle(ChangesTask& task) {

@@ -1,7 +1,8 @@
 // Executor is the thread that owns the state machine. It executes committed blocks in order, runs admission checks on
-// envelopes, and serves reads. Results are delivered in task order, except that other tasks may overtake long range
-// scans, and a backlog of reads that wait for the disk. While the thread is idle, the event loop may run a short task
-// inline (run_here), which is cheaper than dispatching it.
+// envelopes, and serves reads. Blocks go first. Between them, the principals take turns with their admission checks and
+// reads, which therefore see the state of a block that was submitted later. The Scheduler limits how many of them each
+// party submits. While the thread is idle, the event loop may run a short task inline (run_here), which is cheaper than
+// dispatching it.
 //
 // Executed changes first accumulate in memory, in a layer called the overlay. Periodically the accumulated changes are
 // frozen (made read-only), and a second thread, the writer, flushes them to the state store.
@@ -16,12 +17,14 @@
 
 #include "consensus/messages.h"
 #include "crypto/verified.h"
+#include "kvstore/operation/quota_use.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
 #include "replica/node/execution_witness.h"
+#include "replica/shares/account.h"
+#include "replica/shares/fair_queue.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/durations.h"
-#include "replica/workers/fair_queue.h"
 #include "replica/workers/inbox.h"
 #include "replica/workers/work_queue.h"
 #include "wire/client_messages.h"
@@ -35,17 +38,20 @@ struct ExecuteTask {
 struct AdmitTask {
     std::uint64_t link = 0;
     crypto::Verified<consensus::Envelope> envelope;
+    ChargePtr charge = nullptr;
 };
 struct ReadTask {
     std::uint64_t link = 0;
     consensus::ClientId client;
     wire::Read request;
     consensus::Height lock;
+    ChargePtr charge = nullptr;
 };
 struct ChangesTask {
     consensus::ClientId client;
     std::uint64_t ticket = 0;
     kvstore::ChangeQuery query;
+    ChargePtr charge = nullptr;
 };
 // An empty task that wakes the executor thread, for example when a flush of the state has finished.
 struct WrittenTask {};
@@ -61,6 +67,7 @@ struct ReadDone {
     wire::Read request;
     consensus::Height lock;
     Result<kvstore::ReadAnswer> answer;
+    ChargePtr charge = nullptr;
 };
 struct ChangesDone {
     std::uint64_t ticket = 0;
@@ -128,11 +135,15 @@ class Executor {
     // Stops without writing anything more. Used when the state is discarded.
     void abandon();
 
-    // Reports that the event loop has collected a read result of size `bytes`. The executor limits the total size of
-    // the results that wait to be collected, and this call subtracts `bytes` from that total.
-    void answer_taken(std::size_t bytes) { answer_bytes_.fetch_sub(bytes, std::memory_order_relaxed); }
+    // Reports that the event loop has sent or discarded a read result of size `bytes`. The executor serves no reads
+    // while too many bytes of results wait for that.
+    void answer_taken(std::size_t bytes);
 
     [[nodiscard]] std::size_t waiting() const { return queue_.size(); }
+    [[nodiscard]] std::size_t waiting_blocks() const { return waiting_blocks_.load(std::memory_order_relaxed); }
+    // Returns the organizations' use of their quotas. It never waits for the executor, so the result may be a moment
+    // old. Only the event loop may call it.
+    [[nodiscard]] std::vector<kvstore::QuotaUse> quota_use() const;
     [[nodiscard]] std::size_t overlay_bytes() const { return overlay_bytes_.load(std::memory_order_relaxed); }
     // Returns the object that tracks whether, and for how long, a full disk has blocked flushing the state. The
     // unflushed blocks are still safe in the log.
@@ -155,9 +166,14 @@ class Executor {
     };
 
     void run();
-    // `read_faults` counts the major page faults of the single-key reads in the current batch of tasks.
-    void take_task(ExecutorTask& task, long& read_faults);
-    void refuse(ReadTask& task, const char* why);
+    void take_task(ExecutorTask& task);
+    [[nodiscard]] bool may_serve_reads() const {
+        return answer_bytes_.load(std::memory_order_relaxed) <= limits::read_answers_bytes_max;
+    }
+    void serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::duration slice);
+    void refuse_waiting_tasks();
+    // Precondition: `machine_mutex_` is held.
+    void copy_quota_use() const;
     [[nodiscard]] std::chrono::steady_clock::time_point next_freeze();
     void run_writer();
     void give_way_to_keeper(std::chrono::steady_clock::time_point until) const;
@@ -192,14 +208,15 @@ class Executor {
     DiskSpace& room_;
     ExecutorOptions options_;
     WorkQueue<ExecutorTask> queue_;
-    // Queued range scans, and single-key reads that were deferred because earlier ones waited for the disk. Only the
-    // executor thread uses these queues.
-    FairQueue<ReadTask> long_reads_{limits::pending_reads_max}, cold_reads_{limits::pending_reads_max};
-    // Number of submitted tasks that the executor thread has not processed yet.
+    FairQueue<ExecutorTask> admissions_, reads_;  // Only the executor thread uses these queues.
+    // Number of submitted tasks that an inline task must not overtake: those in `queue_`, and admission checks.
     std::atomic<std::size_t> unfinished_{0};
+    std::atomic<std::size_t> waiting_blocks_{0};
+    mutable std::mutex quota_mutex_;
+    mutable std::vector<kvstore::QuotaUse> quota_use_;  // Guarded by `quota_mutex_`.
     // Guards the state machine and all members below, except atomics and queues. It is held by the executor thread, or
     // by the event loop in run_here().
-    std::mutex machine_mutex_;
+    mutable std::mutex machine_mutex_;
     bool here_ = false;  // True while the event loop is running a task inline.
     // Earliest time at which the event loop may again run an executor task itself. After such a task has blocked the
     // loop on disk I/O or copied a large value, all tasks go to the executor thread until this time.

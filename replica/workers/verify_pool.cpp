@@ -14,6 +14,8 @@ namespace {
 
 // Decoding and hashing this many bytes takes about as long as verifying one signature.
 constexpr std::size_t bytes_per_work = std::size_t{16} << 10U;
+// A turn takes no further frame after this long, because the certificates in a frame count as one signature only.
+constexpr std::chrono::milliseconds verify_turn_length{1};
 
 }  // namespace
 
@@ -45,7 +47,6 @@ void VerifyPool::stop() {
 
 void VerifyPool::submit(VerifyTask task) {
     waiting_.fetch_add(1, std::memory_order_relaxed);
-    waiting_bytes_.fetch_add(task.frame.size(), std::memory_order_relaxed);
     const Kind kind = kind_of(task);
     {
         const std::lock_guard lock(mutex_);
@@ -74,59 +75,49 @@ bool VerifyPool::enqueue(Kind kind, VerifyTask task) {
     const LaneId id{task.link, kind};
     Lane& lane = lanes_[id];
     const bool is_idle = !lane.taken && !lane.begun && lane.tasks.empty();
+    lane.principal = principal_of(task.charge);
     lane.tasks.push_back(std::move(task));
     if (is_idle) {
-        turns_of(kind).push_back(id);
+        turns_.push({lane.principal, static_cast<std::uint8_t>(kind)}, id);
     }
     return is_idle;
 }
 
-std::optional<VerifyPool::LaneId> VerifyPool::next_lane() {
-    using Order = std::array<Kind, 3>;
-    static constexpr std::array<Order, 4> orders{
-        Order{Kind::vote, Kind::peer, Kind::client}, Order{Kind::peer, Kind::vote, Kind::client},
-        Order{Kind::vote, Kind::peer, Kind::client}, Order{Kind::client, Kind::vote, Kind::peer}};
-    for (const Kind kind : orders[turn_++ % orders.size()]) {
-        if (std::deque<LaneId>& turns = turns_of(kind); !turns.empty()) {
-            const LaneId id = turns.front();
-            turns.pop_front();
-            return id;
-        }
-    }
-    return std::nullopt;
-}
-
 void VerifyPool::run() {
     name_this_thread("verifier");
+    CpuTime cpu = thread_cpu_time();
     std::unique_lock lock(mutex_);
     while (!stopped_) {
-        const std::optional<LaneId> id = next_lane();
-        if (!id) {
-            wait_at_rest(ready_, lock, [this] {
-                return stopped_ ||
-                       std::any_of(turns_.begin(), turns_.end(), [](const auto& of) { return !of.empty(); });
-            });
+        if (!turns_.has_ready()) {
+            wait_at_rest(ready_, lock, [this] { return stopped_ || turns_.has_ready(); });
             continue;
         }
-        Lane& lane = lanes_[*id];
+        const auto [flow, id] = turns_.pop();
+        Lane& lane = lanes_[id];
         lane.taken = true;
-        take_turn(id->second, lane, lock);
+        const std::shared_ptr<Account> account = take_turn(id.second, lane, lock);
         lane.taken = false;  // references into a std::map stay valid, and a taken lane is never erased by others
+        const CpuTime before = std::exchange(cpu, thread_cpu_time());
+        turns_.charge(flow, cpu - before);
+        if (account) {
+            account->spend(cpu - before);
+        }
         if (lane.tasks.empty() && !lane.begun) {
-            lanes_.erase(*id);
+            lanes_.erase(id);
         } else {
-            turns_of(id->second).push_back(*id);
+            turns_.push({lane.principal, flow.lane}, id);
         }
     }
 }
 
-void VerifyPool::take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock) {
-    std::size_t work = work_;
-    while (work > 0 && !stopped_) {
+std::shared_ptr<Account> VerifyPool::take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock) {
+    std::shared_ptr<Account> account;
+    const auto turn_ends = std::chrono::steady_clock::now() + verify_turn_length;
+    for (std::size_t work = work_; work > 0 && !stopped_;) {
         std::optional<VerifyTask> next;
         if (!lane.begun) {
-            if (lane.tasks.empty()) {
-                return;
+            if (lane.tasks.empty() || (work < work_ && std::chrono::steady_clock::now() >= turn_ends)) {
+                break;
             }
             next = std::move(lane.tasks.front());
             lane.tasks.pop_front();
@@ -137,11 +128,15 @@ void VerifyPool::take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& 
                 continue;
             }
         }
+        if (const ChargePtr& charge = next ? next->charge : lane.begun->task.charge) {
+            account = charge->payer().account;
+        }
         lock.unlock();
         const std::size_t done = next ? begin(lane, std::move(*next)) : go_on(lane, work);
         work -= std::min(work, done);
         lock.lock();
     }
+    return account;
 }
 
 // begin() and go_on() return the amount of work that they did.
@@ -180,10 +175,8 @@ std::size_t VerifyPool::go_on(Lane& lane, std::size_t work) {
 }
 
 void VerifyPool::hand_over(VerifyResult result) {
-    const std::size_t bytes = result.frame_bytes;
     results_.push(std::move(result));
     waiting_.fetch_sub(1, std::memory_order_release);
-    waiting_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
 
 VerifyResult VerifyPool::verify(VerifyTask task) const {
@@ -195,14 +188,14 @@ VerifyResult VerifyPool::verify(VerifyTask task) const {
 }
 
 VerifyResult VerifyPool::result_of(VerifyTask task, Result<VerifyOutcome> outcome) const {
-    if (outcome) {
-        return {task.link, task.author, task.frame.size(), std::move(*outcome), std::nullopt, task.arrived, task.begun};
-    }
     std::optional<consensus::Evidence> proof;
-    if (std::holds_alternative<PeerFrame>(task.author)) {
+    if (!outcome && std::holds_alternative<PeerFrame>(task.author)) {
         proof = proof_in_refused(verifier_, task.frame);
     }
-    return {task.link, task.author, task.frame.size(), std::move(outcome.error()), std::move(proof)};
+    return {task.link,         task.author,
+            task.frame.size(), outcome ? std::move(*outcome) : VerifyOutcome(std::move(outcome.error())),
+            std::move(proof),  task.arrived,
+            task.begun,        std::move(task.charge)};
 }
 
 Result<VerifyOutcome> VerifyPool::check(const VerifyTask& task) const {

@@ -4,13 +4,11 @@
 // delivered in arrival order. Only a vote overtakes a control frame, so a proposal follows the NEW-VIEW and the
 // heartbeat that arrived before it.
 //
-// The lanes take turns. Votes have priority in every second turn, and in the other turns peers and clients alternate,
-// so no flood of messages can delay a vote. A turn does a bounded amount of work and may end in the middle of a
-// message, so a message with thousands of signatures is verified over several turns. The caller must limit how much it
-// submits per connection.
+// The lanes take turns in a FairQueue, so no party's flood can delay the frames of another. A turn does a bounded
+// amount of work and may end in the middle of a message, so a message with thousands of signatures is verified over
+// several turns. The Scheduler limits how much each party submits.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -25,6 +23,8 @@
 
 #include "consensus/evidence.h"
 #include "consensus/verifier.h"
+#include "replica/shares/account.h"
+#include "replica/shares/fair_queue.h"
 #include "replica/workers/inbox.h"
 #include "wire/client_messages.h"
 
@@ -42,6 +42,7 @@ struct VerifyTask {
     Bytes frame;
     // For client frames only: when the frame was read from the socket, and when its verification started.
     std::chrono::steady_clock::time_point arrived = {}, begun = {};
+    ChargePtr charge = nullptr;
 };
 
 using PeerVerified = crypto::Verified<consensus::PeerMessage>;
@@ -57,12 +58,13 @@ struct VerifyResult {
     VerifyOutcome outcome;
     std::optional<consensus::Evidence> proof;  // Evidence of misbehavior found in a rejected peer frame, if any.
     std::chrono::steady_clock::time_point arrived = {}, begun = {};
+    ChargePtr charge = nullptr;
 };
 
 class VerifyPool {
  public:
     // Number of signatures that a worker verifies for one connection's queue before the next queue gets its turn.
-    static constexpr std::size_t turn_work = 64;
+    static constexpr std::size_t turn_work = 16;
 
     // All references must outlive this object. `work` is the number of signatures verified for one connection's queue
     // before the next queue gets its turn. Mutation tests raise it so that verifying a message is never interrupted.
@@ -79,7 +81,6 @@ class VerifyPool {
     void stop();
     // Returns the number of frames still being processed. If it is zero, all results are already in the inbox.
     [[nodiscard]] std::size_t waiting() const { return waiting_.load(std::memory_order_acquire); }
-    [[nodiscard]] std::size_t waiting_bytes() const { return waiting_bytes_.load(std::memory_order_relaxed); }
 
  private:
     enum class Kind : std::uint8_t { vote, peer, client, control };
@@ -91,6 +92,7 @@ class VerifyPool {
         consensus::MessageVerifier::Checking checking;
     };
     struct Lane {
+        consensus::Principal principal;
         std::deque<VerifyTask> tasks;
         // The partly verified message of this queue, if any, which must be finished before the queued frames. Only the
         // worker that is serving the queue may use it.
@@ -100,8 +102,8 @@ class VerifyPool {
         bool taken = false;
     };
     void run();
-    [[nodiscard]] std::optional<LaneId> next_lane();
-    void take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock);
+    // Returns the account of the frames that it verified, or null if no party pays for them.
+    std::shared_ptr<Account> take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock);
     [[nodiscard]] std::size_t begin(Lane& lane, VerifyTask task);
     [[nodiscard]] std::size_t go_on(Lane& lane, std::size_t work);
     void hand_over(VerifyResult result);
@@ -109,10 +111,6 @@ class VerifyPool {
     [[nodiscard]] Result<VerifyOutcome> check(const VerifyTask& task) const;
     [[nodiscard]] static Kind kind_of(const VerifyTask& task);
     [[nodiscard]] bool enqueue(Kind kind, VerifyTask task);
-    // Control lanes take turns with the peers' other lanes, because a control frame can hold many signatures.
-    [[nodiscard]] std::deque<LaneId>& turns_of(Kind kind) {
-        return turns_[static_cast<std::size_t>(kind == Kind::control ? Kind::peer : kind)];
-    }
 
     const consensus::MessageVerifier& verifier_;
     Inbox<VerifyResult>& results_;
@@ -121,11 +119,9 @@ class VerifyPool {
     std::condition_variable ready_;
     // The per-connection queues of frames (lanes) that currently have work. Empty ones are removed.
     std::map<LaneId, Lane> lanes_;
-    std::array<std::deque<LaneId>, 3> turns_;
-    std::size_t turn_ = 0;
+    FairQueue<LaneId> turns_;
     bool stopped_ = false;
     std::atomic<std::size_t> waiting_{0};
-    std::atomic<std::size_t> waiting_bytes_{0};
     std::vector<std::thread> threads_;
 };
 

@@ -5,6 +5,7 @@
 #include "tests/unit/wire/arbitrary.h"
 #include "wire/codec.h"
 #include "wire/loyal.pb.h"
+#include "wire/message_costs.h"
 
 namespace loyal::wire {
 namespace {
@@ -66,9 +67,9 @@ TEST(CodecClient, bounds_are_checked) {
     EXPECT_FALSE(decode(frame));
 }
 
-RC_GTEST_PROP(CodecClient, reads_and_nothing_else_begin_as_one, ()) {
+RC_GTEST_PROP(CodecClient, submits_and_nothing_else_begin_as_one, ()) {
     const ClientMessage message = any_client_message();
-    RC_ASSERT(begins_as_read(encode(message)) == std::holds_alternative<Read>(message));
+    RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
 TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
@@ -77,7 +78,7 @@ TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
         Bytes both = encode(ClientMessage(Read{1, *kvstore::decode_query(query), {}, true, false}));
         const Bytes envelope = encode(ClientMessage(Submit{any_envelope()}));
         both.insert(both.end(), envelope.begin(), envelope.end());
-        RC_ASSERT(begins_as_read(both));
+        RC_ASSERT(!begins_as_submit(both));
         const auto decoded = decode_client(both);
         RC_ASSERT(!decoded.has_value());
         RC_ASSERT(decoded.error().message.find("more than one message") != std::string::npos);

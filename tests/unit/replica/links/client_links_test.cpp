@@ -13,21 +13,34 @@ class ClientLinksTest : public TransportTest {
         own_.replicas[3].client_port = 0;
         identity_ = std::make_unique<crypto::Identity>(identity_of(4));
         clients_ = std::make_unique<ClientLinks>(
-            loop_, own_, *identity_, verifier_,
+            loop_, scheduler_, own_, *identity_, verifier_,
             ClientEvents{[this](Link& link, const consensus::ClientId& client) { up_.emplace_back(link.id(), client); },
-                         [this](Link& link, const consensus::ClientId&, std::vector<Bytes>&& frames) {
-                             for (Bytes& one : frames) {
-                                 link.handled(one.size());
-                                 got_.push_back(string_of(one));
-                             }
-                         },
+                         [this](Link&, const consensus::ClientId&, Bytes&& one) { got_.push_back(string_of(one)); },
                          [this](std::uint64_t link) { down_.push_back(link); }},
             options);
         ASSERT_TRUE(clients_->listen(own_.replicas[3]));
         port_ = clients_->port();
     }
     std::unique_ptr<Caller> client(std::uint8_t key) { return call(key, crypto::LinkRole::client); }
+    // Opens a connection, and waits until the replica has accepted or refused it.
+    Caller& join(std::uint8_t key) {
+        const std::size_t before = up_.size();
+        Caller& added = *callers_.emplace_back(client(key));
+        EXPECT_TRUE(until([&] { return added.closed || (added.up && up_.size() > before); }));
+        return added;
+    }
+    // Registers the keys 10 to 29 for organization "d", key 30 for "a", and key 31 as an approver of "d".
+    void govern() {
+        kvstore::ClientDirectory::Clients all;
+        for (std::uint8_t key = 10; key <= 31; ++key) {
+            const crypto::PublicKey public_key = identity_of(key).public_key();
+            all[config::client_id_of(public_key)] = {
+                std::to_string(key), public_key, {}, kvstore::Affiliation{key == 30 ? "a" : "d", key == 31}};
+        }
+        clients_->set_clients(std::make_shared<const kvstore::ClientDirectory>(std::move(all)));
+    }
 
+    std::vector<std::unique_ptr<Caller>> callers_;
     config::Cluster own_;
     crypto::Ed25519Verifier verifier_;
     std::unique_ptr<crypto::Identity> identity_;
@@ -92,6 +105,81 @@ TEST_F(ClientLinksTest, one_key_cannot_lock_out_another) {
     ASSERT_TRUE(until([&] { return again->closed; }));
     EXPECT_FALSE(again->up || other->closed || greedy[0]->closed || greedy[1]->closed);
     EXPECT_EQ(clients_->connections(), 3U);
+}
+
+TEST_F(ClientLinksTest, an_organization_gains_no_connections_by_registering_keys) {
+    start_clients();
+    govern();
+    clients_->limit_connections(4, 1);
+    for (std::uint8_t key = 10; key < 14; ++key) {
+        EXPECT_FALSE(join(key).closed);
+    }
+    EXPECT_TRUE(join(14).closed);
+    EXPECT_FALSE(join(30).closed) << "another organization";
+    EXPECT_FALSE(join(31).closed) << "its own approver";
+    EXPECT_TRUE(join(15).closed);
+    EXPECT_TRUE(until([&] { return down_.size() == 2 && clients_->connections() == 4; }));
+}
+
+TEST_F(ClientLinksTest, an_approver_connects_even_if_every_other_party_has_one_connection) {
+    start_clients();
+    govern();
+    clients_->limit_connections(2, 1);
+    EXPECT_FALSE(join(10).closed || join(30).closed);
+    EXPECT_FALSE(join(31).closed);
+    EXPECT_TRUE(join(31).closed) << "once";
+}
+
+TEST_F(ClientLinksTest, an_organization_receives_only_a_few_large_frames_at_a_time) {
+    start_clients();
+    govern();
+    constexpr std::size_t senders = PartyBuffers::receivers_max + 3, frame_bytes = 60'000;
+    std::vector<Bytes> last_bytes;
+    for (std::size_t i = 0; i < senders; ++i) {
+        Caller& sender = join(static_cast<std::uint8_t>(10 + i));
+        Bytes cut = sender.seal(std::string(frame_bytes, 'a'));
+        last_bytes.push_back({cut.back()});
+        cut.pop_back();
+        sender.write(cut);
+    }
+    const auto nearly_complete = [&] {
+        return static_cast<std::size_t>(std::count_if(up_.begin(), up_.end(), [&](const auto& up) {
+            return clients_->find(up.first)->held_bytes() >= frame_bytes;
+        }));
+    };
+    ASSERT_TRUE(until([&] { return nearly_complete() >= PartyBuffers::receivers_max; }));
+    Caller& other = join(30);
+    other.write(other.seal(std::string(frame_bytes, 'b')));
+    ASSERT_TRUE(until([&] { return got_.size() == 1; }));
+    EXPECT_EQ(nearly_complete(), PartyBuffers::receivers_max);
+    callers_[0]->hang_up();
+    for (std::size_t i = 1; i < senders; ++i) {
+        callers_[i]->write(last_bytes[i]);
+    }
+    EXPECT_TRUE(until([&] { return got_.size() == senders; }));
+}
+
+TEST_F(ClientLinksTest, unread_responses_count_for_the_whole_organization) {
+    start_clients();
+    govern();
+    for (const int key : {10, 11, 12, 13, 14, 15, 16, 30}) {
+        join(static_cast<std::uint8_t>(key));
+    }
+    const auto has_room = [&](std::size_t i) { return clients_->find(up_[i].first)->has_room_for_large_frame(); };
+    const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);
+    for (std::size_t i = 0; i < 6; ++i) {
+        EXPECT_TRUE(has_room(i)) << "it has nothing unsent";
+        clients_->send(up_[i].first, response);
+        EXPECT_EQ(has_room(i), i < 3);
+        clients_->send(up_[i].first, response);
+    }
+    clients_->send(up_[0].first, frame("one too many"));
+    EXPECT_FALSE(has_room(6));
+    EXPECT_TRUE(has_room(7));
+    for (std::size_t i = 0; i < 6; ++i) {
+        clients_->find(up_[i].first)->close("by the test");
+    }
+    EXPECT_TRUE(has_room(6));
 }
 
 TEST_F(ClientLinksTest, a_client_that_reads_nothing_is_disconnected) {

@@ -4,17 +4,33 @@
 namespace loyal::replica::links_test {
 namespace {
 
-// As many peers as there are do not fill the queue that all of them wait for.
-TEST_F(TransportTest, a_peer_has_so_many_frames_in_the_queue_however_short_they_are) {
+TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_other_peer) {
     start();
-    dial();
     callee_->handles = false;
-    for (std::size_t i = 0; i < 20 * limits::verify_queue_max; ++i) {
-        caller_->transport.send(ReplicaId(3), frame("x"));
+    std::unique_ptr<Caller> flooder;
+    for (std::size_t round = 1; round <= 3; ++round) {
+        flooder = call(2);
+        ASSERT_TRUE(until([&] { return flooder->up && callee_->ups.size() == round; }));
+        Bytes burst;
+        for (std::size_t i = 0; i < 2 * limits::party_inputs_max; ++i) {
+            const Bytes sealed = flooder->seal("x");
+            burst.insert(burst.end(), sealed.begin(), sealed.end());
+        }
+        const std::uint64_t bytes_before = callee_->transport.stats().bytes_in;
+        flooder->write(burst);
+        ASSERT_TRUE(until([&] {
+            return callee_->transport.stats().bytes_in >= bytes_before + burst.size() &&
+                   callee_->got.size() >= limits::party_inputs_max;
+        }));
     }
-    caller_->transport.flush();
-    EXPECT_FALSE(until([&] { return callee_->got.size() >= 20 * limits::verify_queue_max; }, 500ms));
-    EXPECT_LT(callee_->got.size(), 2 * limits::verify_queue_max) << "one read may bring some more";
+    const auto other = call(3);
+    ASSERT_TRUE(until([&] { return other->up; }));
+    other->write(other->seal("vote"));
+    ASSERT_TRUE(until([&] { return callee_->got.back().second == "vote"; }));
+    EXPECT_EQ(callee_->got.size(), limits::party_inputs_max + 1);
+    const auto throttled = callee_->scheduler.throttles().recent();
+    ASSERT_EQ(throttled.size(), 1U);
+    EXPECT_EQ(throttled[0].principal, consensus::Principal::member(ReplicaId(1)));
 }
 
 // Its window is closed, which a time-out of unacknowledged data would count as silence.
@@ -113,20 +129,18 @@ TEST_F(TransportTest, a_link_is_read_no_further_than_its_frames_are_handled) {
     dial();
     callee_->handles = false;
     constexpr std::size_t mebibyte = std::size_t{1} << 20U;
-    constexpr std::size_t count = 2 * limits::peer_inbound_bytes_max / mebibyte;
+    constexpr std::size_t count = 2 * limits::party_input_bytes_max / mebibyte;
     for (std::size_t i = 0; i < count; ++i) {
         caller_->transport.send(ReplicaId(3), std::make_shared<const Bytes>(mebibyte, 0x41));
     }
     caller_->transport.flush();
-    ASSERT_TRUE(until([&] { return callee_->got.size() * mebibyte > limits::peer_inbound_bytes_max; }));
+    ASSERT_TRUE(until([&] { return callee_->got.size() * mebibyte >= limits::party_input_bytes_max; }));
     loop_.restart();
     loop_.run_for(200ms);
     const std::size_t unhandled = callee_->got.size();
-    EXPECT_LE(unhandled, limits::peer_inbound_bytes_max / mebibyte + 1);
+    EXPECT_LE(unhandled, limits::party_input_bytes_max / mebibyte + 1);
     callee_->handles = true;
-    for (std::size_t i = 0; i < unhandled; ++i) {
-        callee_->transport.link_of(ReplicaId(0))->handled(mebibyte);
-    }
+    callee_->unhandled.clear();
     EXPECT_TRUE(until([&] { return callee_->got.size() == count; }));
 }
 

@@ -108,20 +108,18 @@ TEST_F(PrioritiesTest, an_injected_rate_limit_delivers_piece_by_piece_and_lets_a
     EXPECT_TRUE(until([&] { return callee_->got.size() == 2; }));
 }
 
-TEST_F(PrioritiesTest, incomplete_frames_count_as_unhandled_but_cannot_stop_reading_by_themselves) {
+TEST_F(PrioritiesTest, incomplete_frames_are_completed_when_the_peer_is_within_its_share_again) {
     connect_pair();
     callee_->handles = false;
     for (std::uint8_t i = 0; i < 3; ++i) {
         caller_->transport.send(ReplicaId(3), sample_frame(Tag::proposal, limits::frame_bytes_max, i));
     }
     send(sample_frame(Tag::blocks, limits::frame_bytes_max));
-    Link& link = *callee_->transport.link_of(ReplicaId(0));
-    ASSERT_TRUE(until([&] { return link.held_bytes() > limits::peer_inbound_bytes_max; }));
-    EXPECT_FALSE(until([&] { return link.held_bytes() > limits::peer_inbound_bytes_max + 100'000; }, 100ms));
+    ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));
+    EXPECT_FALSE(until([&] { return callee_->got.size() > 2; }, 100ms));
+    EXPECT_LE(callee_->transport.link_of(ReplicaId(0))->held_bytes(), limits::frame_bytes_max + 100'000);
     callee_->handles = true;
-    for (const std::size_t size : sizes()) {
-        link.handled(size);
-    }
+    callee_->unhandled.clear();
     EXPECT_TRUE(until([&] { return callee_->got.size() == 4; }));
 }
 

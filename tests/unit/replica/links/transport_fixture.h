@@ -101,14 +101,13 @@ struct Peer {
          PeerTransportOptions options = {})
         : cluster(std::move(the_cluster)),
           identity(identity_of(static_cast<std::uint8_t>(id + 1))),
-          transport(loop, cluster, ReplicaId(id), identity, verifier,
-                    PeerEvents{[this](ReplicaId from, Link& link, std::vector<Bytes>&& frames) {
-                                   for (Bytes& one : frames) {
-                                       if (handles) {
-                                           link.handled(one.size());
-                                       }
-                                       got.emplace_back(from.value, string_of(one));
+          scheduler(loop),
+          transport(loop, scheduler, cluster, ReplicaId(id), identity, verifier,
+                    PeerEvents{[this](ReplicaId from, Link& link, Bytes&& one) {
+                                   if (!handles) {
+                                       unhandled.push_back(std::make_shared<Charge>(link.payer(), one.size(), 0ns));
                                    }
+                                   got.emplace_back(from.value, string_of(one));
                                },
                                [this](ReplicaId peer, bool up, const std::string&) {
                                    (up ? ups : downs).push_back(peer.value);
@@ -125,6 +124,8 @@ struct Peer {
     std::vector<FailedHandshake> refused;
     std::vector<consensus::Transfer> transfers;
     bool handles = true;
+    std::vector<ChargePtr> unhandled;  // The frames that arrived while `handles` was false.
+    Scheduler scheduler;
     PeerTransport transport;
 };
 
@@ -175,6 +176,7 @@ class TransportTest : public test::LoopTest {
     config::Cluster cluster_;
     std::uint16_t port_ = 0;
     std::unique_ptr<Peer> callee_, caller_;
+    Scheduler scheduler_{loop_};
     std::unique_ptr<ClientLinks> clients_;
 };
 

@@ -75,6 +75,28 @@ ExecutorOptions for_both_formats(ExecutorOptions options) {
     return options;
 }
 
+ChargePtr charge_to(char client) {
+    const Payer payer{consensus::Principal::alone(kvstore::test::client_of(client)),
+                      std::make_shared<Account>(std::make_shared<Usage>())};
+    return std::make_shared<const Charge>(payer, 0, CpuTime());
+}
+
+// Expects `count` blocks in order, and as many reads. Each read must see the last block that was reported before it,
+// which is at least the block that was submitted before the read.
+void expect_blocks_and_reads(const std::vector<ExecutorResult>& results, std::uint64_t count) {
+    ASSERT_EQ(results.size(), 2 * count);
+    std::uint64_t executed = 0;
+    for (const ExecutorResult& result : results) {
+        if (const auto* read = std::get_if<ReadDone>(&result)) {
+            EXPECT_EQ(read->answer.value().executed.value, executed);
+            EXPECT_GE(executed, read->lock.value);
+        } else {
+            EXPECT_EQ(std::get<kvstore::ExecutedBlock>(result).height.value, ++executed);
+        }
+    }
+    EXPECT_EQ(executed, count);
+}
+
 struct ExecutorRig {
     explicit ExecutorRig(ExecutorOptions options = {})
         : executor(*machine, disk, results, room, for_both_formats(options)) {}
@@ -108,31 +130,24 @@ struct ExecutorRig {
     Executor executor;
 };
 
-TEST(ExecutorTest, blocks_and_reads_are_answered_in_the_order_in_which_they_were_asked) {
+TEST(ExecutorTest, a_read_sees_every_block_that_was_submitted_before_it) {
     ExecutorRig rig;
     for (const consensus::BlockPtr& block : blocks(50)) {
         rig.execute({block});
         rig.read(block->header.height.value);
     }
-    const auto results = rig.waiter.collect(rig.results, 100);
-    ASSERT_EQ(results.size(), 100U);
-    for (std::uint64_t i = 0; i < 50; ++i) {
-        EXPECT_EQ(std::get<kvstore::ExecutedBlock>(results[2 * i]).height.value, i + 1);
-        const auto& read = std::get<ReadDone>(results[2 * i + 1]);
-        EXPECT_EQ(read.answer.value().executed.value, i + 1) << "the state of that moment";
-        EXPECT_EQ(read.lock.value, i + 1);
-    }
+    expect_blocks_and_reads(rig.waiter.collect(rig.results, 100), 50);
 }
 
 TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     ExecutorRig rig;
     rig.disk.read_takes = 2ms;
     const auto scan = [&](std::uint64_t link, char client) {
-        ReadTask task{link, kvstore::test::client_of(client), {}, Height(0)};
+        ReadTask task{link, kvstore::test::client_of(client), {}, Height(0), charge_to(client)};
         task.request.query = kvstore::Range{{}, Bytes{}};
         rig.executor.submit(std::move(task));
     };
-    constexpr std::size_t flood = limits::pending_reads_max / 2 + 10;
+    constexpr std::size_t flood = limits::party_inputs_max;
     {
         const std::lock_guard closed(rig.disk.reads_gate);
         for (std::size_t i = 0; i < flood; ++i) {
@@ -141,30 +156,22 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
         scan(2, 'a');
         rig.execute(blocks(1));
     }
-    // The 9 or 10 scans beyond the client's share are refused, and at most two are served before the other client's.
-    auto results = rig.waiter.collect(rig.results, 14);
-    ASSERT_GE(results.size(), 14U);
-    std::size_t executed = 0, of_other_client = 0, refused = 0;
-    for (std::size_t i = 0; i < 14; ++i) {
+    auto results = rig.waiter.collect(rig.results, 5);
+    ASSERT_GE(results.size(), 5U);
+    std::size_t executed = 0, of_other_client = 0;
+    for (std::size_t i = 0; i < 5; ++i) {
         const auto* read = std::get_if<ReadDone>(&results[i]);
         executed += read == nullptr ? 1 : 0;
         of_other_client += read != nullptr && read->link == 2 && read->answer ? 1 : 0;
-        refused += read != nullptr && !read->answer ? 1 : 0;
     }
     EXPECT_EQ(executed, 1U);
     EXPECT_EQ(of_other_client, 1U);
-    EXPECT_GE(refused, 9U);
     rig.executor.stop();
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
 TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
-    ExecutorOptions options;
-    options.major_faults = [] {
-        thread_local long faults = 0;
-        return ++faults;
-    };
-    ExecutorRig rig(options);
+    ExecutorRig rig;
     rig.disk.read_takes = 2ms;
     constexpr std::size_t flood = 60;
     {
@@ -197,8 +204,9 @@ TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_cl
     {
         const std::lock_guard closed(rig.disk.reads_gate);
         for (std::uint64_t ticket = 0; ticket <= flood; ++ticket) {
+            const char client = ticket < flood ? 'r' : 'a';
             rig.executor.submit(
-                ChangesTask{kvstore::test::client_of(ticket < flood ? 'r' : 'a'), ticket, {{}, {}, Bytes{}}});
+                ChangesTask{kvstore::test::client_of(client), ticket, {{}, {}, Bytes{}}, charge_to(client)});
         }
         rig.execute({chain[1]});
     }
@@ -217,7 +225,6 @@ TEST(ExecutorTest, a_backlog_of_history_reads_delays_neither_blocks_nor_other_cl
     }
 }
 
-// Each task on whichever thread takes it: the order is that of the asking all the same.
 TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
     ExecutorRig rig;
     int here = 0;
@@ -240,12 +247,7 @@ TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
             give(std::move(read));
         }
     }
-    const auto results = rig.waiter.collect(rig.results, 2 * count);
-    ASSERT_EQ(results.size(), 2 * count);
-    for (std::uint64_t i = 0; i < count; ++i) {
-        EXPECT_EQ(std::get<kvstore::ExecutedBlock>(results[2 * i]).height.value, i + 1);
-        EXPECT_EQ(std::get<ReadDone>(results[2 * i + 1]).answer.value().executed.value, i + 1);
-    }
+    expect_blocks_and_reads(rig.waiter.collect(rig.results, 2 * count), count);
     EXPECT_GT(here, 0);
 }
 
@@ -320,18 +322,20 @@ TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
     ExecutorRig rig;
     kvstore::test::Submission submission;
     submission.operations = {kvstore::test::put("absent", std::string(limits::early_value_bytes_max, 'v'))};
-    rig.execute(
-        {kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms + 1)});
+    const auto first =
+        kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms + 1);
+    rig.execute({first});
     const std::size_t fit = limits::read_answers_bytes_max / limits::early_value_bytes_max;
     for (std::size_t i = 0; i < fit + 1; ++i) {
         rig.read(i);
     }
-    const auto results = rig.waiter.collect(rig.results, fit + 2);
-    ASSERT_EQ(results.size(), fit + 2);
-    EXPECT_TRUE(std::get<ReadDone>(results[fit]).answer);
-    EXPECT_FALSE(std::get<ReadDone>(results[fit + 1]).answer);
+    ASSERT_EQ(rig.waiter.collect(rig.results, fit + 1).size(), fit + 1);
+    rig.execute({kvstore::test::block_on(first, {}, kvstore::test::start_ms + 2)});
+    const auto meanwhile = rig.waiter.collect(rig.results, 1);
+    ASSERT_EQ(meanwhile.size(), 1U);
+    EXPECT_TRUE(std::holds_alternative<kvstore::ExecutedBlock>(meanwhile[0]))
+        << "the last read waits, a block does not";
     rig.executor.answer_taken(2 * limits::early_value_bytes_max);
-    rig.read(1);
     EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
 }
 
@@ -445,9 +449,10 @@ TEST(ExecutorTest, a_damaged_state_is_told_once_and_nothing_is_executed_read_or_
     ASSERT_EQ(rig.waiter.collect(rig.results, 1).size(), 1U);
     rig.disk.damaged = true;
     rig.read(1);
+    auto results = rig.waiter.collect(rig.results, 2);
     rig.execute({chain[1]});
     rig.read(2);
-    const auto results = rig.waiter.collect(rig.results, 3);
+    results.push_back(rig.waiter.collect(rig.results, 1).at(0));
     ASSERT_EQ(results.size(), 3U);
     EXPECT_EQ(std::get<StateFailed>(results[0]).error.code, Errc::corrupted);
     for (std::size_t i = 1; i < 3; ++i) {

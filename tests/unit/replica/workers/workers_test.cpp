@@ -201,7 +201,6 @@ TEST_F(VerifyPoolTest, results_of_a_link_keep_the_order_of_its_frames) {
     EXPECT_EQ(next[1] + next[2] + next[3], 600U);
     pool.stop();  // workers count down only after they have handed a result over
     EXPECT_EQ(pool.waiting(), 0U);
-    EXPECT_EQ(pool.waiting_bytes(), 0U);
 }
 
 TEST_F(VerifyPoolTest, what_does_not_decode_or_verify_is_an_error_in_its_place) {
@@ -351,6 +350,40 @@ TEST_F(VerifyPoolTest, a_bad_signature_far_behind_is_found) {
     ASSERT_EQ(results.size(), 1U);
     ASSERT_TRUE(std::holds_alternative<Error>(results[0].outcome));
     EXPECT_EQ(std::get<Error>(results[0].outcome).message, "bad signature on an envelope");
+}
+
+TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
+    struct GatedVerifier final : crypto::SignatureVerifier {
+        bool verify(const crypto::PublicKey& key, ByteView content, const crypto::Signature& signature) const override {
+            is_open.wait(false);
+            return real.verify(key, content, signature);
+        }
+        std::atomic<bool> is_open{false};
+        crypto::Ed25519Verifier real;
+    } gated;
+    const consensus::MessageVerifier verifier(membership_, gated);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 4);
+    const auto account = std::make_shared<Account>(std::make_shared<Usage>());
+    const auto submit = [&](VerifyPool& pool, std::uint64_t link, std::uint16_t payer) {
+        const Payer party{consensus::Principal::member(ReplicaId(payer)), account};
+        pool.submit({link, PeerFrame{ReplicaId(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
+    };
+    VerifyPool pool(verifier, results_, 1);
+    constexpr std::size_t flood = 100;
+    for (std::uint64_t link = 0; link <= flood; ++link) {
+        submit(pool, link, link < flood ? 3 : 2);
+    }
+    gated.is_open = true;
+    gated.is_open.notify_all();
+    auto results = waiter_.collect(results_, flood + 1);
+    const auto other =
+        std::find_if(results.begin(), results.end(), [](const auto& each) { return each.link == flood; });
+    EXPECT_LT(other - results.begin(), 4);
+    pool.stop();
+    EXPECT_EQ(account->own.inputs, flood + 1) << "a frame counts until the event loop has handled its result";
+    results.clear();
+    EXPECT_EQ(account->own.inputs, 0U);
+    EXPECT_GT(account->own.spent_ns, 0);
 }
 
 TEST_F(VerifyPoolTest, a_flood_of_client_frames_does_not_hold_up_peers) {

@@ -1,0 +1,210 @@
+#include "replica/shares/scheduler.h"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <utility>
+#include <vector>
+
+#include "base/limits.h"
+#include "replica/shares/cpu_limits.h"
+
+namespace loyal::replica {
+namespace {
+
+using consensus::Party;
+using consensus::Resource;
+using namespace std::chrono_literals;
+
+constexpr auto turn_length = 500us, slice_length = 1000us;
+constexpr auto resume_interval = 2ms;
+constexpr auto review_interval = 100ms;
+// A party under a CPU limit may save up its allowance for this long.
+constexpr auto saved_allowance_max = 20ms;
+// The limit on all clients together does not stop a party that has less than this queued.
+constexpr std::size_t little_inputs = 64, little_bytes = std::size_t{64} << 10U;
+
+Scheduler::Clock::duration time_to_pay(std::int64_t cpu_ns, double cpu_limit) {
+    return CpuTime(static_cast<std::int64_t>(static_cast<double>(cpu_ns) / cpu_limit));
+}
+
+}  // namespace
+
+Scheduler::Scheduler(boost::asio::io_context& loop, SchedulerHooks hooks)
+    : loop_(loop), hooks_(std::move(hooks)), timer_(loop) {
+    std::generate(usage_.begin(), usage_.end(), [] { return std::make_shared<Usage>(); });
+}
+
+Payer Scheduler::payer(const consensus::Principal& principal) {
+    std::shared_ptr<Account>& account = accounts_[principal.party];
+    if (!account) {
+        account = std::make_shared<Account>(usage_.at(static_cast<std::size_t>(principal.party.kind)));
+    }
+    return {principal, account};
+}
+
+void Scheduler::post_input(const Payer& payer, Job job) {
+    queue_.push({payer.principal, input_lane}, {payer, std::move(job)});
+    schedule();
+}
+
+void Scheduler::post_result(const Payer& payer, Job job) {
+    queue_.push({payer.principal, result_lane}, {payer, std::move(job)});
+    schedule();
+}
+
+void Scheduler::charge(const Payer& payer, CpuTime time) {
+    queue_.charge({payer.principal, input_lane}, time);
+    payer.account->spend(time);
+}
+
+void Scheduler::stop() {
+    stopped_ = true;
+    timer_.cancel();
+}
+
+void Scheduler::schedule() {
+    if (stopped_ || !queue_.has_ready() || std::exchange(is_scheduled_, true)) {
+        return;
+    }
+    boost::asio::post(loop_, [this, lifetime = std::weak_ptr(lifetime_)] {
+        if (!lifetime.expired()) {
+            serve();
+        }
+    });
+}
+
+void Scheduler::serve() {
+    Clock::time_point now = Clock::now();
+    if (now - reviewed_at_ >= review_interval) {
+        review(now);
+    }
+    const Clock::time_point slice_ends = now + slice_length;
+    for (CpuTime cpu = thread_cpu_time(); !stopped_ && queue_.has_ready() && now < slice_ends; now = Clock::now()) {
+        auto [flow, task] = queue_.pop();
+        if (const auto excess = flow.lane == input_lane ? excess_of(task.payer, false, now) : std::nullopt) {
+            block(std::move(task), *excess);
+            continue;
+        }
+        turn_ends_ = now + turn_length;
+        std::exchange(task.job, nullptr)();
+        hooks_.after_turn(flow.principal);
+        const CpuTime before = std::exchange(cpu, thread_cpu_time());
+        queue_.charge(flow, cpu - before);
+        task.payer.account->spend(cpu - before);
+    }
+    if (!stopped_) {
+        hooks_.after_slice(queue_.has_ready());
+    }
+    is_scheduled_ = false;
+    resume();
+}
+
+bool Scheduler::may_continue(const Payer& payer) {
+    const Clock::time_point now = Clock::now();
+    return !stopped_ && now < turn_ends_ && !excess_of(payer, false, now);
+}
+
+// ---- Shares
+
+std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked, Clock::time_point now) const {
+    Account& account = *payer.account;
+    const auto is_over = [is_blocked](const Usage& usage, std::size_t inputs_max, std::size_t bytes_max) {
+        const std::size_t eighths = is_blocked ? 7 : 8;
+        return usage.inputs >= inputs_max / 8 * eighths || usage.bytes >= bytes_max / 8 * eighths;
+    };
+    const bool has_little = account.own.inputs < little_inputs && account.own.bytes < little_bytes;
+    if (is_over(account.own, limits::party_inputs_max, limits::party_input_bytes_max) ||
+        (payer.principal.party.kind == Party::Kind::client && !has_little &&
+         is_over(*account.of_kind, limits::client_inputs_max, limits::client_input_bytes_max))) {
+        return Resource::queue;
+    }
+    if (!account.cpu_limit || hooks_.is_needed(payer.principal.party)) {
+        return std::nullopt;
+    }
+    const std::int64_t spent_ns = account.own.spent_ns;
+    account.paid_at = std::max(account.paid_at, now - saved_allowance_max) +
+                      time_to_pay(spent_ns - std::exchange(account.paid_ns, spent_ns), *account.cpu_limit);
+    const bool is_in_debt = account.paid_at + time_to_pay(account.own.estimated_ns, *account.cpu_limit) > now;
+    return is_in_debt ? std::optional(Resource::cpu) : std::nullopt;
+}
+
+void Scheduler::block(Task task, Resource resource) {
+    const Flow flow{task.payer.principal, input_lane};
+    throttles_.add(flow.principal, resource);
+    ++task.payer.account->times_blocked;
+    blocked_.emplace(flow.principal.party, task.payer);
+    queue_.push(flow, std::move(task));
+    queue_.block(flow, true);
+}
+
+void Scheduler::resume() {
+    if (!blocked_.empty()) {
+        const Clock::time_point now = Clock::now();
+        std::erase_if(blocked_, [&](const auto& entry) {
+            const bool is_within_share = !excess_of(entry.second, true, now);
+            if (is_within_share) {
+                queue_.block({entry.second.principal, input_lane}, false);
+            }
+            return is_within_share;
+        });
+        resume_later();
+    }
+    schedule();
+}
+
+void Scheduler::resume_later() {
+    if (stopped_ || blocked_.empty() || std::exchange(is_timer_set_, true)) {
+        return;
+    }
+    timer_.expires_after(resume_interval);
+    timer_.async_wait([this, lifetime = std::weak_ptr(lifetime_)](const boost::system::error_code& error) {
+        if (!error && !lifetime.expired()) {
+            is_timer_set_ = false;
+            if (const Clock::time_point now = Clock::now(); now - reviewed_at_ >= review_interval) {
+                review(now);
+            }
+            resume();
+        }
+    });
+}
+
+// ---- CPU limits
+
+void Scheduler::review(Clock::time_point now) {
+    const double elapsed_s = std::chrono::duration<double>(now - std::exchange(reviewed_at_, now)).count();
+    std::erase_if(accounts_, [now](const auto& entry) {
+        const Account& account = *entry.second;
+        return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now;
+    });
+    std::vector<RecentUse> uses;
+    bool is_any_busy = false;
+    for (const auto& [party, account] : accounts_) {
+        const std::int64_t spent_ns = account->own.spent_ns;
+        const double cores = static_cast<double>(spent_ns - std::exchange(account->reviewed_ns, spent_ns)) / 1e9;
+        const auto requests = static_cast<double>(std::exchange(account->requests, 0));
+        uses.push_back({party.kind, cores / elapsed_s, requests / elapsed_s});
+        is_any_busy = is_any_busy || uses.back().cores > cpu_limit_min / 2 || blocked_.contains(party);
+    }
+    if (!is_any_busy) {
+        thread_times_.reset();
+    }
+    const auto limits = is_any_busy && is_short_of_cpu() ? cpu_limits(uses) : decltype(cpu_limits(uses))(uses.size());
+    auto limit = limits.begin();
+    for (const auto& [party, account] : accounts_) {
+        if (!account->cpu_limit || hooks_.is_needed(party)) {
+            account->paid_ns = account->reviewed_ns;  // Time that was used without a limit is not owed.
+            account->paid_at = {};
+        }
+        account->cpu_limit = *limit++;
+    }
+}
+
+// The host is short of CPU if the event loop has waited for a core at least half as long as it has run.
+bool Scheduler::is_short_of_cpu() {
+    const SlownessMonitor::ThreadTimes now = hooks_.thread_times();
+    const auto before = std::exchange(thread_times_, now);
+    return before && now.ran_ns > before->ran_ns &&
+           2 * (now.waited_ns - before->waited_ns) > now.ran_ns - before->ran_ns;
+}
+
+}  // namespace loyal::replica

@@ -1,0 +1,94 @@
+// Scheduler divides the event loop's time among the principals, and decides when a party may bring more work
+// (docs/internals/shares.md). Everything that an input makes the loop do runs as a short job in its principal's turn.
+// After each slice of turns, the loop serves its sockets and timers again.
+//
+// Runs on the event loop. Jobs are invoked by the loop, never from inside a method of this class.
+#pragma once
+
+#include <array>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "replica/shares/account.h"
+#include "replica/shares/fair_queue.h"
+#include "replica/slowness_monitor.h"
+#include "replica/throttle_log.h"
+
+namespace loyal::replica {
+
+struct SchedulerHooks {
+    // Called at the end of every turn. Its time is charged to the turn's principal.
+    std::function<void(const consensus::Principal&)> after_turn = [](const consensus::Principal&) {};
+    // Called after every slice of turns. `has_more` is true if further jobs are ready.
+    std::function<void(bool has_more)> after_slice = [](bool) {};
+    // Returns true if the replica depends on this party's messages at the moment, so that it gets no CPU limit.
+    std::function<bool(const consensus::Party&)> is_needed = [](const consensus::Party&) { return false; };
+    // Returns how long the calling thread has run, and how long it has waited for a core.
+    std::function<SlownessMonitor::ThreadTimes()> thread_times = SlownessMonitor::this_thread;
+};
+
+class Scheduler {
+ public:
+    using Job = std::function<void()>;
+    using Clock = std::chrono::steady_clock;
+    static constexpr std::size_t kinds = 3;
+
+    explicit Scheduler(boost::asio::io_context& loop, SchedulerHooks hooks = {});
+
+    [[nodiscard]] Payer payer(const consensus::Principal& principal);
+    // Queues a job that takes new input from a party. It waits while the party is above its share. The job must do
+    // little work, or stop when may_continue() returns false.
+    void post_input(const Payer& payer, Job job);
+    // Queues a job that finishes work which the replica has already accepted. The caller must bound their number.
+    void post_result(const Payer& payer, Job job);
+    // Returns true if the job that is running may take another input.
+    [[nodiscard]] bool may_continue(const Payer& payer);
+    // Charges for event loop time that could not wait for a turn, so that the party's next input waits longer.
+    void charge(const Payer& payer, CpuTime time);
+    // Resumes the parties that are within their share again. A timer does that too, but later.
+    void resume();
+    // Runs no more jobs.
+    void stop();
+
+    [[nodiscard]] ThrottleLog& throttles() { return throttles_; }
+    [[nodiscard]] const ThrottleLog& throttles() const { return throttles_; }
+    // Returns the sum over all parties of one kind, indexed by consensus::Party::Kind.
+    [[nodiscard]] const Usage& usage(std::size_t kind) const { return *usage_.at(kind); }
+
+ private:
+    enum Lane : std::uint8_t { result_lane, input_lane };
+    struct Task {
+        Payer payer;
+        Job job;
+    };
+    void schedule();
+    void serve();
+    void block(Task task, consensus::Resource resource);
+    void resume_later();
+    // Returns the resource of which the party has more than its share. A party that `is_blocked` must get clearly below
+    // its share, so that it does not bring its inputs one at a time.
+    [[nodiscard]] std::optional<consensus::Resource> excess_of(const Payer& payer, bool is_blocked,
+                                                               Clock::time_point now) const;
+    void review(Clock::time_point now);
+    [[nodiscard]] bool is_short_of_cpu();
+
+    boost::asio::io_context& loop_;
+    SchedulerHooks hooks_;
+    std::array<std::shared_ptr<Usage>, kinds> usage_;
+    std::map<consensus::Party, std::shared_ptr<Account>> accounts_;
+    FairQueue<Task> queue_;
+    std::map<consensus::Party, Payer> blocked_;
+    ThrottleLog throttles_;
+    boost::asio::steady_timer timer_;
+    Clock::time_point turn_ends_, reviewed_at_ = Clock::now();
+    std::optional<SlownessMonitor::ThreadTimes> thread_times_;  // At the last review, if it needed them.
+    // Expires with this object, because the loop may still hold its handlers then.
+    const std::shared_ptr<bool> lifetime_ = std::make_shared<bool>();
+    bool is_scheduled_ = false, is_timer_set_ = false, stopped_ = false;
+};
+
+}  // namespace loyal::replica

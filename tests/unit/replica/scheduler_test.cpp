@@ -1,0 +1,212 @@
+// The division of a replica's time among the principals: fair queues, the scheduler and the CPU limits.
+#include "replica/shares/scheduler.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <random>
+#include <set>
+
+#include "base/limits.h"
+#include "replica/shares/cpu_limits.h"
+#include "tests/unit/replica/loop_fixture.h"
+
+namespace loyal::replica::scheduler_test {
+namespace {
+
+using namespace std::chrono_literals;
+using consensus::Principal;
+using consensus::Resource;
+using Kind = consensus::Party::Kind;
+
+Principal key_in(const char* organization, std::uint8_t key) {
+    return Principal::in_organization(organization, consensus::ClientId{{key}});
+}
+
+// Keeps each flow backlogged with values of the given cost, and returns the fraction of the time that each one got.
+std::vector<double> time_shares(const std::vector<std::pair<Principal, CpuTime>>& flows) {
+    FairQueue<std::size_t> queue;
+    for (std::size_t i = 0; i < flows.size(); ++i) {
+        queue.push({flows[i].first}, i);
+    }
+    std::vector<double> shares(flows.size());
+    for (CpuTime total{}; total < 1s;) {
+        const auto [flow, i] = queue.pop();
+        queue.charge(flow, flows[i].second);
+        queue.push(flow, i);
+        total += flows[i].second;
+        shares[i] += std::chrono::duration<double>(flows[i].second).count();
+    }
+    return shares;
+}
+
+TEST(FairQueueTest, time_is_divided_by_kind_then_by_party_and_then_by_key) {
+    std::vector<std::pair<Principal, CpuTime>> flows{{Principal::member(consensus::ReplicaId(1)), 50us},
+                                                     {key_in("a", 0), 100us}};
+    for (std::uint8_t key = 1; key <= 25; ++key) {
+        flows.emplace_back(key_in("d", key), 1ms);
+    }
+    const std::vector<double> shares = time_shares(flows);
+    EXPECT_NEAR(shares[0], 0.5, 0.01);
+    EXPECT_NEAR(shares[1], 0.25, 0.01);
+    EXPECT_NEAR(shares[2], 0.01, 0.002);
+}
+
+TEST(FairQueueTest, a_principal_keeps_its_debt_when_its_queue_runs_empty_and_saves_nothing_up) {
+    FairQueue<char> queue;
+    const Flow heavy{key_in("d", 1)}, light{key_in("a", 2)};
+    const auto serve = [&](CpuTime cost) {
+        const auto [flow, value] = queue.pop();
+        queue.charge(flow, cost);
+        return value;
+    };
+    for (int i = 0; i < 100; ++i) {
+        queue.push(heavy, 'h');
+        serve(1s);
+    }
+    std::string order;
+    queue.push(heavy, 'h');
+    for (int i = 0; i < 5; ++i) {
+        queue.push(light, 'l');
+    }
+    order += serve(3ms);
+    queue.push(heavy, 'h');
+    while (queue.has_ready()) {
+        order += serve(1ms);
+    }
+    EXPECT_EQ(order, "hlllhll");
+}
+
+TEST(FairQueueTest, every_value_leaves_once_in_the_order_of_its_flow_and_never_from_a_blocked_lane) {
+    std::mt19937 random(45);
+    FairQueue<int> queue;
+    std::map<std::tuple<int, int, int>, std::deque<int>> model;
+    std::set<std::pair<int, int>> blocked;
+    std::map<int, std::tuple<int, int, int>> flow_of;
+    for (int step = 0; step < 20'000; ++step) {
+        const int party = static_cast<int>(random() % 12), lane = static_cast<int>(random() % 2);
+        const int key = static_cast<int>(random() % 12);
+        const Flow flow{key_in(std::to_string(party).c_str(), static_cast<std::uint8_t>(key)),
+                        static_cast<std::uint8_t>(lane)};
+        if (const auto action = random() % 10; action < 3) {
+            queue.push(flow, step);
+            model[flow_of[step] = {party, lane, key}].push_back(step);
+        } else if (action == 3) {
+            const bool is_blocked = random() % 3 == 0;
+            queue.block(flow, is_blocked);
+            blocked.erase({party, lane});
+            if (is_blocked) {
+                blocked.insert({party, lane});
+            }
+        } else if (queue.has_ready()) {
+            const auto item = queue.pop();
+            const auto from = flow_of.at(item.value);
+            ASSERT_FALSE(blocked.contains({std::get<0>(from), std::get<1>(from)}));
+            ASSERT_EQ(model.at(from).front(), item.value);
+            model[from].pop_front();
+            std::erase_if(model, [](const auto& entry) { return entry.second.empty(); });
+            queue.charge(item.flow, CpuTime(random() % 1'000));
+        }
+        ASSERT_EQ(queue.has_ready(), std::any_of(model.begin(), model.end(), [&](const auto& entry) {
+                      return !blocked.contains({std::get<0>(entry.first), std::get<1>(entry.first)});
+                  }));
+    }
+}
+
+TEST(CpuLimitsTest, a_client_is_limited_only_beside_a_rival_and_never_below_that_rival) {
+    const RecentUse flood{Kind::client, 0.9, 5'000}, poll{Kind::client, 0.001, 2};
+    EXPECT_EQ(cpu_limits({flood, poll, {Kind::member, 0.01, 500}})[0], std::nullopt);
+    EXPECT_EQ(cpu_limits({flood, {Kind::client, 0.01, 200}})[0], cpu_limit_min);
+    EXPECT_EQ(cpu_limits({flood, flood, {Kind::client, 0.01, 200}})[1], cpu_limit_min);
+    const auto equal = cpu_limits({{Kind::client, 0.4, 900}, {Kind::client, 0.42, 900}});
+    EXPECT_GT(equal[0], 0.4);
+    EXPECT_GT(equal[1], 0.42);
+    EXPECT_EQ(cpu_limits({{Kind::unauthenticated, 0.9, 0}, poll})[0], std::nullopt);
+    EXPECT_EQ(cpu_limits({{Kind::unauthenticated, 0.9, 0}, flood})[0], cpu_limit_min);
+}
+
+TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limited) {
+    const RecentUse correct{Kind::member, 0.3, 2'000}, quiet{Kind::member, 0, 100}, flood{Kind::member, 1, 100};
+    EXPECT_GT(cpu_limits({correct, correct, quiet, {Kind::client, 0, 100}})[0], correct.cores);
+    EXPECT_GT(cpu_limits({correct, correct, correct, correct, quiet, quiet})[0], correct.cores);
+    EXPECT_LT(cpu_limits({flood, flood, correct, correct, correct, correct})[0], flood.cores);
+}
+
+class SchedulerTest : public test::LoopTest {
+ protected:
+    SchedulerHooks hooks() {
+        SchedulerHooks result;
+        result.thread_times = [this] {
+            ++samples_;
+            times_.ran_ns += 100;
+            times_.waited_ns += is_short_of_cpu_ ? 100 : 0;
+            return times_;
+        };
+        return result;
+    }
+
+    bool is_short_of_cpu_ = false;
+    int samples_ = 0;
+    SlownessMonitor::ThreadTimes times_;
+    Scheduler scheduler_{loop_, hooks()};
+};
+
+TEST_F(SchedulerTest, a_party_above_its_share_gets_its_results_but_brings_no_input) {
+    const Payer first = scheduler_.payer(key_in("d", 1)), second = scheduler_.payer(key_in("d", 2));
+    auto queued = std::make_shared<Charge>(first, limits::party_input_bytes_max, CpuTime());
+    std::string ran;
+    scheduler_.post_input(second, [&] { ran += 'i'; });
+    scheduler_.post_result(second, [&] { ran += 'r'; });
+    scheduler_.post_input(scheduler_.payer(key_in("a", 3)), [&] { ran += 'o'; });
+    ASSERT_TRUE(until([&] { return ran.size() >= 2 && !scheduler_.throttles().recent().empty(); }));
+    EXPECT_EQ(ran.find('i'), std::string::npos);
+    EXPECT_EQ(scheduler_.throttles().recent()[0].resource, Resource::queue);
+    queued.reset();
+    EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
+}
+
+TEST_F(SchedulerTest, full_client_queues_stop_neither_a_peer_nor_a_client_that_has_nothing_queued) {
+    std::vector<ChargePtr> queued;
+    for (std::uint8_t key = 0; key < 8; ++key) {
+        const Payer payer = scheduler_.payer(Principal::alone(consensus::ClientId{{key}}));
+        queued.push_back(std::make_shared<Charge>(payer, limits::client_input_bytes_max / 8, CpuTime()));
+    }
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    const Charge of_peer(peer, 1, CpuTime());
+    std::string ran;
+    scheduler_.post_input(queued[0]->payer(), [&] { ran += 'f'; });
+    scheduler_.post_input(peer, [&] { ran += 'p'; });
+    scheduler_.post_input(scheduler_.payer(key_in("a", 9)), [&] { ran += 'c'; });
+    ASSERT_TRUE(until([&] { return ran.size() >= 2 && !scheduler_.throttles().recent().empty(); }));
+    EXPECT_EQ(ran.find('f'), std::string::npos);
+}
+
+TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
+    const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
+    int turns = 0;
+    std::function<void()> flood = [&] {
+        ++turns;
+        flooder.account->spend(100s);
+        scheduler_.post_input(flooder, flood);
+    };
+    scheduler_.post_input(flooder, flood);
+    const auto& counts = scheduler_.throttles().counts();
+    const auto limited = [&] { return counts[static_cast<std::size_t>(Resource::cpu)]; };
+    std::function<void()> compete = [&] {
+        rival.account->requests += 1'000;
+        scheduler_.post_input(rival, compete);
+    };
+    compete();
+    ASSERT_TRUE(until([&] { return samples_ >= 3; }));
+    EXPECT_EQ(limited(), 0U);
+    is_short_of_cpu_ = true;
+    ASSERT_TRUE(until([&] { return limited() > 0; }));
+    const int before = turns, samples = samples_;
+    ASSERT_TRUE(until([&] { return samples_ >= samples + 2; }));
+    EXPECT_EQ(turns, before);
+    is_short_of_cpu_ = false;
+    EXPECT_TRUE(until([&] { return turns > before; }));
+}
+
+}  // namespace
+}  // namespace loyal::replica::scheduler_test
