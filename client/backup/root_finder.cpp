@@ -251,7 +251,8 @@ Error RootFinder::why_no_checkpoint() const {
     return {Errc::not_found,
             fmt::format("no checkpoint is stable yet: the first one becomes stable when block {} is committed, which "
                         "takes {} more blocks (any write creates one; checkpoint_interval in cluster.toml sets the "
-                        "interval). Until then, run `loyal backup` without --checkpoint, or `loyal export`",
+                        "interval). Until then, run `loyal backup` without --checkpoint, or `loyal export`. If an "
+                        "erasure took an earlier one, the alarms in `loyal status` show whether it was evicted",
                         wanted, missing)};
 }
 
