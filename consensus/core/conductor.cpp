@@ -21,6 +21,7 @@ Core::Conductor::Conductor(const Setup& setup, const Recovered& recovered, Votin
       turnaround_(setup_, distances_),
       ranking_(setup_, distances_),
       catch_up_(setup_, distances_),
+      fetch_budget_(setup_, distances_, chain_.committed().height),
       known_rules_(setup_),
       unanimity_(setup_),
       amnesia_(setup_),
@@ -86,7 +87,7 @@ void Core::Conductor::begin() {
 void Core::Conductor::dispatch(const Input& input) {
     std::visit(Overloaded{
                    [&](const Received& received) { on_received(received.from, *received.message); },
-                   [&](const Submitted& submitted) { on_submitted(*submitted.envelope, submitted.relayed_by); },
+                   [&](const Submitted& each) { on_submitted(*each.envelope, each.relayed_by, each.principal); },
                    [&](const Readmitted& verdict) { proposals_.readmitted(verdict, tick_); },
                    [&](const Transfer& transfer) { on_transfer(transfer); },
                    [&](const RoundTrip& trip) { distances_.add_round_trip(trip.peer, trip.elapsed_us, tick_); },

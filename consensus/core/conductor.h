@@ -17,6 +17,7 @@
 //   Turnaround      how quickly the primary proposes requests
 //   Ranking         which primaries get a trial or are skipped
 //   CatchUp         fetching missing blocks
+//   FetchBudget     how much each peer may fetch from this replica
 //   KnownRules      the cluster feature version that all members support
 //   Unanimity       whether fast commits can be expected
 //   Amnesia         recovery of a replica that has lost its record of its votes
@@ -33,6 +34,7 @@
 #include "consensus/core/chain.h"
 #include "consensus/core/checkpoints.h"
 #include "consensus/core/distances.h"
+#include "consensus/core/fetch/fetch_budget.h"
 #include "consensus/core/journal.h"
 #include "consensus/core/known_rules.h"
 #include "consensus/core/outbox.h"
@@ -79,7 +81,8 @@ class Core::Conductor {
     [[nodiscard]] Instant instant() const { return {tick_, wall_ms_}; }
 
     // ---- conductor_blocks.cpp: proposing, voting, committing and executing (protocol rules N1 to N8)
-    void on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by);
+    void on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by,
+                      const std::optional<Principal>& principal = {});
     void on_propose(ReplicaId from, const Propose& message);
     void hold_proposal(const BlockPtr& block);
     [[nodiscard]] bool may_propose() const;
@@ -112,6 +115,7 @@ class Core::Conductor {
     // ---- conductor_views.cpp: view changes and equivocation (V1 to V7, E1)
     void start_view_change(View view, ViewChangeReason why);
     void rank_turn(ViewChangeReason why);
+    [[nodiscard]] std::uint64_t longest_wait_ms() const;
     [[nodiscard]] std::vector<Header> headers_to_report() const;
     void learn_rules();
     [[nodiscard]] std::vector<Send> copies_of(const ViewChange& message, PersistId after);
@@ -208,12 +212,14 @@ class Core::Conductor {
     Turnaround turnaround_;
     Ranking ranking_;
     CatchUp catch_up_;
+    FetchBudget fetch_budget_;
     KnownRules known_rules_;
     Unanimity unanimity_;
     Amnesia amnesia_;
     Accountability accountability_;
     std::uint64_t tick_ = 0;
-    std::uint64_t wall_ms_ = 0;  // The latest wall-clock time given to the core, in ms.
+    std::uint64_t wall_ms_ = 0;       // The latest wall-clock time given to the core, in ms.
+    std::size_t exposed_checks_ = 0;  // The batches since the last tick in which check_exposed() verified a vote.
     const bool restarted_;
 };
 

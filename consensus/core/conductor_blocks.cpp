@@ -8,13 +8,14 @@
 
 namespace loyal::consensus {
 
-void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by) {
+void Core::Conductor::on_submitted(const Envelope& envelope, std::optional<ReplicaId> relayed_by,
+                                   const std::optional<Principal>& principal) {
     const bool at_leader = setup_.leads(voter_.entered()) && voter_.in_view();
     const std::optional<MemberIndex> member = relayed_by ? setup_.members.find(*relayed_by) : std::nullopt;
     if (relayed_by && (!at_leader || !member)) {
         return;  // Only the primary accepts relayed envelopes, and only from voting members.
     }
-    if (proposals_.submit(envelope, tick_, at_leader, member) && times_primary() &&
+    if (proposals_.submit(envelope, tick_, at_leader, member, principal, out_) && times_primary() &&
         proposals_.take_sample(envelope, voter_.leader(), tick_)) {
         relay(envelope);
     }
@@ -203,9 +204,16 @@ void Core::Conductor::on_vote(MemberIndex from, const Vote& vote) {
     take_vote(from, vote, proven);
 }
 
+// No peer is charged for the work at the end of a batch, and an exposed voter could start a batch with every vote.
 void Core::Conductor::check_exposed() {
+    constexpr std::size_t checks_per_tick_max = 4;
+    if (exposed_checks_ == checks_per_tick_max) {
+        return;
+    }
     std::vector<ReplicaId> refused;
-    for (const auto& [voter, vote] : voter_.check_exposed(refused)) {
+    const auto valid = voter_.check_exposed(refused);
+    exposed_checks_ += valid.empty() && refused.empty() ? 0 : 1;
+    for (const auto& [voter, vote] : valid) {
         take_vote(voter, vote, true);
     }
     for (const ReplicaId voter : refused) {
@@ -386,6 +394,7 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
         const BlockTree::Node& node = *chain_.committed_node(header.height);
         const bool of_view = header.view == voter_.entered();
         write_block(node.block->id);  // Needed if this replica never voted for the block.
+        fetch_budget_.committed(header, checkpoints_.stable());
         pacemaker_.ordered(*node.block, voter_.entered(), proposals_.pool().given_ticks(*node.block), tick_);
         if (setup_.crash_mode && of_view) {
             pacemaker_.prepared(node.appended_tick, tick_);

@@ -62,11 +62,21 @@ bool Core::Conductor::is_near(Height height) const {
 // ---- Responding to FETCH
 
 void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
+    if (message.what != Fetch::What::new_view && !fetch_budget_.has_credit(from, tick_)) {
+        return out_.reject(from, "fetch beyond the peer's budget");
+    }
     switch (message.what) {
-        case Fetch::What::committed:
-            out_.emit(ServeCommitted{from, message.from, chain_.certified().height, own_tail(message),
-                                     message.blocks_max, message.bytes_max});
+        case Fetch::What::committed: {
+            ServeCommitted response{from,
+                                    message.from,
+                                    chain_.certified().height,
+                                    own_tail(message),
+                                    message.blocks_max,
+                                    message.bytes_max};
+            fetch_budget_.charge(response, checkpoints_.stable());
+            out_.emit(std::move(response));
             return;
+        }
         case Fetch::What::by_id: {
             Blocks answer;
             std::size_t bytes = 0;
@@ -78,6 +88,7 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
                 }
             }
             if (!answer.blocks.empty() && catch_up_.may_send_by_id(from, answer.blocks.front()->id, bytes)) {
+                fetch_budget_.charge(from, bytes + answer.blocks.size() * header_bytes);
                 out_.send(from, std::move(answer));
             }
             return;

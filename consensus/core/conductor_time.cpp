@@ -13,6 +13,7 @@ constexpr std::uint64_t trial_ms = 5'000;  // A primary that works for this long
 
 void Core::Conductor::on_tick() {
     ++tick_;
+    exposed_checks_ = 0;
     distances_.expire(tick_);
     if (chain_.halted()) {
         return;

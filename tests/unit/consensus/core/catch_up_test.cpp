@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "consensus/core/fetch/block_source.h"
+#include "consensus/core/fetch/fetch_budget.h"
 #include "consensus/core/fetch/fetched_blocks.h"
 #include "consensus/core/fetch/proposal_flow.h"
 #include "tests/unit/consensus/schedules.h"
@@ -343,6 +344,63 @@ TEST(FetchedBlocks, the_highest_blocks_are_dropped_at_the_memory_limit) {
     EXPECT_EQ(buffer.certified(Height(5))->block, nullptr);
     EXPECT_NE(buffer.proposal(Height(104)), nullptr);
     EXPECT_EQ(buffer.proposal(Height(105)), nullptr);
+}
+
+// Replica 3 requests a large block on every tick for 30 s. Returns the bytes that replica 0 sends to it.
+std::uint64_t bytes_of_a_flood(Fetch::What what, const std::vector<std::string>& off) {
+    TestCluster cluster(shape_of(off));
+    cluster.submit(0, std::string(large, '.'));
+    cluster.run(10, {0, 1, 2});
+    const Fetch fetch{what, Height(1), {cluster.status(0).committed.id}, 1, 1};
+    std::uint64_t bytes = 0;
+    for (int tick = 0; tick < 3'000; ++tick) {
+        cluster.bag.clear();
+        cluster.history.clear();
+        cluster.inject(3, 0, fetch);
+        cluster.tick(0);
+        for (const Packet& packet : cluster.bag) {
+            bytes += bulk_bytes(packet.message);
+        }
+    }
+    return bytes;
+}
+
+TEST(FetchFlood, gets_the_burst_and_then_a_sixth_of_the_slowest_uplink) {
+    const std::uint64_t allowed = FetchBudget::burst_bytes + 30'000 * ConnectionEstimate::uplink_bytes_per_ms_min / 6;
+    for (const Fetch::What what : {Fetch::What::committed, Fetch::What::by_id}) {
+        EXPECT_NEAR(static_cast<double>(bytes_of_a_flood(what, {})), static_cast<double>(allowed), 3.0 * large);
+        EXPECT_GT(bytes_of_a_flood(what, {"N10-budget"}), allowed + 10 * large);
+    }
+}
+
+TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
+    const TestCluster keys(shape_of({}));
+    const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
+    const Distances distances(setup);
+    FetchBudget budget(setup, distances, Height(1'000));  // The first half of the log is from before a restart.
+    Header header;
+    header.body_bytes = limits::body_bytes_target;
+    for (int i = 0; i < 1'000; ++i) {
+        budget.committed(header, Height());
+    }
+    const auto blocks_served = [&](std::uint16_t peer) {
+        std::uint64_t count = 0;
+        for (; count < 2'000 && budget.has_credit(ReplicaId(peer), 0); ++count) {
+            budget.charge({ReplicaId(peer), Height(count + 1), Height(2'000), {}, 1, BlockSource::request_bytes},
+                          Height());
+        }
+        return count;
+    };
+    EXPECT_EQ(blocks_served(1), 2'000U);
+    EXPECT_LT(blocks_served(1), 150U) << "only the surplus of an eighth and the burst are left";
+    EXPECT_EQ(blocks_served(1), 0U);
+    EXPECT_EQ(blocks_served(2), 2'000U);
+
+    budget.committed(header, Height(5'000));
+    for (int i = 0; i < 500; ++i) {
+        budget.charge({ReplicaId(3), Height(1'500), Height(2'000), {}, 1, BlockSource::request_bytes}, Height(5'000));
+    }
+    EXPECT_TRUE(budget.has_credit(ReplicaId(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
 }  // namespace

@@ -389,5 +389,21 @@ TEST(FastCommit, a_vote_with_a_bad_signature_is_found_out_when_a_certificate_is_
     }
 }
 
+TEST(FastCommit, an_exposed_voter_causes_only_a_few_signature_checks_per_tick) {
+    TestCluster cluster(shape_of({}));
+    const auto checks_of_a_flood = [&] {
+        const std::uint64_t before = cluster.signatures.verifications();
+        for (std::uint8_t i = 0; i < 200; ++i) {
+            Vote vote = cluster.vote(3, View(0), {Height(1), crypto::Digest{{1, i}}});
+            vote.signature = {};
+            cluster.inject(3, 0, vote);
+        }
+        return cluster.signatures.verifications() - before;
+    };
+    (void)checks_of_a_flood();  // The second vote contradicts the first, which exposes the voter.
+    cluster.tick(0);
+    EXPECT_EQ(checks_of_a_flood(), 3U) << "the tick has checked the vote that was waiting";
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test
