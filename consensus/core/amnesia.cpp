@@ -134,12 +134,10 @@ bool Amnesia::somebody_recovers(std::uint64_t tick) const {
 }
 
 // All correct replicas receive the same RECOVER and entered this view at about the same time, so they request the next
-// view together (A4). They do so at most once per recovery_rotation_ms, so that a flood of RECOVER messages cannot
-// force constant view changes. The limit does not apply if the primary itself is recovering, because it cannot lead.
-bool Amnesia::wants_next_view(MemberIndex leader, std::uint64_t entered_tick, std::uint64_t tick) const {
-    const bool due =
-        tick - entered_tick >= setup_.ticks_of(setup_.options.recovery_rotation_ms) || !setup_.rules.has("A4-rate");
-    return due ? somebody_recovers(tick) : recovers(questions_[leader], tick);
+// view together (A4). They first let the view last for a while, so that a flood of RECOVER messages cannot force
+// constant view changes. That does not apply if the primary itself is recovering, because it cannot lead.
+bool Amnesia::wants_next_view(MemberIndex leader, bool may_cut, std::uint64_t tick) const {
+    return may_cut || !setup_.rules.has("A4-rate") ? somebody_recovers(tick) : recovers(questions_[leader], tick);
 }
 
 }  // namespace loyal::consensus

@@ -62,7 +62,8 @@ class Amnesia {
     [[nodiscard]] bool is_recovering(MemberIndex peer, std::uint64_t tick) const {
         return recovers(questions_[peer], tick);
     }
-    [[nodiscard]] bool wants_next_view(MemberIndex leader, std::uint64_t entered_tick, std::uint64_t tick) const;
+    // `may_cut` is true if the current view has lasted long enough to be ended for a recovering backup replica.
+    [[nodiscard]] bool wants_next_view(MemberIndex leader, bool may_cut, std::uint64_t tick) const;
 
  private:
     struct Question {

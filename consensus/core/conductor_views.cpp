@@ -23,8 +23,8 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
         why = rotation->why;
     }
     const bool by_plan = voter_.view_ends() || amnesia_.somebody_recovers(tick_);
-    pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
     rank_turn(why);
+    pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
     ranking_.promised(view, tick_ + pacemaker_.progress_ticks(view));
     end_amnesia_if_proven(view);
     voter_.promise(view);
@@ -48,6 +48,11 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
         return;
     }
     const Options& options = setup_.options;
+    const bool has_lasted = 10 * setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= 9 * options.recovery_rotation_ms;
+    if (has_lasted && (why == ViewChangeReason::recovering || why == ViewChangeReason::passed_over ||
+                       why == ViewChangeReason::joined)) {
+        ranking_.interrupted(voter_.entered(), longest_wait_ms());
+    }
     if (voter_.view_ends()) {
         if (options.tenure_blocks != 0 && voter_.blocks_of_view() >= options.tenure_blocks) {
             ranking_.proved(voter_.leader());
@@ -56,7 +61,7 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
     }
     const bool was_working =
         why == ViewChangeReason::recovering || setup_.ms_of(tick_ - pacemaker_.last_commit()) < options.progress_min_ms;
-    if (was_working && 10 * setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= 9 * options.recovery_rotation_ms) {
+    if (was_working && has_lasted) {
         ranking_.cut_short(voter_.entered());
     }
     for (const MemberIndex member : setup_.members) {
@@ -64,6 +69,14 @@ void Core::Conductor::rank_turn(ViewChangeReason why) {
             ranking_.forfeit(member, voter_.entered());
         }
     }
+}
+
+// Returns how long the oldest uncommitted block or pending request has waited in the current view. A large request can
+// wait while small ones commit, because it must first reach the primary.
+std::uint64_t Core::Conductor::longest_wait_ms() const {
+    const std::uint64_t since =
+        std::min(pacemaker_.stalled_since().value_or(tick_), proposals_.pool().oldest_tick().value_or(tick_));
+    return setup_.ms_of(tick_ - std::max(since, pacemaker_.entered_tick()));
 }
 
 // Returns the headers from the prepare head downward, which let the new primary relate this replica's last vote to the
@@ -196,10 +209,12 @@ std::optional<Core::Conductor::Rotation> Core::Conductor::wanted_rotation() cons
     if (!voter_.in_view() || voter_.must_stay_silent()) {
         return std::nullopt;
     }
-    if (amnesia_.wants_next_view(setup_.leader_index(voter_.entered()), pacemaker_.entered_tick(), tick_)) {
+    const std::uint64_t least_ms = ranking_.least_view_ms(voter_.entered());
+    const bool may_cut = setup_.ms_of(tick_ - pacemaker_.entered_tick()) >= least_ms;
+    if (amnesia_.wants_next_view(setup_.leader_index(voter_.entered()), may_cut, tick_)) {
         return Rotation{ViewChangeReason::recovering, setup_.crash_mode ? 0 : setup_.quorum.q};
     }
-    if (ranking_.is_short(voter_.entered()) && pacemaker_.tenure_ms(tick_) >= setup_.options.recovery_rotation_ms) {
+    if (ranking_.is_short(voter_.entered()) && pacemaker_.tenure_ms(tick_) >= least_ms) {
         return Rotation{ViewChangeReason::passed_over, setup_.quorum.w};
     }
     return std::nullopt;

@@ -152,6 +152,7 @@ void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, boo
 
 void Pacemaker::stop_timers() {
     progress_deadline_.reset();
+    stalled_since_.reset();
     new_view_awaited_.reset();
 }
 
@@ -238,6 +239,7 @@ void Pacemaker::progressed(std::uint64_t tick) {
     received_bytes_ = 0;
     last_commit_ = tick;
     committed_in_view_ = true;
+    stalled_since_.reset();
     progress_deadline_.reset();
 }
 
@@ -316,6 +318,7 @@ const char* Pacemaker::why_leave(const ViewFacts& facts, std::uint64_t tick) {
     if (!tenure_began_ && facts.blocks > 0) {
         tenure_began_ = tick;
     }
+    stalled_since_ = facts.has_work ? std::optional(stalled_since_.value_or(tick)) : std::nullopt;
     if (facts.executing) {
         executing_.add(tick, 1);
     }

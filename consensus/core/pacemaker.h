@@ -147,6 +147,8 @@ class Pacemaker {
     // relay_again_ticks() returns how long it waits before forwarding the same request again (protocol rule C2).
     [[nodiscard]] std::uint64_t relay_ticks(std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t relay_again_ticks(View view, std::uint64_t relayed_bytes) const;
+    // Returns the tick since which work has been pending in this view without a commit, or nullopt if none is pending.
+    [[nodiscard]] std::optional<std::uint64_t> stalled_since() const { return stalled_since_; }
     [[nodiscard]] std::uint64_t last_commit() const { return last_commit_; }
     [[nodiscard]] std::uint64_t entered_tick() const { return entered_tick_; }
     void fill(Status& status, View view, std::uint64_t tick) const;
@@ -184,6 +186,7 @@ class Pacemaker {
     // (protocol rule L1).
     std::optional<std::uint64_t> tenure_began_;
     std::optional<std::uint64_t> progress_deadline_;  // Tick at which the progress timeout expires (protocol rule T1).
+    std::optional<std::uint64_t> stalled_since_;
     // While a large message from the primary is arriving, each chunk postpones the timeout for lack of progress. This
     // is the number of ticks from the arrival of a chunk to the new deadline.
     std::uint64_t progress_patience_ = 0;

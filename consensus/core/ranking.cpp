@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/limits.h"
+
 namespace loyal::consensus {
 namespace {
 
@@ -47,6 +49,29 @@ void Ranking::forfeit(ReplicaId peer, View view) {
         Record& record = records_.at(peer.value);
         record.barred_below = std::max(record.barred_below, view.plus(setup_.quorum.n));
     }
+}
+
+// Each interruption adds the length of its view to exactly one turn of every replica. A Byzantine replica therefore
+// gains no share of the lead by causing one before its own turn, and no timeout changes. The limit keeps it from
+// delaying a real recovery for long. It allows for the largest block at the lowest rate, and the longest timeout.
+void Ranking::interrupted(View view, std::uint64_t waited_ms) {
+    const std::uint64_t length_ms = least_view_ms(view);
+    if (2 * waited_ms < length_ms || !setup_.rules.has("A4-longer")) {
+        return;
+    }
+    const Options& options = setup_.options;
+    const std::uint64_t longest_ms = options.recovery_rotation_ms + options.progress_max_ms +
+                                     limits::body_bytes_max / distances_.lowest_bytes_per_ms();
+    std::erase_if(extensions_, [&](const Extension& each) { return each.after.plus(setup_.quorum.n) <= view; });
+    extensions_.push_back({view, std::min(length_ms, longest_ms - least_view_ms(view.next()))});
+}
+
+std::uint64_t Ranking::least_view_ms(View view) const {
+    std::uint64_t ms = setup_.options.recovery_rotation_ms;
+    for (const Extension& each : extensions_) {
+        ms += view > each.after && view <= each.after.plus(setup_.quorum.n) ? each.ms : 0;
+    }
+    return ms;
 }
 
 bool Ranking::is_distant(ReplicaId peer) const {

@@ -28,6 +28,9 @@ class Ranking {
     void ended_by_plan(View view);
     // Records that `peer` cut `view` short, by reporting that it has lost its votes.
     void forfeit(ReplicaId peer, View view);
+    // Records that `view` ends early while a block or a request has been waiting for `waited_ms`. If the wait was long,
+    // the views of the next round last longer (protocol rule A4).
+    void interrupted(View view, std::uint64_t waited_ms);
 
     // ---- Skipping a view (protocol rule L3)
     // Called when this replica sends VIEW-CHANGE for `view`. Decides whether it asks to skip that view, which it then
@@ -49,6 +52,8 @@ class Ranking {
     [[nodiscard]] bool is_short(View view) const {
         return view < std::max(short_below_, forfeited_below_.at(setup_.leader_of(view).value));
     }
+    // Returns how long `view` must last before a recovery may end it, which is also its length if it is short.
+    [[nodiscard]] std::uint64_t least_view_ms(View view) const;
 
  private:
     struct Record {
@@ -67,6 +72,11 @@ class Ranking {
     std::uint64_t skip_until_tick_ = 0;
     std::size_t skips_ = 0;  // Number of views that this replica has asked to skip since the last commit.
     View short_below_;
+    struct Extension {
+        View after;  // The extension applies to the n views that follow this one.
+        std::uint64_t ms = 0;
+    };
+    std::vector<Extension> extensions_;
 };
 
 }  // namespace loyal::consensus

@@ -199,6 +199,65 @@ TEST(Ranking, a_primary_gains_no_share_of_the_lead_by_overstaying) {
     EXPECT_LE(time_led_ms(timed, 45'000)[0], 45'000U * 30 / 100);
 }
 
+// Returns a cluster whose blocks take `block_ms` to arrive, and whose views a recovery may end after a second.
+TimedCluster with_blocks_that_take(std::uint64_t block_ms, const std::vector<std::string>& off) {
+    Shape shape = shape_of(off, {});
+    shape.tune = [](Options& options) {
+        options.adaptive = false;
+        options.tenure_ms = 0;
+        options.progress_min_ms = 5'000;
+        options.message_delay_ms = 2'000;
+        options.recovery_rotation_ms = 1'000;
+    };
+    TimedCluster timed(shape);
+    timed.network = [block_ms](const Packet& packet) {
+        return std::optional<std::uint64_t>(is<Propose>(packet) || is<Blocks>(packet) ? block_ms : 0);
+    };
+    return timed;
+}
+
+// Replica 3 sends RECOVER on every tick. Returns true as soon as `done` does.
+bool run_with_recover(TimedCluster& timed, const std::function<bool()>& done, std::uint64_t ms) {
+    return timed.run_until(
+        [&] {
+            for (const std::size_t replica : {0UL, 1UL, 2UL}) {
+                timed.cluster.inject(3, replica, Recover{1});
+            }
+            return done();
+        },
+        ms);
+}
+
+TEST(RecoveryRotation, waits_longer_for_a_slow_block_and_changes_no_timeout) {
+    expect_rule_matters(
+        [](const std::vector<std::string>& off) {
+            TimedCluster timed = with_blocks_that_take(1'500, off);
+            for (const std::size_t replica : everybody) {
+                timed.cluster.submit(replica, "slow");
+            }
+            const bool commits = run_with_recover(
+                timed, [&] { return timed.executed_envelopes(1) > 0; }, 10'000);
+            EXPECT_EQ(timed.cluster.status(1).progress_timeout_ms, 5'000U);
+            return !commits;
+        },
+        {"A4-longer"});
+}
+
+TEST(RecoveryRotation, keeps_its_pace_while_blocks_commit) {
+    TimedCluster timed = with_blocks_that_take(100, {});
+    timed.load = {50, 0, everybody};
+    EXPECT_TRUE(run_with_recover(
+        timed, [&] { return timed.highest_view() >= View(7); }, 6'500));
+}
+
+TEST(RecoveryRotation, lets_an_amnesiac_recover_although_every_block_is_slow) {
+    TimedCluster timed = with_blocks_that_take(1'500, {});
+    timed.load = {500, 0, everybody};
+    timed.run(2'000);
+    timed.cluster.lose_disk(3);
+    EXPECT_TRUE(timed.run_until([&] { return !timed.cluster.replicas[3].core->stance().amnesiac; }, 30'000));
+}
+
 TEST(Ranking, complaints_of_one_replica_skip_no_view) {
     TimedCluster timed(with_turns_of(1'000));
     timed.load = {100, 0, everybody};
@@ -224,6 +283,24 @@ class RankingAlone : public ::testing::Test {
     Distances distances{setup};
     Ranking ranking{setup, distances};
 };
+
+TEST_F(RankingAlone, interruptions_lengthen_the_turns_of_all_replicas_equally_and_within_a_limit) {
+    ranking.interrupted(View(0), 4'999);
+    EXPECT_EQ(ranking.least_view_ms(View(1)), 10'000U);
+    std::array<std::uint64_t, 7> led_ms{};
+    std::uint64_t longest_ms = 0;
+    for (View view(7); view.value < 70; view = view.next()) {
+        const std::uint64_t ms = ranking.least_view_ms(view);
+        led_ms.at(view.value % 7) += ms;
+        longest_ms = std::max(longest_ms, ms);
+        if (view.value < 30 || (view.value < 60 && view.value % 7 == 2)) {
+            ranking.interrupted(view, ms);
+        }
+    }
+    EXPECT_EQ(std::count(led_ms.begin(), led_ms.end(), led_ms[0]), 7);
+    EXPECT_EQ(longest_ms / 1'000, 67U);
+    EXPECT_EQ(ranking.least_view_ms(View(70)), 10'000U);
+}
 
 TEST_F(RankingAlone, at_most_f_replicas_are_passed_over_and_only_f_views_in_a_row) {
     for (ReplicaId peer(1); peer.value < 7; peer = peer.next()) {
