@@ -207,6 +207,14 @@ struct WorkloadShape {
     // permissions. The first workload client is then an admin, so that it can remove and re-add them.
     std::optional<std::uint8_t> guest_rights;
 
+    // Returns the most bytes of values that can be in flight together.
+    [[nodiscard]] std::size_t bytes_in_flight() const {
+        std::size_t bytes = value_bytes * outstanding * clients;
+        for (const LargeWrite& write : large_writes) {
+            bytes += write.bytes;
+        }
+        return bytes;
+    }
     [[nodiscard]] std::string key(std::size_t number) const {
         const std::string digits = std::to_string(number);
         return key_prefix + std::string(key_digits - std::min(key_digits, digits.size()), '0') + digits;
@@ -297,6 +305,8 @@ struct Scenario {
     // If true, the run fails if too many bytes are sent before the first fault (see checkers/traffic_checker.h). It
     // requires a geography.
     bool judges_traffic = false;
+    // If true, the run fails as soon as a request has been pending for longer than request_wait_max().
+    bool judges_waits = false;
     // If true, one initial member is Byzantine, and its only misbehavior is to send randomly altered messages. This
     // applies only to runs with membership changes.
     bool only_mutates = false;

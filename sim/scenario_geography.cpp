@@ -76,6 +76,12 @@ std::size_t add_large_writes(Scenario& s, const Mix& mix) {
     return count * bytes;
 }
 
+// A write takes five one-way delays, and may first wait for the previous block: four round trips. In the worst case it
+// also waits until the slowest uplink has sent `bytes` to every peer.
+std::uint64_t longest_write_ms(const Scenario& s, std::size_t bytes) {
+    return 4 * s.geography->longest_round_trip_ms() + s.geography->longest_transfer_ms(bytes * s.n);
+}
+
 Result<std::variant<faults::Fault, faults::Machine>> parse_load_fault(const std::string& text) {
     if (text == LoadShape::fault_off) {
         return faults::Machine{faults::Machine::Kind::kill};
@@ -200,10 +206,7 @@ void add_geography(Scenario& s, const Mix& mix) {
     s.workload.think_us *= stretch;
     s.core.tenure_ms *= stretch;
 
-    // A write takes five one-way delays, and may first wait for the previous block: four round trips. In the worst
-    // case it also waits until the slowest uplink has sent all large values to every peer.
-    const std::size_t large_bytes = add_large_writes(s, mix);
-    const std::uint64_t write_ms = 4 * round_trip_ms + geography.longest_transfer_ms(large_bytes * s.n);
+    const std::uint64_t write_ms = longest_write_ms(s, add_large_writes(s, mix));
     // A client next to a quorum assumes fast lines, and so sends its first large value to all replicas (W3).
     s.judges_traffic = s.workload.large_writes.empty() || !has_near_quorum(geography, s);
     // A run must recover within a fixed number of its longest timeouts, and each of those may be longer by two writes:
@@ -212,6 +215,12 @@ void add_geography(Scenario& s, const Mix& mix) {
     s.core.progress_max_ms += 2 * write_ms;
     s.recovery_max_us += timeouts * 2 * write_ms * ms;
     s.workload.timeout_ms += 2 * write_ms;
+}
+
+// A Byzantine replica can end the view in which a request arrives, and the following ones until their length has
+// doubled to that of a write (A4). Those take less than two writes together, and the last view takes one.
+TimeUs request_wait_max(const Scenario& s) {
+    return (2 * s.core.recovery_rotation_ms + 3 * longest_write_ms(s, s.workload.bytes_in_flight())) * ms;
 }
 
 Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
@@ -255,6 +264,8 @@ Scenario make_load_scenario(std::uint64_t seed, const Mix& mix) {
     if (!load.fault.empty()) {
         add_load_fault(s, load);
     }
+    s.judges_waits = load.fault.empty() || (s.traitors.empty() ? s.quorum().f : s.quorum().fb) > 0;
+    w.timeout_ms = std::max(w.timeout_ms, (request_wait_max(s) + second) / ms);  // A timeout would hide the wait.
     return s;
 }
 

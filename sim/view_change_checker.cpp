@@ -9,14 +9,6 @@ namespace {
 
 constexpr TimeUs quick_us = 2 * ms;  // a tenth of the smallest expected order latency that a seed draws
 
-std::size_t largest_block_bytes(const WorkloadShape& workload) {
-    std::size_t bytes = workload.value_bytes * workload.outstanding * workload.clients;
-    for (const LargeWrite& write : workload.large_writes) {
-        bytes += write.bytes;
-    }
-    return bytes;
-}
-
 // True for faults whose only effects are a crash, Byzantine behaviour or a client's requests.
 bool keeps_timing_assumptions(const PlannedFault& planned) {
     if (const auto* own = std::get_if<SimFault>(&planned.what)) {
@@ -47,7 +39,7 @@ bool ViewChangeChecker::is_healthy(const Scenario& s) {
 
 ViewChangeChecker::ViewChangeChecker(const Scenario& scenario)
     : geography_(scenario.geography),
-      block_bytes_(largest_block_bytes(scenario.workload)),
+      block_bytes_(scenario.workload.bytes_in_flight()),
       quorum_(scenario.quorum()),
       judges_(scenario.judges_view_changes && is_healthy(scenario) && scenario.traitors.size() <= quorum_.fb) {
     for (const std::uint16_t traitor : scenario.traitors) {

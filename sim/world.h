@@ -244,6 +244,7 @@ class World final : private ClientWorld {
     void check_step(const Host& host, const consensus::CoreState& status);
     void check_view(consensus::View entered);
     void check_traffic();
+    void check_waits();
     void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
     void report(const Finding& finding);

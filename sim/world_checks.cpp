@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "sim/scenario_geography.h"
 #include "sim/world.h"
 
 namespace loyal::sim {
@@ -252,6 +253,20 @@ void World::check_traffic() {
     if (const Finding finding = traffic_.check(scheduler_.now_ms())) {
         only_slow_ = !failure_;
         violation(*finding);
+    }
+}
+
+void World::check_waits() {
+    if (!scenario_.judges_waits || failure_) {
+        return;
+    }
+    const TimeUs wait_max = request_wait_max(scenario_);
+    for (std::size_t i = 0; i < clients_.size(); ++i) {
+        if (now() - clients_[i]->waits_since().value_or(now()) > wait_max) {
+            only_slow_ = true;
+            return violation(fmt::format("LIVENESS: a request of client {} has been pending for more than {} ms; {}", i,
+                                         wait_max / ms, lagging()));
+        }
     }
 }
 

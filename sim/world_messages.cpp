@@ -255,6 +255,7 @@ void World::peer_links_tick() {
         hosts_follow_epochs();
     }
     check_traffic();
+    check_waits();
     const std::size_t addresses = std::min(addresses_, hosts_.size());
     for (std::size_t a = 0; a < addresses; ++a) {
         for (std::size_t b = a + 1; b < addresses; ++b) {

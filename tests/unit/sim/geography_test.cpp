@@ -232,6 +232,25 @@ TEST_F(GeographyTest, a_large_value_on_a_narrow_line_breaks_an_invariant_only_if
     EXPECT_THAT(run_scenario(run.apply(1)).failure, HasSubstr("TRAFFIC"));
 }
 
+TEST_F(GeographyTest, a_replica_that_poses_as_recovering_cannot_keep_a_large_write_out) {
+    Reduction run = measurement("80ms", 33);
+    run.mix.mbit = 10;
+    run.mix.large_bytes = 1'500'000;
+    run.mix.load.pause_ms = 200;
+    run.mix.load.fault = "usurp";
+    run.mix.load.faulty = 2;
+    const auto outcome = [&] {
+        Scenario scenario = run.apply(1);
+        scenario.core.recovery_rotation_ms = 2'000;
+        return run_scenario(scenario);
+    };
+    const RunResult result = outcome();
+    EXPECT_TRUE(result.passed) << result.failure;
+    EXPECT_GT(result.numbers.traffic.committed, 1'500'000U);
+    run.rules_off = {"A4-longer"};
+    EXPECT_THAT(outcome().failure, HasSubstr("LIVENESS: a request of client 1 has been pending"));
+}
+
 TEST_F(GeographyTest, serving_a_quorum_first_shortens_the_pause_and_sends_no_block_twice) {
     for (const char* fault : {"", "silent"}) {
         Reduction run = measurement("80ms", 6);
