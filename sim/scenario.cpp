@@ -203,7 +203,8 @@ void add_hostile_client(Scenario& s, const Mix& mix) {
     }
     s.workload.guest_rights = random.one_in(2) ? kvstore::right_read : kvstore::right_read | kvstore::right_write;
     if (random.one_in(4)) {
-        s.core.pool_bytes_of_client = random.between(1, 16) * 1'024;
+        // All clients share the pool, and an envelope can evict others only if it is small compared with that.
+        s.core.pool_bytes_of_client = (random.between(1, 16) + 4 * (s.workload.clients + 1)) * 1'024;
     }
     std::size_t episodes = is_the_point ? random.between(4, 16) : random.between(1, 4);
     std::uint64_t envelopes_max = is_the_point ? 100 : 24;
