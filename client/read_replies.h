@@ -32,6 +32,10 @@ class ReadReplies {
 
     [[nodiscard]] std::vector<ReadVote> votes() const;
     [[nodiscard]] ReplicaSet voters() const { return voters_; }
+    // Returns the time of the replica's vote, or nullopt if it has not voted.
+    [[nodiscard]] std::optional<std::uint64_t> voted_ms(consensus::ReplicaId replica) const {
+        return (voters_ & bit_of(replica)) != 0 ? std::optional(entries_[replica.value].arrived_ms) : std::nullopt;
+    }
     // Returns the latest time since which `q` replicas have voted, or nullopt if fewer have voted.
     [[nodiscard]] std::optional<std::uint64_t> voted_since_ms(std::size_t q) const;
     // Returns nullopt if the votes do not suffice. For a stale read, one vote does.

@@ -1,5 +1,5 @@
-// ReadSources tracks how well each replica serves reads. It decides which replica to ask for a large result, and how
-// long to wait for it (protocol rule R5). Nothing here affects which results are accepted.
+// ReadSources tracks how well each replica serves reads. It decides which replicas to ask first, which one to ask for
+// a large result, and how long to wait for it (protocol rules R1, R5). Nothing here affects which results are accepted.
 #pragma once
 
 #include <algorithm>
@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <utility>
 
+#include "client/read_delays.h"
 #include "client/read_window.h"
 #include "client/replica_distances.h"
 #include "client/replica_set.h"
@@ -26,8 +28,10 @@ class ReadSources {
             source.avoided_until_ms = std::max(source.avoided_until_ms, until_ms);
         }
     }
-    // Returns one of the nearest `candidates` that are not avoided: the first when counting from replica `turn` mod
-    // `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if there are no candidates.
+    [[nodiscard]] ReadDelays& delays() { return delays_; }
+    // Returns one of the nearest `candidates` that are not avoided, and if possible not slow: the first when counting
+    // from replica `turn` mod `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if
+    // there are no candidates.
     [[nodiscard]] std::optional<consensus::ReplicaId> choose(ReplicaSet candidates, std::uint64_t turn, std::size_t n,
                                                              const ReplicaDistances& distances,
                                                              std::uint64_t now_ms) const {
@@ -35,13 +39,14 @@ class ReadSources {
             candidates = nearest(candidates, distances, now_ms);
         }
         std::optional<consensus::ReplicaId> best;
-        std::uint64_t best_ms = UINT64_MAX;
+        std::pair<std::uint64_t, bool> best_rank{UINT64_MAX, true};
         for (std::size_t i = 0; i < n; ++i) {
             const consensus::ReplicaId replica(static_cast<std::uint16_t>((turn + i) % n));
-            const std::uint64_t from_ms = std::max(sources_.at(replica.value).avoided_until_ms, now_ms);
-            if ((candidates & bit_of(replica)) != 0 && from_ms < best_ms) {
+            const std::pair rank(std::max(sources_.at(replica.value).avoided_until_ms, now_ms),
+                                 delays_.is_slow(replica));
+            if ((candidates & bit_of(replica)) != 0 && rank < best_rank) {
                 best = replica;
-                best_ms = from_ms;
+                best_rank = rank;
             }
         }
         return best;
@@ -94,13 +99,16 @@ class ReadSources {
         auto usable = members_of(candidates);
         std::erase_if(usable,
                       [&](consensus::ReplicaId each) { return sources_.at(each.value).avoided_until_ms > now_ms; });
+        const auto expected_ms = [&](consensus::ReplicaId replica) {
+            return distances.response_ms(replica) + (delays_.is_slow(replica) ? delays_.mean_ms(replica) : 0);
+        };
         std::uint64_t least_ms = UINT32_MAX;
         for (const consensus::ReplicaId replica : usable) {
-            least_ms = std::min(least_ms, distances.response_ms(replica));
+            least_ms = std::min(least_ms, expected_ms(replica));
         }
         ReplicaSet near = 0;
         for (const consensus::ReplicaId replica : usable) {
-            near |= distances.response_ms(replica) <= least_ms + least_ms / 8 + 2 ? bit_of(replica) : 0;
+            near |= expected_ms(replica) <= least_ms + least_ms / 8 + 2 ? bit_of(replica) : 0;
         }
         return near != 0 ? near : candidates;
     }
@@ -116,6 +124,7 @@ class ReadSources {
         std::array<Progress, read_lanes.size()> lanes{};
     };
     std::array<Source, limits::replicas_max> sources_{};
+    ReadDelays delays_;
 };
 
 }  // namespace loyal::client

@@ -161,6 +161,7 @@ void SessionReads::begin_round(PendingRead& read) {
     round.asked_first = round.asked;
     wait(read, wait_ms(read));
     if (sparing) {
+        round.unrated = round.asked;
         round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_wait_ms(read), 1);
     }
 }
@@ -322,6 +323,32 @@ void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
 
 // ---- Decisions
 
+// Records how long each replica of the first quorum has held up the round, which is over now. That is the time from the
+// (f+1)-th vote, which Byzantine replicas cannot bring forward beyond all correct ones, to its own vote or to the end
+// of the round. The time that its distance explains, with an eighth more for jitter, does not count.
+void SessionReads::rate_quorum(PendingRead& read) {
+    const ReplicaSet quorum = std::exchange(read.round.unrated, 0);
+    if (quorum == 0) {
+        return;
+    }
+    ReadDelays::PerReplica voted_ms{}, late_ms{};
+    const std::uint16_t n = static_cast<std::uint16_t>(cluster_.quorum.n);
+    for (ReplicaId replica; replica.value < n; replica = replica.next()) {
+        voted_ms.at(replica.value) = read.replies.voted_ms(replica).value_or(cluster_.now_ms());
+    }
+    ReadDelays::PerReplica sorted_ms = voted_ms;
+    std::sort(sorted_ms.begin(), sorted_ms.begin() + n);
+    for (ReplicaId replica; replica.value < n; replica = replica.next()) {
+        const std::uint64_t usual_ms = cluster_.distances.response_ms(replica);
+        const std::uint64_t due_ms =
+            std::max(sorted_ms.at(cluster_.quorum.w - 1), read.round.began_ms + usual_ms + (usual_ms + 7) / 8);
+        if ((quorum & bit_of(replica)) != 0 && voted_ms.at(replica.value) > due_ms) {
+            late_ms.at(replica.value) = voted_ms.at(replica.value) - due_ms;
+        }
+    }
+    sources_.delays().add(late_ms, cluster_.quorum);
+}
+
 // Re-evaluates a read after new information: accepts a result, keeps waiting, or sends further requests.
 void SessionReads::judge(PendingRead& read) {
     if (const auto since_ms = read.replies.voted_since_ms(cluster_.quorum.q); since_ms && !read.stale_from) {
@@ -336,6 +363,7 @@ void SessionReads::judge(PendingRead& read) {
         return;
     }
     read.disagreed = false;
+    rate_quorum(read);
     if (const auto bytes = read.replies.size_of(agreed->content)) {
         accept(read, *agreed, *bytes);
     } else if (read.is_direct()) {
@@ -489,6 +517,7 @@ bool SessionReads::is_overdue(const PendingRead& read) const {
 
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).
 void SessionReads::next_round(PendingRead& read) {
+    rate_quorum(read);
     if (read.number != 1) {
         return order(read);
     }

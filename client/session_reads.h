@@ -10,8 +10,8 @@
 // a round, and a response to an earlier round still counts.
 //
 // In round 1, f+1 replicas, at least one of them honest, send a small result in full. Only one replica, the *source*,
-// sends a large result. The others send its digest. The client prefers near replicas, and rotates among equally near
-// ones.
+// sends a large result. The others send its digest. The client prefers near and prompt replicas, and rotates among
+// equal ones.
 //
 // session_reads.cpp queues and completes reads, and session_read_rounds.cpp runs the rounds.
 #pragma once
@@ -93,6 +93,7 @@ class SessionReads {
         bool rest_asked = false;
         ReplicaSet asked = 0;
         ReplicaSet asked_first = 0;  // The replicas that were asked when the round began.
+        ReplicaSet unrated = 0;      // The quorum that was asked first, until its delays have been recorded.
         ReplicaSet asked_in_full = 0;
         ReplicaSet finished = 0;  // The replicas that have responded to or rejected this round's request.
         ReplicaSet voted = 0;     // The replicas that have responded to it.
@@ -176,6 +177,7 @@ class SessionReads {
     [[nodiscard]] bool ask_rest(PendingRead& read);
     void begin_round(PendingRead& read);
     void note_source(PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply, bool is_valid);
+    void rate_quorum(PendingRead& read);
     void judge(PendingRead& read);
     void all_responded(PendingRead& read);
     void get_result(PendingRead& read, const Agreement& agreed);

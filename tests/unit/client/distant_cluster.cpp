@@ -159,7 +159,7 @@ void DistantCluster::on_read(std::size_t replica, const wire::Read& request) {
     const std::size_t bytes = request.wants(result_bytes) ? result_bytes : 0;
     counts.result_bytes += bytes;
     const std::uint64_t left_ms = bytes == 0 ? scripted.now_ms : occupy(downlink_free_us_, bytes);
-    at(left_ms + read_delay_ms + round_trips_ms.at(replica) / 2, [this, replica, request] {
+    at(left_ms + read_delay_ms + late_ms(replica) + round_trips_ms.at(replica) / 2, [this, replica, request] {
         const std::string value(result_bytes, 'v');
         scripted.answer_read(replica, request, ScriptedCluster::value_result("k", value), 10, 10);
     });

@@ -35,6 +35,8 @@ class DistantCluster {
     std::optional<std::size_t> ignores_reads;  // A replica that responds only to probes.
     bool primary_rejects = false;              // If true, it rejects every envelope, and orders it nevertheless.
     std::uint64_t read_delay_ms = 0;           // How long a read waits for a commit.
+    // How much later than that a replica responds to a read. Probes are not delayed.
+    std::function<std::uint64_t(std::size_t replica)> late_ms = [](std::size_t) { return 0; };
     std::size_t result_bytes = 10;
 
     // ---- What happened

@@ -1,6 +1,8 @@
 // Timers and windows follow the distance (W3), and backup replicas get samples of a slow primary (C2).
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "base/limits.h"
 #include "tests/unit/client/distant_cluster.h"
 
@@ -360,6 +362,65 @@ TEST(DistantReads, a_near_replica_that_ignores_them_loses_its_place) {
     measure_after(cluster, 3'000, 10'000);
     EXPECT_LT(mean_latency_ms(cluster), 230U);
     EXPECT_EQ(cluster.counts.failed, 0U);
+}
+
+// Returns the rate of reads while replica 0 delays its responses by `late_ms`, in percent of the rate without a delay.
+std::size_t percent_of_reads(const DistantCluster::RoundTrips& round_trips_ms, std::size_t callers,
+                             const std::function<std::uint64_t(const DistantCluster&)>& late_ms) {
+    DistantCluster cluster(round_trips_ms);
+    cluster.read_loops(callers);
+    measure_after(cluster, 200, 200);
+    const std::size_t healthy = cluster.counts.completed;
+    cluster.late_ms = [&](std::size_t replica) { return replica == 0 ? late_ms(cluster) : 0; };
+    measure_after(cluster, 500, 2'000);
+    EXPECT_EQ(cluster.counts.failed, 0U);
+    return 10 * cluster.counts.completed / healthy;
+}
+
+TEST(SlowReplica, costs_few_reads_whichever_it_delays) {
+    for (const std::size_t callers : {1U, 4U}) {
+        for (const std::uint64_t ms : {1U, 12U, 19U, 1'000U}) {
+            EXPECT_GE(percent_of_reads(all_at(2), callers, [ms](const auto&) { return ms; }), 95U) << ms;
+        }
+        std::size_t asked = 0;
+        EXPECT_GE(percent_of_reads(all_at(2), callers, [&](const auto&) { return ++asked % 10 == 0 ? 19U : 0U; }), 95U);
+        // It responds promptly to the first reads after it was left out.
+        std::uint64_t asked_ms = 0;
+        const auto adaptive = [&](const DistantCluster& cluster) {
+            asked = cluster.scripted.now_ms > asked_ms + 50 ? 0 : asked + 1;
+            asked_ms = cluster.scripted.now_ms;
+            return asked > 20 ? 19U : 0U;
+        };
+        EXPECT_GE(percent_of_reads(all_at(2), callers, adaptive), 95U);
+    }
+}
+
+TEST(SlowReplica, gives_way_to_a_distant_one_only_if_that_is_faster) {
+    DistantCluster cluster({2, 2, 2, 80});
+    cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };
+    cluster.read_loops(16);
+    measure_after(cluster, 500, 2'000);
+    EXPECT_EQ(cluster.counts.reads[3], 0U);
+
+    DistantCluster near({2, 2, 2, 4});
+    near.late_ms = [](std::size_t replica) { return replica == 0 ? 18 : 0; };
+    near.read_loops(16);
+    measure_after(near, 2'000, 500);
+    EXPECT_LT(mean_latency_ms(near), 10U);
+}
+
+TEST(SlowReplica, gets_its_share_again_and_jitter_keeps_the_shares_equal) {
+    DistantCluster cluster(all_at(2));
+    cluster.read_loops(8);
+    cluster.late_ms = [](std::size_t replica) { return replica == 0 ? 12 : 0; };
+    measure_after(cluster, 200, 200);
+    EXPECT_LT(cluster.counts.reads[0], 10U);
+    std::minstd_rand random(static_cast<std::uint32_t>(cluster.scripted.now_ms));
+    cluster.late_ms = [&](std::size_t) { return random() % 3; };
+    measure_after(cluster, 500, 1'000);
+    for (const std::size_t reads : cluster.counts.reads) {
+        EXPECT_NEAR(static_cast<double>(reads), 0.75 * static_cast<double>(cluster.counts.completed), 8);
+    }
 }
 
 TEST(DistantReads, the_window_grows_with_the_distance) {
