@@ -146,9 +146,9 @@ bool SessionWrites::may_launch() const {
         cluster_.clock.is_disputed(cluster_.now_ms())) {
         return false;
     }
-    // If one replica's disk is full, wait up to one retry interval for the others to connect and report theirs.
+    // If one replica's disk is full, give the others one retry interval from the first connection to report theirs.
     if (cluster_.full() != 0 && count_of(cluster_.connected()) < cluster_.quorum.n &&
-        cluster_.now_ms() < waiting_.front().asked_ms + options_.retry_ms) {
+        cluster_.now_ms() < first_connected_ms_ + options_.retry_ms) {
         return false;
     }
     // Large writes wait for the primary here and not in an envelope, from which a canceled one could not be removed.
@@ -223,21 +223,23 @@ void SessionWrites::launch() {
 }
 
 // Reads and writes do not share an envelope, because a missing permission for one kind rejects the whole envelope.
-// Likewise, operations that a full disk accepts are not mixed with those that it rejects.
+// Likewise, operations that a full disk accepts are not mixed with those that it rejects. That makes envelopes small,
+// so a few backup replicas cannot cause it: the envelope commits without them.
 std::vector<Asked> SessionWrites::next_batch() {
     std::vector<Asked> batch;
     std::size_t bytes = 0;
     const bool queries = waiting_.front().is_query;
     const bool takes_no_room = waiting_.front().takes_no_room;
+    const auto primary = cluster_.primary();
+    const bool lacks_space = cluster_.refuses_writes() || (primary && (cluster_.full() & bit_of(*primary)) != 0);
     const std::size_t count_max = queries ? queries_per_envelope_max : operations_max();
     batch.reserve(std::min(count_max, waiting_.size()));
-    const std::size_t bytes_target = std::min(
-        timing_.envelope_bytes_target(), cluster_.full() != 0 && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
+    const std::size_t bytes_target =
+        std::min(timing_.envelope_bytes_target(), lacks_space && takes_no_room ? limits::roomless_bytes_max : SIZE_MAX);
     while (!waiting_.empty() && batch.size() < count_max) {
         Asked& next = waiting_.front();
         const bool fits = batch.empty() || bytes + next.encoded.size() <= bytes_target;
-        const bool same_kind =
-            next.is_query == queries && (cluster_.full() == 0 || next.takes_no_room == takes_no_room);
+        const bool same_kind = next.is_query == queries && (!lacks_space || next.takes_no_room == takes_no_room);
         // An operation that the cluster does not support yet would invalidate its whole envelope.
         const bool alone = next.alone || next.feature_version > feature_version_;
         const bool is_held =

@@ -166,6 +166,35 @@ TEST_F(SessionWriteFull, when_one_is_full_the_others_are_heard_first) {
     EXPECT_FALSE(cluster.take_envelopes().empty());
 }
 
+TEST_F(SessionWriteFull, an_absent_replica_is_waited_for_only_once) {
+    for (std::size_t replica = 0; replica < 3; ++replica) {
+        cluster.connect(replica);
+    }
+    cluster.advance(100);
+    cluster.disconnect(2);  // Reconnecting does not start another wait.
+    cluster.connect(2);
+    announce(2);
+    cluster.write(put("k"));
+    EXPECT_EQ(cluster.take_envelopes().size(), 1U);
+}
+
+TEST_F(SessionWriteFull, puts_and_deletes_are_separated_for_a_full_primary_but_not_for_one_backup_replica) {
+    cluster.connect_all();
+    takes_deletes = true;
+    const auto operations_in_first_envelope = [&] {
+        const std::vector<kvstore::Operation> operations{put("k"), kvstore::Delete{bytes_of("k")}};
+        for (const kvstore::Operation& operation : operations) {
+            cluster.session.write(operation, cluster.now_ms, [](const WriteResult&) {});
+        }
+        return cluster.take_envelopes().at(0).second.count;
+    };
+    announce(3);
+    EXPECT_EQ(operations_in_first_envelope(), 2);
+    cluster.connect(3);
+    announce(0);
+    EXPECT_EQ(operations_in_first_envelope(), 1);
+}
+
 TEST_F(SessionWriteFull, what_was_handed_over_before_may_have_been_applied) {
     const consensus::Envelope envelope = launched();
     for (std::size_t i = 0; i < 4; ++i) {
