@@ -1,4 +1,8 @@
+import sys
+from pathlib import Path
 from typing import Any
+
+sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("floods", "operations")]
 
 
 def pytest_unconfigure(config: Any) -> None:

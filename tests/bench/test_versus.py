@@ -9,7 +9,7 @@ from versus import __main__ as command_line
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered, answered, longest_silence_s, per_second
-from versus.parts import wan
+from versus.parts import floods, wan
 from versus.parts.catalogue import PARTS
 from versus.parts.effort import Effort
 from versus.parts.traitors import selection, worst_window
@@ -114,6 +114,18 @@ def test_only_selects_roles_and_behaviors():
     assert selection(Effort(1, 1, only=("backup",)), known) == (["backup"], known)
     with pytest.raises(SystemExit):
         selection(Effort(1, 1, only=("unknown",)), known)
+
+
+def test_only_narrows_the_floods_by_each_group_that_it_names():
+    def chosen(*only):
+        kinds = {"vote.small": "replica", "vote.large": "replica", "read.small": "client"}
+        return [" ".join(each) for each in floods.selection(Effort(1, 1, only=only), kinds)]
+
+    assert chosen() == ["vote.small one", "vote.large one", "read.small one"]
+    assert chosen("small", "replica", "many", "deaf") == ["vote.small many", "vote.small deaf"]
+    assert chosen("vote.large", "read") == ["vote.large one", "read.small one"]
+    with pytest.raises(SystemExit):
+        chosen("unknown")
 
 
 def test_only_accepts_commas_and_spaces_and_a_part_after_it():

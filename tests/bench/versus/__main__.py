@@ -52,8 +52,9 @@ def arguments(words: list[str]) -> argparse.Namespace:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="cases (parts state and wan), behaviors and the roles primary or backup (part traitors), or fast paths "
-        "(part paths) to measure, separated by spaces or commas",
+        help="cases (parts state and wan), behaviors and the roles primary or backup (part traitors), fast paths "
+        "(part paths), or messages, variants, senders and modes (part floods) to measure, "
+        "separated by spaces or commas",
     )
     parser.add_argument(
         "--shrink", type=int, default=1, metavar="N", help="divide the numbers of keys by N (parts keys and state)"
@@ -78,7 +79,7 @@ def arguments(words: list[str]) -> argparse.Namespace:
         "--tools",
         type=directory,
         metavar="DIR",
-        help="directory of loyal-etcd-load and loyal-wan-relay (default: this tree's, even with --bin)",
+        help="directory of loyal-etcd-load, loyal-wan-relay and loyal-flood (default: this tree's, even with --bin)",
     )
     parser.add_argument(
         "--out", type=directory, default=TREE / "build/bench", help="directory for bench.json, bench.html and logs"

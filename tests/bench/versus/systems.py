@@ -18,7 +18,7 @@ class Place:
 
     programs: Path
     scratch: Path  # for the data of clusters
-    tools: Path = BUILT  # contains loyal-etcd-load and loyal-wan-relay
+    tools: Path = BUILT  # contains loyal-etcd-load, loyal-wan-relay and loyal-flood
     out: Path = TREE / "build/bench"
     against: Path | None = None  # the programs of another build
     with_etcd: bool = True

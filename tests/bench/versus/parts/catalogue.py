@@ -6,6 +6,7 @@ from versus.figures import Figures
 from versus.parts.against_etcd import clients, crash, values, ycsb
 from versus.parts.effort import Effort
 from versus.parts.failover import failover
+from versus.parts.floods import floods
 from versus.parts.gateway import gateway
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
@@ -27,7 +28,7 @@ class Part:
     beside_etcd: bool = False
     needs_etcd: bool = False  # it cannot run with --no-etcd or --against
     missing: Callable[[], str | None] = lambda: None  # returns what this machine lacks to run it
-    tools: tuple[str, ...] = ()  # the programs of tests/bench that it needs even without etcd
+    tools: tuple[str, ...] = ()  # the test programs that it needs even without etcd
     published: Effort | None = None  # set if the README or the performance page shows its results
 
 
@@ -81,6 +82,13 @@ PARTS = {
     "paths": Part("write performance with and without each fast path", paths, Effort(3, 6), Effort(1, 3, True)),
     "traitors": Part(
         "each Byzantine behavior, compared with that replica switched off", traitors, Effort(1, 120), Effort(1, 6, True)
+    ),
+    "floods": Part(
+        "an honest client during a flood of each message, compared with the sender absent",
+        floods,
+        Effort(1, 1.5),
+        Effort(1, 0.5, True),
+        tools=("loyal-flood",),
     ),
     "wan": Part(
         "members on different continents, compared with etcd",

@@ -1,0 +1,476 @@
+#include "tests/floods/catalogue.h"
+
+#include <algorithm>
+#include <type_traits>
+
+#include "consensus/view_change_safety.h"
+#include "crypto/random.h"
+#include "kvstore/transfer/tree_parts.h"
+
+namespace loyal::floods {
+namespace {
+
+using namespace consensus;
+using Prepare = Frames (*)(const Sender&);
+using Operations = std::vector<kvstore::Operation>;
+template <class Message>
+using Of = std::type_identity<Message>;
+
+constexpr std::size_t any_response = 1, large_response = std::size_t{1} << 20U;
+
+struct Variants {
+    const char* message;
+    Prepare small;
+    Prepare large;  // The largest message, or the one with the largest response.
+    std::vector<std::pair<const char*, Prepare>> others = {};  // Variants that are costly in another way.
+};
+
+// ---- Building blocks
+
+template <class Message>
+Bytes frame_of(const Message& message) {
+    constexpr bool is_from_peer = std::is_constructible_v<PeerMessage, Message>;
+    return wire::encode(std::conditional_t<is_from_peer, PeerMessage, wire::ClientMessage>(message));
+}
+
+template <class Message>
+Frames only(const Message& message, std::size_t response_bytes = 0) {
+    return {{frame_of(message)}, response_bytes};
+}
+
+// The largest form of a message of fixed size fills a frame with an unknown Protobuf field, which receivers ignore.
+template <class Message>
+Frames padded(const Message& message) {
+    Bytes frame = frame_of(message);
+    frame.insert(frame.end(), {0xFA, 0x7F});  // Field 2047, length-delimited.
+    const std::size_t length = limits::frame_bytes_max - frame.size() - 4;
+    for (unsigned shift = 0; shift < 28; shift += 7) {
+        frame.push_back(static_cast<std::uint8_t>((length >> shift & 0x7FU) | (shift < 21 ? 0x80U : 0U)));
+    }
+    frame.resize(limits::frame_bytes_max);
+    return {{std::move(frame)}};
+}
+
+// Returns distinct envelopes of `operations`: `per_second` for each second of the flood, but at most 256 MiB.
+template <class Message>
+Frames envelopes(const Sender& sender, const Operations& operations, double per_second,
+                 const crypto::KeyFile* key = nullptr) {
+    Frames frames;
+    do {
+        frames.all.push_back(frame_of(Message{sender.envelope(operations, key)}));
+    } while (static_cast<double>(frames.all.size()) < per_second * sender.seconds &&
+             frames.all.size() * frames.all.front().size() < (256U << 20U));
+    return frames;
+}
+
+Operations puts(std::size_t count, std::size_t value_bytes) {
+    Operations operations;
+    for (std::size_t i = 0; i < count; ++i) {
+        operations.emplace_back(kvstore::Put{bytes_of("d/put/" + std::to_string(i)), Bytes(value_bytes, 'v')});
+    }
+    return operations;
+}
+
+kvstore::Range seeded_range() {
+    return {bytes_of(seeded_prefix), kvstore::end_of_prefix(view_of(seeded_prefix))};
+}
+
+// Returns a read that scans and sorts all seeded keys, and has a small result.
+kvstore::Range sorted_range() {
+    kvstore::Range range = seeded_range();
+    range.limit = 1;
+    range.keys_only = true;
+    range.selection = kvstore::Selection{kvstore::SortBy::value};
+    return range;
+}
+
+StateRequest root_request(const Sender& sender) {
+    return {sender.snapshot(), StatePart::records, 0, {kvstore::name_of_node(kvstore::root_level, 0)}};
+}
+
+StateRequest values_request(const Sender& sender) {
+    StateRequest request{sender.snapshot(), StatePart::records, 0, {}};
+    for (std::uint64_t revision = 2; revision <= seeded_keys; ++revision) {
+        request.names.push_back(kvstore::name_of_version({kvstore::Revision(revision), 0}));
+    }
+    return request;
+}
+
+// Returns a block for the next view that the sender leads. Its height is random, so that no two runs equivocate.
+BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t value_bytes) {
+    std::vector<Envelope> content;
+    while (content.size() < envelope_count) {
+        content.push_back(sender.envelope(puts(1, value_bytes)));
+    }
+    const auto body = std::make_shared<const Bytes>(make_body(content));
+    Header header;
+    header.view = sender.heartbeat().entered.next();
+    while (leader_of(header.view, sender.cluster.replicas.size()) != sender.self()) {
+        header.view = header.view.next();
+    }
+    header.height = Height(1 + (crypto::random_u64() >> 32U));
+    header.body_root = body_root_of(*body);
+    header.body_bytes = static_cast<std::uint32_t>(body->size());
+    header.envelopes = static_cast<std::uint32_t>(content.size());
+    header.flags = content.empty() ? flag_empty : flag_none;
+    header.execution_rules = execution_rules_tree;
+    const ClusterContext& context = sender.membership.context;
+    return must(make_block(context, header, sender.sign(SignDomain::propose, header_id(context, header).view()), body));
+}
+
+Vote vote_for(const Sender& sender, View view, Height height) {
+    const BlockRef block{height, crypto::digest_of("flood", view_of(std::to_string(height.value)))};
+    Vote vote{view, block, block, sender.self(), {}};
+    vote.signature = sender.sign(SignDomain::vote, vote_content(vote));
+    return vote;
+}
+
+// A replica verifies a vote's signature only when it uses the vote, so it does not reject a forged one on arrival.
+template <bool IsSigned>
+Frames rising_votes(const Sender& sender) {
+    const Heartbeat now = sender.heartbeat();
+    Frames frames;
+    for (std::uint64_t ahead = 1; ahead <= 4096; ++ahead) {
+        Vote vote = vote_for(sender, now.entered, now.committed.plus(ahead));
+        vote.signature.bytes.at(32) ^= IsSigned ? 0U : 1U;
+        frames.all.push_back(frame_of(vote));
+    }
+    return frames;
+}
+
+Frames signed_change(const Sender& sender, ViewChange change) {
+    change.voter = sender.self();
+    change.signature = sender.sign(SignDomain::view_change, view_change_content(change));
+    return only(change);
+}
+
+// Returns the current NEW-VIEW with as many headers as it may have. Its signature does not cover them.
+NewView largest_new_view(const Sender& sender) {
+    NewView message = sender.new_view();
+    Header header = message.certificate.value().target;
+    while (message.headers.size() < sender.cluster.replicas.size() * votes_above_lock_max(sender.cluster.window)) {
+        header.height = header.height.plus(1000);
+        message.headers.push_back(header);
+    }
+    return message;
+}
+
+// Returns a heartbeat that claims more blocks than the receiver has, so that the receiver fetches from the sender.
+Heartbeat far_ahead(const Sender& sender) {
+    Heartbeat beat = sender.heartbeat();
+    beat.committed = beat.prepared = beat.committed.plus(1'000'000);
+    return beat;
+}
+
+// A replica drops BLOCKS that it has not requested, so a heartbeat provokes the request.
+Frames solicited(const Sender& sender, const Blocks& blocks) {
+    return {{frame_of(far_ahead(sender)), frame_of(blocks)}};
+}
+
+wire::Read read_of(kvstore::Range range) {
+    return {1, std::move(range), {}, true, false, 1};
+}
+
+// A receipt contains the operation.
+Frames receipt_of(const Sender& sender, std::size_t value_bytes, std::size_t response_bytes) {
+    const Envelope envelope = sender.envelope(puts(1, value_bytes));
+    return only(wire::ReceiptAsk{1, envelope.session, envelope.seq0, sender.execute(envelope).height}, response_bytes);
+}
+
+Frames proof_of(const Sender& sender, const kvstore::Range& range, std::size_t response_bytes) {
+    (void)sender.snapshot();
+    wire::StateProofAsk ask{1, range.begin, true, range.end};
+    ask.from_snapshot = true;
+    return only(ask, response_bytes);
+}
+
+// Returns as many watches as one connection may have.
+Frames watches(const kvstore::Range& range, kvstore::Revision after, std::size_t response_bytes) {
+    Frames frames{{}, response_bytes};
+    for (std::uint64_t id = 1; id <= limits::watches_per_link_max; ++id) {
+        frames.all.push_back(
+            frame_of(wire::Watch{wire::WatchId(id), id, wire::end_of(after), range.begin, range.end, true, true}));
+    }
+    return frames;
+}
+
+kvstore::Revision newest_revision(const Sender& sender) {
+    return sender.execute(sender.envelope(puts(1, 0))).revision;
+}
+
+// ---- Messages of a replica
+
+Variants variants(Of<Propose> /*type*/) {
+    constexpr std::size_t most = limits::block_envelopes_max;
+    return {"propose",
+            [](const Sender& s) {
+                return only(Propose{own_block(s, 0, 0), {}});
+            },
+            [](const Sender& s) {
+                return only(Propose{own_block(s, most, limits::body_bytes_max / most - 200), {}});
+            },
+            {{"signatures", [](const Sender& s) {
+                  return only(Propose{own_block(s, most, 0), {}});
+              }}}};
+}
+
+Variants variants(Of<Vote> /*type*/) {
+    return {"vote",
+            [](const Sender& s) { return only(vote_for(s, s.heartbeat().entered, Height(1))); },
+            [](const Sender& s) { return padded(vote_for(s, s.heartbeat().entered, Height(1))); },
+            {{"rising", rising_votes<true>}, {"forged", rising_votes<false>}}};
+}
+
+Variants variants(Of<ViewChange> /*type*/) {
+    const Prepare small = [](const Sender& s) {
+        const BlockRef genesis = s.membership.first_block();
+        return signed_change(s, {s.heartbeat().entered.next(), {{}, genesis}, {{}, genesis}, {}, {}, {}});
+    };
+    const Prepare large = [](const Sender& s) {
+        const NewView current = s.new_view();
+        const Certificate& certificate = current.certificate.value();
+        Header header = certificate.target;
+        BlockRef top{header.height, header_id(s.membership.context, header)};
+        ViewChange change{current.view.plus(2), {LockView(certificate.view), top}, {}, {}, {}, certificate};
+        while (change.headers.size() < votes_above_lock_max(s.cluster.window)) {
+            header.height = top.height.next();
+            header.parent = top.id;
+            top = {header.height, header_id(s.membership.context, header)};
+            change.headers.insert(change.headers.begin(), header);
+        }
+        change.last_prep = {certificate.view, top};
+        return signed_change(s, change);
+    };
+    return {"view_change", small, large};
+}
+
+Variants variants(Of<NewView> /*type*/) {
+    return {"new_view", [](const Sender& s) { return only(s.new_view()); },
+            [](const Sender& s) { return only(largest_new_view(s)); }};
+}
+
+Variants variants(Of<Relay> /*type*/) {
+    const Prepare ready = [](const Sender& s) {
+        return envelopes<Relay>(s, {kvstore::MembersStep{kvstore::MembersStep::Kind::ready}}, 4000, s.replica_key);
+    };
+    // An envelope that expires too late is ordered but never executed, so one copy can be ordered again and again.
+    const Prepare replayed = [](const Sender& s) {
+        Sender late = s;
+        late.expiry = std::chrono::hours(1);
+        return only(Relay{late.envelope(puts(limits::envelope_ops_max, 0))});
+    };
+    return {"relay",
+            [](const Sender& s) { return envelopes<Relay>(s, puts(1, 0), 4000); },
+            [](const Sender& s) { return envelopes<Relay>(s, puts(1, limits::value_bytes_max), 40); },
+            {{"batch", [](const Sender& s) { return envelopes<Relay>(s, puts(limits::envelope_ops_max, 0), 500); }},
+             {"ready", ready},
+             {"replayed", replayed}}};
+}
+
+Variants variants(Of<Heartbeat> /*type*/) {
+    return {"heartbeat",
+            [](const Sender&) { return only(Heartbeat{}); },
+            [](const Sender& s) { return padded(s.heartbeat()); },
+            {{"ahead", [](const Sender& s) { return only(far_ahead(s)); }}}};
+}
+
+Variants variants(Of<Fetch> /*type*/) {
+    const Prepare large = [](const Sender&) {  // A request without limits would get only one response at a time.
+        return only(Fetch{Fetch::What::committed, Height(1), {}, limits::fetch_blocks_max, limits::fetch_bytes_max},
+                    large_response);
+    };
+    const Prepare by_id = [](const Sender& s) {
+        const Height from = s.heartbeat().committed.minus(s.cluster.window);
+        Fetch fetch{Fetch::What::by_id, {}, {}};
+        for (const Header& header : s.blocks(std::max(from, Height(1))).headers) {
+            fetch.ids.insert(fetch.ids.begin(), header_id(s.membership.context, header));
+        }
+        fetch.ids.resize(limits::fetch_ids_max, fetch.ids.at(0));
+        return only(fetch);
+    };
+    return {"fetch", [](const Sender&) { return only(Fetch{Fetch::What::new_view, {}, {}}); }, large, {{"ids", by_id}}};
+}
+
+Variants variants(Of<Blocks> /*type*/) {
+    const Prepare signatures = [](const Sender& s) {
+        Blocks blocks;
+        blocks.blocks.assign(10, own_block(s, limits::block_envelopes_max, 0));
+        return solicited(s, blocks);
+    };
+    return {"blocks",
+            [](const Sender& s) { return solicited(s, {}); },
+            [](const Sender& s) { return solicited(s, s.blocks(Height(1))); },
+            {{"signatures", signatures}}};
+}
+
+Variants variants(Of<PreVote> /*type*/) {
+    return {"pre_vote", [](const Sender& s) { return only(PreVote{s.heartbeat().entered.next()}); },
+            [](const Sender&) { return padded(PreVote{View(limits::view_max)}); }};
+}
+
+Variants variants(Of<PreVoteGrant> /*type*/) {
+    return {"pre_vote_grant", [](const Sender& s) { return only(PreVoteGrant{s.heartbeat().entered.next()}); },
+            [](const Sender&) { return padded(PreVoteGrant{View(limits::view_max)}); }};
+}
+
+Variants variants(Of<ClockProbe> /*type*/) {
+    return {"clock_probe",
+            [](const Sender&) {
+                return only(ClockProbe{1, 0});
+            },
+            [](const Sender&) {
+                return only(ClockProbe{1, ClockProbe::padding_bytes_max});
+            }};
+}
+
+Variants variants(Of<ClockAnswer> /*type*/) {
+    return {"clock_answer", [](const Sender&) { return only(ClockAnswer{}); },
+            [](const Sender&) {
+                return padded(ClockAnswer{1, 2, 3});
+            }};
+}
+
+Variants variants(Of<Echo> /*type*/) {
+    const Prepare large = [](const Sender& s) {
+        const NewView current = s.new_view();
+        const Setting setting{std::string(limits::setting_name_bytes_max, 's'), 1};
+        return only(Echo{current.certificate.value().votes.back(), current.view_changes.back(),
+                         std::vector(limits::settings_max, setting)});
+    };
+    return {"echo", [](const Sender&) { return only(Echo{}); }, large};
+}
+
+// A nonce of 0 requests an ECHO. Any other nonce claims a recovery, for which the replicas rotate the primary (A4).
+Variants variants(Of<Recover> /*type*/) {
+    return {"recover",
+            [](const Sender&) { return only(Recover{0}); },
+            [](const Sender&) { return padded(Recover{0}); },
+            {{"amnesiac", [](const Sender&) { return only(Recover{1}); }}}};
+}
+
+Variants variants(Of<RecoverAck> /*type*/) {
+    const Prepare large = [](const Sender& s) {
+        const NewView proof = largest_new_view(s);
+        return only(RecoverAck{1, proof.view, proof, {}});
+    };
+    return {"recover_ack", [](const Sender&) { return only(RecoverAck{}); }, large};
+}
+
+Variants variants(Of<StateRequest> /*type*/) {
+    return {"state_request", [](const Sender& s) { return only(root_request(s)); },
+            [](const Sender& s) { return only(values_request(s), large_response); }};
+}
+
+Variants variants(Of<StateChunk> /*type*/) {
+    const Prepare large = [](const Sender&) {
+        const auto content = std::make_shared<Bytes>(limits::state_chunk_bytes_max + limits::state_record_bytes_max);
+        return only(StateChunk{Height(1), StatePart::records, 0, true, content});
+    };
+    return {"state_chunk", [](const Sender&) { return only(StateChunk{}); }, large};
+}
+
+// ---- Messages of a client
+
+Variants variants(Of<wire::Submit> /*type*/) {
+    using wire::Submit;
+    constexpr std::size_t most = limits::envelope_ops_max;
+    return {"submit",
+            [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
+            [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
+            {{"batch", [](const Sender& s) { return envelopes<Submit>(s, puts(most, 0), 500); }},
+             {"scans", [](const Sender& s) { return envelopes<Submit>(s, Operations(most, sorted_range()), 500); }}}};
+}
+
+Variants variants(Of<wire::Read> /*type*/) {
+    return {"read",
+            [](const Sender&) { return only(read_of({bytes_of(small_key)}), any_response); },
+            [](const Sender&) { return only(read_of(seeded_range()), large_response); },
+            {{"value", [](const Sender&) { return only(read_of({bytes_of(large_key)}), large_response); }},
+             {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }}}};
+}
+
+Variants variants(Of<wire::StatusRequest> /*type*/) {
+    return {"status_request", [](const Sender&) { return only(wire::StatusRequest{}, any_response); },
+            [](const Sender&) { return padded(wire::StatusRequest{}); }};
+}
+
+Variants variants(Of<wire::Control> /*type*/) {
+    const Prepare large = [](const Sender&) {
+        std::string command = "evidence";
+        command.resize(limits::control_command_bytes_max, ' ');
+        return only(wire::Control{1, command}, any_response);
+    };
+    return {"control", [](const Sender&) { return only(wire::Control{1, "evidence"}, any_response); }, large};
+}
+
+Variants variants(Of<wire::CheckpointAsk> /*type*/) {
+    return {"checkpoint_ask",
+            [](const Sender& s) {
+                return only(wire::CheckpointAsk{1, s.snapshot(), true, true}, any_response);
+            },
+            [](const Sender&) {
+                return padded(wire::CheckpointAsk{1, {}, true, true});
+            }};
+}
+
+Variants variants(Of<wire::StateAsk> /*type*/) {
+    return {"state_ask",
+            [](const Sender& s) {
+                return only(wire::StateAsk{1, root_request(s)}, any_response);
+            },
+            [](const Sender& s) {
+                return only(wire::StateAsk{1, values_request(s)}, large_response);
+            }};
+}
+
+Variants variants(Of<wire::ReceiptAsk> /*type*/) {
+    return {"receipt_ask", [](const Sender& s) { return receipt_of(s, 0, any_response); },
+            [](const Sender& s) { return receipt_of(s, limits::value_bytes_max, large_response); }};
+}
+
+Variants variants(Of<wire::StateProofAsk> /*type*/) {
+    return {"state_proof_ask", [](const Sender& s) { return proof_of(s, {bytes_of(small_key)}, any_response); },
+            [](const Sender& s) { return proof_of(s, seeded_range(), large_response / 4); }};
+}
+
+// The large watches replay the history of the seeded keys, and the live ones receive every write of the honest client.
+Variants variants(Of<wire::Watch> /*type*/) {
+    return {
+        "watch",
+        [](const Sender& s) { return watches({bytes_of(small_key)}, newest_revision(s), 0); },
+        [](const Sender&) { return watches(seeded_range(), kvstore::Revision(1), limits::watch_read_bytes_max / 2); },
+        {{"live", [](const Sender& s) {
+              return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0);
+          }}}};
+}
+
+Variants variants(Of<wire::Unwatch> /*type*/) {
+    return {"unwatch",
+            [](const Sender&) {
+                return only(wire::Unwatch{wire::WatchId(1), 1});
+            },
+            [](const Sender&) {
+                return padded(wire::Unwatch{wire::WatchId(1), 1});
+            }};
+}
+
+template <class... Message>
+void add_floods(Of<std::variant<Message...>> /*type*/, bool is_from_peer, std::vector<Flood>& floods) {
+    for (Variants each : {variants(Of<Message>())...}) {
+        each.others.insert(each.others.begin(), {{"small", each.small}, {"large", each.large}});
+        for (const auto& [variant, prepare] : each.others) {
+            floods.push_back({std::string(each.message) + "." + variant, is_from_peer, prepare});
+        }
+    }
+}
+
+}  // namespace
+
+std::vector<Flood> all_floods() {
+    std::vector<Flood> floods;
+    add_floods(Of<PeerMessage>(), true, floods);
+    add_floods(Of<wire::ClientMessage>(), false, floods);
+    return floods;
+}
+
+}  // namespace loyal::floods

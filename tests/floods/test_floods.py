@@ -1,0 +1,99 @@
+"""No replica or client can take what the others need, whichever message it floods the cluster with."""
+import contextlib
+import json
+import os
+import re
+import shutil
+import tomllib
+
+import pytest
+import rig
+from arena import MODES, TOOL, Flood, arenas, floods
+from test_members import Party, assemble
+
+FLOODS = floods()
+MIB = 1 << 20
+
+
+@pytest.fixture(scope="module")
+def clusters(tmp_path_factory):
+    with arenas(tmp_path_factory.mktemp("floods")) as made:
+        yield made
+
+
+@pytest.fixture
+def at_end(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield stack
+    shutil.rmtree(tmp_path)
+
+
+@pytest.mark.parametrize("name", FLOODS)
+def test_flood(clusters, name):
+    """The long tier runs every mode. The others run one, which the seed rotates."""
+    rotated = MODES[(list(FLOODS).index(name) + rig.SEED) % len(MODES)]
+    for mode in MODES if os.environ.get("LOYAL_LONG") else [rotated]:
+        outcome = clusters.measure(name, mode, 0.7)
+        print(mode, outcome)
+        assert outcome.arrived and not outcome.invalid and not outcome.crashed
+        assert outcome.view_changes <= outcome.planned_view_changes
+        assert outcome.failures == 0
+        assert outcome.grown_mib < 128
+        assert outcome.charged_s > 0
+        # A party's share of the queues, the frames that it may have beyond it, and 1 MiB for the honest parties.
+        frames = 1 + (4 if FLOODS[name] == "replica" else 12)
+        assert outcome.queued_bytes <= 8 * MIB + frames * outcome.frame_bytes + MIB
+
+
+def test_every_message_of_the_wire_format_has_a_small_and_a_large_flood():
+    proto = (rig.ROOT / "wire/loyal.proto").read_text()
+    for frame, kind in (("PeerFrame", "replica"), ("ClientFrame", "client")):
+        oneof = re.search(rf"message {frame} {{\s*oneof message {{(.*?)}}", proto, re.S)[1]
+        fields = re.findall(r"(\w+) = \d+;", oneof)
+        for size in (".small", ".large"):
+            flooded = [name.removesuffix(size) for name in FLOODS if FLOODS[name] == kind and name.endswith(size)]
+            assert sorted(flooded) == sorted(fields)
+
+
+def test_the_tool_refuses_a_cluster_that_is_not_on_loopback(tmp_path, at_end):
+    """Without its check, the tool would still dial only this cluster's reserved ports on 127.0.0.1."""
+    cluster = rig.Cluster(tmp_path / "cluster", at_end, "", up=False)
+    file, key = cluster.folder / "cluster.toml", cluster.folder / "keys/client-default.key"
+    file.write_text(file.read_text().replace('advertise = "127.0.0.1"', 'advertise = "elsewhere.invalid"'))
+    for line in (f"seed {file} {key}", f"unwatch.small {file} one 1 {key}"):
+        assert "only a test cluster on 127.0.0.1" in rig.run(f"{TOOL} {line}", 1)
+
+
+def test_a_governed_cluster_removes_an_organization_that_floods_it(tmp_path, at_end):
+    d, a, b, c = parties = [Party(tmp_path, f"org-{letter}", at_end) for letter in "dabc"]
+    assemble(tmp_path / "shared", parties, "--governed")
+    for party in parties:
+        party.start(tmp_path / "shared/cluster.toml")
+    rig.soon(lambda: "OK" in a.loyal("put a/before 1", None), "a first write")
+    keys = [d.folder / f"d-{number}.key" for number in range(32)]
+    for key in keys:
+        public = json.loads(rig.run(f"loyal key new {key.stem} --client -w json", cwd=d.folder))["public_key"]
+        d.loyal(f"auth add-client {key.stem} --public-key {public} --rights rw --prefix d/")
+    rig.run(f"{TOOL} seed {d.folder} {keys[0]}")
+    d.replica.stop()
+    e = Party(tmp_path, "org-e", at_end)  # The cluster must keep four replicas.
+    e.start(tmp_path / "shared/cluster.toml", join=True)
+    a.loyal("put a/without 1")
+
+    replicas = tomllib.loads((d.folder / "cluster.toml").read_text())["replica"]
+    ports = [replica["http_port"] for replica in replicas[1:]]
+    running = []
+    for name, mode in (("propose.signatures", "reconnect"), ("status_request.small", "many"), ("read.large", "deaf"),
+                       ("submit.batch", "one")):
+        words = [TOOL, name, d.folder, mode, 5, d.folder / "org-d.key", *keys]
+        running.append(Flood(words, FLOODS[name], ports, at_end))
+        assert running[-1].arrives()
+
+    a.loyal(f"members replace 0 {e.description} --no-wait", 4)
+    b.loyal("members approve --yes --no-wait", 4)
+    c.loyal("members approve --yes")
+    a.loyal("put a/after 1")
+    for flood in running:
+        assert flood.stop()["frames"] > 0
+    assert {member["name"] for member in a.json("members")["members"]} == {"org-a", "org-b", "org-c", "org-e"}
+    rig.run(f"loyal --key {keys[0]} get d/small", 5, a.folder)
