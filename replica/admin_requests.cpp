@@ -27,7 +27,9 @@ void AdminRequests::refuse(LinkId link, std::uint64_t nonce, wire::RefusalCode c
 
 void AdminRequests::submit(ServeClient task) {
     if (const Link* link = clients_.find(task.link)) {
-        background_.submit(std::move(task), std::make_shared<const Charge>(link->payer(), 0, background_request_cost));
+        background_.submit(
+            std::move(task),
+            std::make_shared<const Charge>(link->payer(), 0, link->payer().account->estimate(background_request_cost)));
     }
 }
 

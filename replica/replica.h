@@ -39,6 +39,7 @@
 #include "replica/operations/host_services.h"
 #include "replica/peer_log.h"
 #include "replica/report.h"
+#include "replica/shares/pending_writes.h"
 #include "replica/shares/scheduler.h"
 #include "replica/slowness_monitor.h"
 #include "replica/stage_times.h"
@@ -157,6 +158,9 @@ class Replica final : private NodePort {
     // nullopt if the connection is closed, or stands for this replica itself.
     [[nodiscard]] std::optional<Payer> payer_of(LinkId link);
     [[nodiscard]] ChargePtr charge(LinkId link, std::size_t bytes, CpuTime estimate);
+    // Counts an admitted envelope against its sender. Returns false if it must be dropped instead.
+    [[nodiscard]] bool count_pending(LinkId link, const consensus::Envelope& envelope);
+    [[nodiscard]] static CpuTime usual_cost_of(const wire::Read& request);
     void charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time);
     void charge_clients(const kvstore::ExecutedBlock& block);
     void in_turn_of(consensus::ReplicaId peer, Scheduler::Job job);
@@ -167,6 +171,7 @@ class Replica final : private NodePort {
     void on_client_result(const consensus::ClientId& client, VerifyResult result);
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
+    void on_read(LinkId link, const consensus::ClientId& client, wire::Read request);
     void on_read_done(ReadDone done);
     void on_served(ServedRange range);
     void on_keeper_event(KeeperEvent event);
@@ -216,6 +221,10 @@ class Replica final : private NodePort {
     Ending ending_;
 
     Scheduler scheduler_{loop_, scheduler_hooks()};
+    PendingWrites pending_writes_;
+    // The estimates of the reads that have begun to wait for a block since the last one was executed, or since
+    // the last slow check.
+    std::vector<ChargePtr> waiting_reads_;
     PeerTransport peers_;
     ClientLinks clients_;
     SocketTransport sockets_;

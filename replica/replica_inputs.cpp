@@ -210,7 +210,7 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
         return;
     }
     if (auto* read_request = std::get_if<wire::Read>(&request)) {
-        node_.client_read(link, client, std::move(*read_request));
+        on_read(link, client, std::move(*read_request));
     } else if (auto* watch = std::get_if<wire::Watch>(&request)) {
         node_.client_watch(link, client, std::move(*watch));
     } else if (const auto* unwatch = std::get_if<wire::Unwatch>(&request)) {
@@ -234,6 +234,15 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     }
 }
 
+void Replica::on_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
+    const CpuTime cost = usual_cost_of(request);
+    const std::size_t waiting = node_.waiting_reads();
+    node_.client_read(link, client, std::move(request));
+    if (const auto payer = node_.waiting_reads() > waiting ? payer_of(link) : std::nullopt) {
+        waiting_reads_.push_back(std::make_shared<const Charge>(*payer, 0, payer->account->estimate(cost), 0));
+    }
+}
+
 void Replica::on_executor_result(ExecutorResult result) {
     if (const auto* block = std::get_if<kvstore::ExecutedBlock>(&result)) {
         stage_times_.executed(block->height);
@@ -244,10 +253,12 @@ void Replica::on_executor_result(ExecutorResult result) {
             clients_.set_clients(block->clients);
         }
         charge_clients(*block);
+        waiting_reads_.clear();
         clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
-        if (!admission->result) {
+        if (!admission->result || (admission->result->verdict == kvstore::Admission::admit &&
+                                   !count_pending(admission->link, *admission->envelope))) {
             node_.admitted(admission->link, std::move(admission->envelope), {kvstore::Admission::unavailable, {}});
         } else {
             node_.admitted(admission->link, std::move(admission->envelope), *admission->result);
@@ -343,6 +354,8 @@ void Replica::on_tick() {
     if (const auto now = std::chrono::steady_clock::now(); now >= next_look_) {
         next_look_ = now + slow_look_every;
         storage_.poll();
+        pending_writes_.expire(now);
+        waiting_reads_.clear();
         watch_progress();
         ticker_.rest_if_quiet(clients_.stats().frames_in);
         clients_.bound_memory();

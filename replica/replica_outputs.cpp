@@ -16,9 +16,15 @@ constexpr std::size_t short_write_records = 4;
 constexpr std::size_t short_write_bytes = 4096;
 // Estimates that are reserved until a task is finished, and then replaced by its measured time.
 constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
+// One block can release the reads that a party has parked for seconds. Those beyond this much estimated work are
+// refused.
+constexpr std::chrono::milliseconds released_reads_max{500};
+// Matching and encoding the changes of a watch, which happens outside its client's turns.
+constexpr std::chrono::microseconds watch_message_cost{10};
 // What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
 // envelopes, so it cannot be measured for one client.
-constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{250};
+constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{400};
+constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
 
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.
 bool is_short(const consensus::Persist& persist) {
@@ -49,6 +55,9 @@ void Replica::limit_proposals(consensus::ReplicaId to, std::optional<std::size_t
 }
 
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
+    if (const Link* to = std::holds_alternative<wire::WatchEvents>(message) ? clients_.find(link) : nullptr) {
+        to->payer().account->spend(watch_message_cost);
+    }
     transport_.send(link, message);
 }
 
@@ -99,7 +108,29 @@ std::optional<Payer> Replica::payer_of(LinkId link) {
 
 ChargePtr Replica::charge(LinkId link, std::size_t bytes, CpuTime estimate) {
     std::optional<Payer> payer = payer_of(link);
-    return payer ? std::make_shared<const Charge>(std::move(*payer), bytes, estimate) : nullptr;
+    return payer ? std::make_shared<const Charge>(*payer, bytes, payer->account->estimate(estimate)) : nullptr;
+}
+
+// A peer pays half for what only it has relayed. A correct one then stays within its limit, because it limits the
+// client.
+bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope) {
+    const std::optional<Payer> payer = payer_of(link);
+    if (!payer || pending_writes_.contains(envelope)) {
+        return true;
+    }
+    const std::optional<consensus::ReplicaId> peer = relayed_by(link);
+    if (!peer) {
+        const CpuTime estimate = payer->account->estimate(operation_cost, envelope.count);
+        pending_writes_.add(envelope, std::make_shared<const Charge>(*payer, envelope.bytes.size(), estimate));
+        return true;
+    }
+    if (!pending_writes_.add_relayed(envelope, *peer)) {
+        throttled(payer->principal, consensus::Resource::writes);
+        return false;
+    }
+    const auto bytes = static_cast<std::int64_t>(envelope.bytes.size());
+    payer->account->spend((envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes) / 2);
+    return true;
 }
 
 void Replica::charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time) {
@@ -112,6 +143,9 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
 
 void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
     for (const kvstore::Replies& replies : block.replies) {
+        if (!replies.outcomes.empty()) {
+            pending_writes_.executed(replies.client, replies.session, replies.outcomes.front().seq);
+        }
         charge_client(replies.client, replies.outcomes.size(),
                       envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units));
     }
@@ -159,6 +193,11 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
     }
 }
 
+CpuTime Replica::usual_cost_of(const wire::Read& request) {
+    const auto* range = std::get_if<kvstore::Range>(&request.query);
+    return range != nullptr && !range->end ? lookup_cost : scan_cost;
+}
+
 void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
     const consensus::ClientId* client = clients_.client_of(link);
     if (client == nullptr) {
@@ -171,10 +210,17 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
     }
     if (ExecutorTask task = ReadTask{link, *client, std::move(request), lock}; !execute_here(task)) {
         auto& queued = std::get<ReadTask>(task);
-        const auto* range = std::get_if<kvstore::Range>(&queued.request.query);
-        const bool is_lookup = range != nullptr && !range->end;
-        queued.charge = is_lookup ? charge(link, range->begin.size(), lookup_cost)
-                                  : charge(link, kvstore::encode_query(queued.request.query).size(), scan_cost);
+        if (const Payer& payer = clients_.find(link)->payer();
+            CpuTime(payer.account->own.estimated_ns) > released_reads_max) {
+            throttled(payer.principal, consensus::Resource::reads);
+            workers_.executor_results.push(ReadDone{
+                link, std::move(queued.request), lock,
+                fail(Errc::unavailable, "this client or its organization has too many reads queued; try again")});
+            return;
+        }
+        const CpuTime cost = usual_cost_of(queued.request);
+        queued.charge =
+            charge(link, cost == lookup_cost ? 0 : kvstore::encode_query(queued.request.query).size(), cost);
         workers_.executor->submit(std::move(task));
     }
 }
@@ -194,7 +240,8 @@ std::size_t Replica::client_backlog(LinkId link) {
     if (target == nullptr) {
         return 0;
     }
-    return target->has_room_for_large_frame() ? target->outbound_bytes() : limits::client_outbound_bytes_max;
+    const bool may_get_more = target->has_room_for_large_frame() && !scheduler_.is_in_debt(target->payer());
+    return may_get_more ? target->outbound_bytes() : limits::client_outbound_bytes_max;
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {

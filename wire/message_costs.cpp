@@ -33,10 +33,10 @@ Cost cost_of(v1::PeerFrame::MessageCase message) {
     using Frame = v1::PeerFrame;
     switch (message) {
         case Frame::kPropose:
+        case Frame::kBlocks:
         case Frame::kViewChange:
         case Frame::kNewView:
         case Frame::kRecoverAck: return {signature_cost, signed_byte};
-        case Frame::kBlocks: return {10 * signature_cost};  // A certificate covers most of the blocks.
         case Frame::kEcho: return {2 * signature_cost};
         case Frame::kRelay: return {signature_cost};
         case Frame::kFetch:

@@ -19,8 +19,9 @@ namespace asio = boost::asio;
 constexpr std::size_t read_bytes = std::size_t{64} << 10U;
 // A client's bytes are decrypted in parts of this size, because a read can hold thousands of frames.
 constexpr std::size_t decrypted_bytes_max = std::size_t{4} << 10U;
-// The cost of encrypting and writing a byte of a response, most of which happens outside the requester's turns.
-constexpr CpuTime sent_byte_cost{2};
+// The costs of a response, and of reading a socket, most of which arise outside the turns of the connection's
+// principal.
+constexpr CpuTime sent_frame_cost{2'000}, sent_byte_cost{2}, received_byte_cost{1};
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
 constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
 // A peer that disappears silently is detected after about 6 s: by TCP keepalive if the connection is idle, and
@@ -161,10 +162,11 @@ void Link::read() {
 void Link::on_read(std::size_t bytes) {
     stats_.bytes_in += bytes;
     has_received_ = true;
+    payer_.account->spend(received_byte_cost * static_cast<std::int64_t>(bytes));
     unread_ = ByteView(read_buffer_.get(), bytes);
     read_at_us_ = link_clock_us();
     times_blocked_ = payer_.account->times_blocked;
-    continue_input();
+    scheduler_.post_and_serve([this] { continue_input(); });
 }
 
 // A client that does not read its responses gets no new ones while its party is above its share of them.
@@ -326,7 +328,7 @@ void Link::send(SharedBytes frame) {
     }
     const wire::PeerFrameKind kind = limits_.is_between_replicas ? wire::kind_of(*frame) : wire::PeerFrameKind::other;
     if (!limits_.is_between_replicas || wire::send_class_of(kind, frame->size()) == wire::SendClass::bulk) {
-        payer_.account->spend(sent_byte_cost * static_cast<std::int64_t>(frame->size()));
+        payer_.account->spend(sent_frame_cost + sent_byte_cost * static_cast<std::int64_t>(frame->size()));
     }
     queue_.push(std::move(frame), kind);
     count_unsent();

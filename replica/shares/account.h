@@ -2,6 +2,7 @@
 // the connections, so reconnecting gains nothing. The Scheduler owns the accounts and enforces the limits.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -39,12 +40,21 @@ struct Account {
         of_kind->spent_ns.fetch_add(time.count(), std::memory_order_relaxed);
     }
 
+    // Returns the estimate for `count` requests that usually cost `usual` each.
+    [[nodiscard]] CpuTime estimate(CpuTime usual, std::int64_t count = 1) const {
+        return std::max(usual, request_cost) * count;
+    }
+
     Usage own;
     const std::shared_ptr<Usage> of_kind;  // The sum over all parties of the same kind.
 
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.
     std::int64_t reviewed_ns = 0;  // The value of `own.spent_ns` at that review.
+    // Averages over the last few reviews.
+    double cores = 0, requests_per_s = 0;
+    // The party's recent CPU time per request while the host is short of CPU, and otherwise zero.
+    CpuTime request_cost{};
     // The fraction of a core that the party may use, or nullopt if it has no limit (cpu_limits.h).
     std::optional<double> cpu_limit;
     // Under a limit, the party has paid for `paid_ns` of its CPU time once `paid_at` has passed.

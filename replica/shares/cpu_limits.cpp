@@ -9,7 +9,7 @@ using PartyKind = consensus::Party::Kind;
 
 // How much more than its typical rival a party may use. The margins keep equal parties from limiting each other, and a
 // member's is wider because its votes are on the path of every write.
-constexpr double client_margin = 1.25, member_margin = 2;
+constexpr double client_margin = 1.25, member_margin = 1.5;
 
 bool is_rival(const RecentUse& party) {
     return party.requests_per_s >= rival_requests_per_s;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <cmath>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,12 @@ constexpr auto resume_interval = 2ms;
 constexpr auto review_interval = 100ms;
 // A party under a CPU limit may save up its allowance for this long.
 constexpr auto saved_allowance_max = 20ms;
+// The estimated work that a party may have queued, without and with a CPU limit. One input may exceed it.
+constexpr CpuTime queued_work_max = 50ms, limited_queued_work_max = 5ms;
+// A shortage of CPU counts for this long, because the limits themselves end it.
+constexpr auto shortage_lasts = 350ms;
+// The weight of the last review in the averages. A rival must not be forgotten while it waits for a response.
+constexpr double review_weight = 0.3;
 // The limit on all clients together does not stop a party that has less than this queued.
 constexpr std::size_t little_inputs = 64, little_bytes = std::size_t{64} << 10U;
 
@@ -78,7 +85,7 @@ void Scheduler::serve() {
     if (now - reviewed_at_ >= review_interval) {
         review(now);
     }
-    const Clock::time_point slice_ends = now + slice_length;
+    const Clock::time_point began = now, slice_ends = now + slice_length;
     for (CpuTime cpu = thread_cpu_time(); !stopped_ && queue_.has_ready() && now < slice_ends; now = Clock::now()) {
         auto [flow, task] = queue_.pop();
         if (const auto excess = flow.lane == input_lane ? excess_of(task.payer, false, now) : std::nullopt) {
@@ -95,6 +102,7 @@ void Scheduler::serve() {
     if (!stopped_) {
         hooks_.after_slice(queue_.has_ready());
     }
+    busy_until_ = now + (now - began);  // Other sockets get as much time before a job runs without waiting again.
     is_scheduled_ = false;
     resume();
 }
@@ -107,7 +115,7 @@ bool Scheduler::may_continue(const Payer& payer) {
 // ---- Shares
 
 std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked, Clock::time_point now) const {
-    Account& account = *payer.account;
+    const Account& account = *payer.account;
     const auto is_over = [is_blocked](const Usage& usage, std::size_t inputs_max, std::size_t bytes_max) {
         const std::size_t eighths = is_blocked ? 7 : 8;
         return usage.inputs >= inputs_max / 8 * eighths || usage.bytes >= bytes_max / 8 * eighths;
@@ -118,14 +126,22 @@ std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked
          is_over(*account.of_kind, limits::client_inputs_max, limits::client_input_bytes_max))) {
         return Resource::queue;
     }
-    if (!account.cpu_limit || hooks_.is_needed(payer.principal.party)) {
-        return std::nullopt;
+    const CpuTime work_max = account.cpu_limit ? limited_queued_work_max : queued_work_max;
+    if (account.own.estimated_ns > work_max.count() && !hooks_.is_needed(payer.principal.party)) {
+        return Resource::queue;
+    }
+    return is_in_debt(payer, now) ? std::optional(Resource::cpu) : std::nullopt;
+}
+
+bool Scheduler::is_in_debt(const Payer& payer, Clock::time_point now) const {
+    Account& account = *payer.account;
+    if (!account.cpu_limit) {
+        return false;
     }
     const std::int64_t spent_ns = account.own.spent_ns;
     account.paid_at = std::max(account.paid_at, now - saved_allowance_max) +
                       time_to_pay(spent_ns - std::exchange(account.paid_ns, spent_ns), *account.cpu_limit);
-    const bool is_in_debt = account.paid_at + time_to_pay(account.own.estimated_ns, *account.cpu_limit) > now;
-    return is_in_debt ? std::optional(Resource::cpu) : std::nullopt;
+    return account.paid_at > now && !hooks_.is_needed(payer.principal.party);
 }
 
 void Scheduler::block(Task task, Resource resource) {
@@ -174,28 +190,42 @@ void Scheduler::review(Clock::time_point now) {
     const double elapsed_s = std::chrono::duration<double>(now - std::exchange(reviewed_at_, now)).count();
     std::erase_if(accounts_, [now](const auto& entry) {
         const Account& account = *entry.second;
-        return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now;
+        return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now &&
+               account.requests_per_s < rival_requests_per_s;
     });
+    const double weight =
+        std::min(1.0, review_weight * elapsed_s / std::chrono::duration<double>(review_interval).count());
     std::vector<RecentUse> uses;
-    bool is_any_busy = false;
+    bool is_any_busy = !blocked_.empty();
     for (const auto& [party, account] : accounts_) {
         const std::int64_t spent_ns = account->own.spent_ns;
-        const double cores = static_cast<double>(spent_ns - std::exchange(account->reviewed_ns, spent_ns)) / 1e9;
+        const double spent_s = static_cast<double>(spent_ns - std::exchange(account->reviewed_ns, spent_ns)) / 1e9;
         const auto requests = static_cast<double>(std::exchange(account->requests, 0));
-        uses.push_back({party.kind, cores / elapsed_s, requests / elapsed_s});
-        is_any_busy = is_any_busy || uses.back().cores > cpu_limit_min / 2 || blocked_.contains(party);
+        account->cores = std::lerp(account->cores, spent_s / elapsed_s, weight);
+        account->requests_per_s = std::lerp(account->requests_per_s, requests / elapsed_s, weight);
+        uses.push_back({party.kind, account->cores, account->requests_per_s});
+        is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
     }
     if (!is_any_busy) {
         thread_times_.reset();
+    } else if (is_short_of_cpu()) {
+        short_of_cpu_until_ = now + shortage_lasts;
     }
-    const auto limits = is_any_busy && is_short_of_cpu() ? cpu_limits(uses) : decltype(cpu_limits(uses))(uses.size());
+    const bool is_short = now < short_of_cpu_until_;
+    const auto limits = is_short ? cpu_limits(uses) : std::vector<std::optional<double>>(uses.size());
     auto limit = limits.begin();
     for (const auto& [party, account] : accounts_) {
         if (!account->cpu_limit || hooks_.is_needed(party)) {
             account->paid_ns = account->reviewed_ns;  // Time that was used without a limit is not owed.
             account->paid_at = {};
         }
-        account->cpu_limit = *limit++;
+        // A limit that the party is far from changes nothing, not even the work that it may queue.
+        const bool is_near = *limit && (account->cores > **limit / 2 || account->paid_at > now);
+        account->cpu_limit = is_near ? *limit : std::nullopt;
+        ++limit;
+        const std::chrono::duration<double> cost(is_short ? account->cores / std::max(account->requests_per_s, 1.0)
+                                                          : 0);
+        account->request_cost = std::min(std::chrono::duration_cast<CpuTime>(cost), queued_work_max);
     }
 }
 

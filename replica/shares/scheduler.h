@@ -2,7 +2,7 @@
 // (docs/internals/shares.md). Everything that an input makes the loop do runs as a short job in its principal's turn.
 // After each slice of turns, the loop serves its sockets and timers again.
 //
-// Runs on the event loop. Jobs are invoked by the loop, never from inside a method of this class.
+// Runs on the event loop. Jobs are invoked by the loop, and from inside no method of this class but post_and_serve().
 #pragma once
 
 #include <array>
@@ -43,10 +43,23 @@ class Scheduler {
     // Queues a job that takes new input from a party. It waits while the party is above its share. The job must do
     // little work, or stop when may_continue() returns false.
     void post_input(const Payer& payer, Job job);
+    // Calls `post`, which may queue jobs. If the scheduler has been idle, it then runs them before it returns, which
+    // saves a round of the event loop. Only a handler of the loop may call it.
+    template <class Post>
+    void post_and_serve(const Post& post) {
+        if (is_scheduled_ || Clock::now() < busy_until_) {
+            return post();
+        }
+        is_scheduled_ = true;
+        post();
+        serve();
+    }
     // Queues a job that finishes work which the replica has already accepted. The caller must bound their number.
     void post_result(const Payer& payer, Job job);
     // Returns true if the job that is running may take another input.
     [[nodiscard]] bool may_continue(const Payer& payer);
+    // Returns true if the party has used more CPU time than its limit allows so far.
+    [[nodiscard]] bool is_in_debt(const Payer& payer, Clock::time_point now = Clock::now()) const;
     // Charges for event loop time that could not wait for a turn, so that the party's next input waits longer.
     void charge(const Payer& payer, CpuTime time);
     // Resumes the parties that are within their share again. A timer does that too, but later.
@@ -84,7 +97,7 @@ class Scheduler {
     std::map<consensus::Party, Payer> blocked_;
     ThrottleLog throttles_;
     boost::asio::steady_timer timer_;
-    Clock::time_point turn_ends_, reviewed_at_ = Clock::now();
+    Clock::time_point turn_ends_, busy_until_, reviewed_at_ = Clock::now(), short_of_cpu_until_;
     std::optional<SlownessMonitor::ThreadTimes> thread_times_;  // At the last review, if it needed them.
     // Expires with this object, because the loop may still hold its handlers then.
     const std::shared_ptr<bool> lifetime_ = std::make_shared<bool>();

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "replica/shares/cpu_limits.h"
+#include "replica/shares/pending_writes.h"
 #include "tests/unit/replica/loop_fixture.h"
 
 namespace loyal::replica::scheduler_test {
@@ -130,6 +131,40 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
     EXPECT_GT(cpu_limits({correct, correct, quiet, {Kind::client, 0, 100}})[0], correct.cores);
     EXPECT_GT(cpu_limits({correct, correct, correct, correct, quiet, quiet})[0], correct.cores);
     EXPECT_LT(cpu_limits({flood, flood, correct, correct, correct, correct})[0], flood.cores);
+}
+
+consensus::Envelope envelope_number(std::uint64_t seq) {
+    consensus::Envelope envelope;
+    envelope.seq0 = consensus::Seq(seq);
+    return envelope;
+}
+
+TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_passed) {
+    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    PendingWrites pending;
+    const PendingWrites::Clock::time_point start;
+    for (const std::uint64_t seq : {1U, 2U, 2U, 3U}) {
+        pending.add(envelope_number(seq), std::make_shared<Charge>(payer, 0, CpuTime()), start);
+    }
+    EXPECT_EQ(payer.account->own.inputs, 3U);
+    pending.executed({}, {}, consensus::Seq(2));
+    pending.expire(start + 999ms);
+    EXPECT_EQ(payer.account->own.inputs, 2U);
+    pending.expire(start + 1s);
+    EXPECT_EQ(payer.account->own.inputs, 0U);
+}
+
+TEST(PendingWritesTest, a_peer_may_relay_twice_its_quota_and_takes_nothing_from_another) {
+    PendingWrites pending;
+    const consensus::ReplicaId flooder(1), other(2);
+    std::uint64_t seq = 0;
+    while (seq < 1'000 && pending.add_relayed(envelope_number(seq), flooder)) {
+        ++seq;
+    }
+    EXPECT_EQ(seq, 2 * consensus::EnvelopePool::relayed_envelopes_max);
+    EXPECT_TRUE(pending.add_relayed(envelope_number(seq + 1), other));
+    pending.executed({}, {}, consensus::Seq(0));
+    EXPECT_TRUE(pending.add_relayed(envelope_number(seq), flooder));
 }
 
 class SchedulerTest : public test::LoopTest {
