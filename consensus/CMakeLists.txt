@@ -9,8 +9,8 @@ loyal_library(loyal_consensus
         core/conductor_time.cpp core/conductor_views.cpp core/core.cpp core/envelope_pool.cpp core/accused_set.cpp
         core/journal.cpp core/known_rules.cpp core/pacemaker.cpp core/proposals.cpp core/setup.cpp
         core/suspicion.cpp core/unanimity.cpp core/view_changes.cpp core/vote_set.cpp core/voter.cpp
-        core/voting_start.cpp core/conductor_epochs.cpp core/distances.cpp core/ranking.cpp
+        core/voting_start.cpp core/distances.cpp core/ranking.cpp
         core/turnaround.cpp core/range_scheduler.cpp core/fetch/block_source.cpp core/fetch/fetched_blocks.cpp
-        core/fetch/fetch_budget.cpp
+        core/fetch_budget.cpp
         any_epoch.cpp policy.cpp
     PUBLIC loyal_base loyal_crypto)

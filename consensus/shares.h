@@ -31,10 +31,13 @@ class Shares {
         }
         LOYAL_ASSERT(held(holder) >= amount, "a principal can release only what it holds");
         const auto party = parties_.find(holder.party);
-        if (const auto key = party->second.keys.find(holder.key); (key->second -= amount) == 0) {
+        const auto key = party->second.keys.find(holder.key);
+        key->second -= amount;
+        party->second.total -= amount;
+        if (key->second == 0) {
             party->second.keys.erase(key);
         }
-        if ((party->second.total -= amount) == 0) {
+        if (party->second.total == 0) {
             parties_.erase(party);
         }
         total_ -= amount;

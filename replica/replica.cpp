@@ -168,6 +168,10 @@ SchedulerHooks Replica::scheduler_hooks() {
                (party == consensus::Principal::member(node_.standing().primary).party || !node_.core().serving() ||
                 node_.stance().in_view_change);
     };
+    hooks.thread_times = [] {
+        const SlownessMonitor::ThreadTimes times = SlownessMonitor::this_thread();
+        return LoopTimes{times.ran_ns, times.waited_ns};
+    };
     return hooks;
 }
 

@@ -15,9 +15,9 @@
 #include "kvstore/operation/rights.h"
 #include "replica/node/node.h"
 #include "replica/operations/operations_report.h"
+#include "replica/shares/throttle_log.h"
 #include "replica/slowness_monitor.h"
 #include "replica/stage_times.h"
-#include "replica/throttle_log.h"
 #include "replica/workers/durations.h"
 #include "replica/workers/state_keeper.h"
 

@@ -48,8 +48,9 @@ gateway/etcd        : gateway/transport
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
 replica/disk        : replica/node
-replica/links       :
-replica/workers     : replica/node replica/disk
+replica/shares      :
+replica/links       : replica/shares
+replica/workers     : replica/node replica/disk replica/shares
 replica/operations  : replica/node replica/disk replica/links
 sim                 : base crypto consensus kvstore wire faults client replica/node
 lab                 : base crypto consensus config faults client sim
@@ -96,7 +97,8 @@ FORBIDDEN = (
     (r"(crypto|kvstore)/", "|".join((NETWORK, PROTOBUF, ARGUMENTS))),
     # The storage code may use the block and message types, but not the protocol logic.
     (r"kvstore/",
-     r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance)\.h)"),
+     r"consensus/(?!(types|envelope|messages|input_effect|quorum|checkpoint_grid|state_format|governance|"
+     r"principal)\.h)"),
     # Other code reaches state format 2 through the ports. The exceptions take and restore backups of that format, or
     # keep a released include path working.
     (r"(?!kvstore/format2/|client/backup/(founding\.cpp|linked_download\.cpp|spool\.h)|"

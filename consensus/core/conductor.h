@@ -34,7 +34,7 @@
 #include "consensus/core/chain.h"
 #include "consensus/core/checkpoints.h"
 #include "consensus/core/distances.h"
-#include "consensus/core/fetch/fetch_budget.h"
+#include "consensus/core/fetch_budget.h"
 #include "consensus/core/journal.h"
 #include "consensus/core/known_rules.h"
 #include "consensus/core/outbox.h"
@@ -177,7 +177,7 @@ class Core::Conductor {
     void on_recover_ack(MemberIndex from, const RecoverAck& message);
     void answer_recover(MemberIndex to);
 
-    // ---- conductor_epochs.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
+    // ---- conductor.cpp: the start of an epoch, and non-voters (protocol rules G7 to G10)
     void commit_handover();
     void on_guest_message(ReplicaId from, const PeerMessage& message);
     void end_batch_as_guest();

@@ -5,7 +5,7 @@
 
 #include "base/limits.h"
 #include "kvstore/operation/operation_codec.h"
-#include "kvstore/tables/trailing_flag.h"
+#include "kvstore/operation/trailing_flag.h"
 
 namespace loyal::kvstore {
 

@@ -5,7 +5,7 @@
 #include "base/big_endian.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
-#include "kvstore/tables/trailing_flag.h"
+#include "kvstore/operation/trailing_flag.h"
 
 namespace loyal::kvstore {
 

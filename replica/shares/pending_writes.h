@@ -8,7 +8,8 @@
 #include <map>
 #include <tuple>
 
-#include "consensus/core/envelope_pool.h"
+#include "base/limits.h"
+#include "consensus/envelope.h"
 #include "replica/shares/account.h"
 
 namespace loyal::replica {
@@ -17,6 +18,8 @@ class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;
     static constexpr std::chrono::seconds counted_for{1};
+    // Twice the quota that a correct backup replica observes (rule C2).
+    static constexpr std::size_t relayed_envelopes_max = 128, relayed_bytes_max = 4 * limits::envelope_bytes_max;
 
     [[nodiscard]] bool contains(const consensus::Envelope& envelope) const {
         return entries_.contains(key_of(envelope));
@@ -30,8 +33,7 @@ class PendingWrites {
     [[nodiscard]] bool add_relayed(const consensus::Envelope& envelope, consensus::ReplicaId peer,
                                    Clock::time_point now = Clock::now()) {
         Relayed& relayed = relayed_[peer];
-        if (relayed.envelopes >= 2 * consensus::EnvelopePool::relayed_envelopes_max ||
-            relayed.bytes >= 2 * consensus::EnvelopePool::relayed_bytes_max) {
+        if (relayed.envelopes >= relayed_envelopes_max || relayed.bytes >= relayed_bytes_max) {
             return false;
         }
         if (entries_.try_emplace(key_of(envelope), Entry{now + counted_for, nullptr, &relayed, envelope.bytes.size()})

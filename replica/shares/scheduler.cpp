@@ -231,7 +231,7 @@ void Scheduler::review(Clock::time_point now) {
 
 // The host is short of CPU if the event loop has waited for a core at least half as long as it has run.
 bool Scheduler::is_short_of_cpu() {
-    const SlownessMonitor::ThreadTimes now = hooks_.thread_times();
+    const LoopTimes now = hooks_.thread_times();
     const auto before = std::exchange(thread_times_, now);
     return before && now.ran_ns > before->ran_ns &&
            2 * (now.waited_ns - before->waited_ns) > now.ran_ns - before->ran_ns;

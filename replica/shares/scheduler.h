@@ -15,10 +15,14 @@
 
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"
-#include "replica/slowness_monitor.h"
-#include "replica/throttle_log.h"
+#include "replica/shares/throttle_log.h"
 
 namespace loyal::replica {
+
+// How long the event loop has run, and how long it has waited for a core.
+struct LoopTimes {
+    std::uint64_t ran_ns = 0, waited_ns = 0;
+};
 
 struct SchedulerHooks {
     // Called at the end of every turn. Its time is charged to the turn's principal.
@@ -27,8 +31,7 @@ struct SchedulerHooks {
     std::function<void(bool has_more)> after_slice = [](bool) {};
     // Returns true if the replica depends on this party's messages at the moment, so that it gets no CPU limit.
     std::function<bool(const consensus::Party&)> is_needed = [](const consensus::Party&) { return false; };
-    // Returns how long the calling thread has run, and how long it has waited for a core.
-    std::function<SlownessMonitor::ThreadTimes()> thread_times = SlownessMonitor::this_thread;
+    std::function<LoopTimes()> thread_times = [] { return LoopTimes(); };
 };
 
 class Scheduler {
@@ -98,7 +101,7 @@ class Scheduler {
     ThrottleLog throttles_;
     boost::asio::steady_timer timer_;
     Clock::time_point turn_ends_, busy_until_, reviewed_at_ = Clock::now(), short_of_cpu_until_;
-    std::optional<SlownessMonitor::ThreadTimes> thread_times_;  // At the last review, if it needed them.
+    std::optional<LoopTimes> thread_times_;  // At the last review, if it needed them.
     // Expires with this object, because the loop may still hold its handlers then.
     const std::shared_ptr<bool> lifetime_ = std::make_shared<bool>();
     bool is_scheduled_ = false, is_timer_set_ = false, stopped_ = false;

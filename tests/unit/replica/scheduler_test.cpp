@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "consensus/core/envelope_pool.h"
 #include "replica/shares/cpu_limits.h"
 #include "replica/shares/pending_writes.h"
 #include "tests/unit/replica/loop_fixture.h"
@@ -162,6 +163,7 @@ TEST(PendingWritesTest, a_peer_may_relay_twice_its_quota_and_takes_nothing_from_
         ++seq;
     }
     EXPECT_EQ(seq, 2 * consensus::EnvelopePool::relayed_envelopes_max);
+    EXPECT_EQ(PendingWrites::relayed_bytes_max, 2 * consensus::EnvelopePool::relayed_bytes_max);
     EXPECT_TRUE(pending.add_relayed(envelope_number(seq + 1), other));
     pending.executed({}, {}, consensus::Seq(0));
     EXPECT_TRUE(pending.add_relayed(envelope_number(seq), flooder));
@@ -182,7 +184,7 @@ class SchedulerTest : public test::LoopTest {
 
     bool is_short_of_cpu_ = false;
     int samples_ = 0;
-    SlownessMonitor::ThreadTimes times_;
+    LoopTimes times_;
     Scheduler scheduler_{loop_, hooks()};
 };
 

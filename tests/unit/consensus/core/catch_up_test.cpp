@@ -6,9 +6,9 @@
 
 #include "base/limits.h"
 #include "consensus/core/fetch/block_source.h"
-#include "consensus/core/fetch/fetch_budget.h"
 #include "consensus/core/fetch/fetched_blocks.h"
 #include "consensus/core/fetch/proposal_flow.h"
+#include "consensus/core/fetch_budget.h"
 #include "tests/unit/consensus/schedules.h"
 
 namespace loyal::consensus::test::catch_up {

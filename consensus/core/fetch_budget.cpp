@@ -1,4 +1,4 @@
-#include "consensus/core/fetch/fetch_budget.h"
+#include "consensus/core/fetch_budget.h"
 
 #include <algorithm>
 
