@@ -300,7 +300,6 @@ const char* Core::Conductor::beyond_bounds() const {
 
 // ---- The start of an epoch, and non-voters: learners and removed members (protocol.md §15, G7 to G10)
 
-
 // Commits the previous epoch's last blocks. This replica may hold them without having seen their commit votes; the
 // epoch-change certificate proves that they are committed.
 void Core::Conductor::commit_handover() {

@@ -103,7 +103,7 @@ Status StoreModel::refusal_in_governed_cluster(const kvstore::Operation& operati
     if (target == nullptr) {
         return Status::ok;
     }
-    const bool revokes_as_owner = revoke != nullptr && text_of(revoke->prefix).starts_with("h") &&
+    const bool revokes_as_owner = revoke != nullptr && string_of(revoke->prefix).starts_with("h") &&
                                   rules_ >= consensus::execution_rules_organization_limits;
     if (target->affiliation->organization != caller.organization && !revokes_as_owner) {
         return Status::denied;
