@@ -203,8 +203,9 @@ class Arenas:
             self.at_end.close()
             arena = Arena(self.folder, self.at_end, self.kinds[name], self.programs, self.tool)
         outcome = arena.measure(name, mode, seconds, with_times)
-        # The replicas remember a claim to recover and the responses in flight, which would distort the next flood.
-        self.arena = arena if outcome.is_harmless() and name not in ("recover.amnesiac", "fetch.large") else None
+        # A claim to recover, a spent fetch budget and scans that are still pending would distort the next flood.
+        has_aftermath = name in ("recover.amnesiac", "fetch.large", "submit.scans")
+        self.arena = arena if outcome.is_harmless() and not has_aftermath else None
         return outcome
 
 
