@@ -13,7 +13,7 @@ namespace loyal::cli {
 
 // `rows` is the JSON array of the replicas' status rows (status_report.h).
 // Returns the field `quotas` of a status document: the quotas that at least `needed` replicas report with the same
-// limit, each with the highest usage that so many report. The fullest come first.
+// limit, each with the highest usage that `needed` replicas report. The fullest come first.
 [[nodiscard]] Json agreed_quotas(const Json& rows, std::size_t needed);
 // Returns the field `throttled` of a status document: the parties that at least `needed` replicas report to have been
 // throttling for a sustained time.
