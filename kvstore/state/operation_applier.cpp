@@ -7,6 +7,7 @@
 #include "kvstore/operation/long_keys.h"
 #include "kvstore/state/block_budget.h"
 #include "kvstore/state/queries.h"
+#include "kvstore/state/tree_records.h"
 
 namespace loyal::kvstore {
 
@@ -451,6 +452,9 @@ Applied OperationApplier::take_snapshot(const SnapshotTake& take) {
         return refused(Status::exhausted);
     }
     writer_.mark_snapshot();
+    if (auto* tree = dynamic_cast<TreeRecords*>(&writer_.view().stored()); tree != nullptr && !take.for_proof) {
+        tree->note_backup(meta.hlc);
+    }
     return {};
 }
 

@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "consensus/messages.h"
+#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/state_engine.h"
 #include "kvstore/state/tree_layout.h"
 #include "kvstore/tree/tree_commit.h"
@@ -55,7 +56,7 @@ class TreeEngine final : public StateEngine {
     TreeEngine(Store& store, consensus::CheckpointGrid grid) : store_(store), grid_(std::move(grid)) {}
 
     Access access(StateView& view) const override {
-        auto stored = std::make_unique<TreeRecords>(store_, cache_, reached_);
+        auto stored = std::make_unique<TreeRecords>(store_, cache_, reached_, &pace_);
         auto layout = tree_layout(view, *stored);
         return {std::move(stored), std::move(layout)};
     }
@@ -64,7 +65,9 @@ class TreeEngine final : public StateEngine {
     Result<void> write(const Generation& generation, consensus::Height from, Durability durability, bool) override {
         const SortedChanges sorted(generation);
         const StateMeta& meta = generation.meta;
-        const bool is_kept = is_kept_state(grid_, meta);
+        const bool is_only_for_proofs = grid_.any() && meta.snapshot == meta.hlc && !pace_.is_for_backup(meta.hlc) &&
+                                        !grid_.has(meta.height) && !is_extra_checkpoint(meta, grid_);
+        const bool is_kept = is_only_for_proofs ? !pace_.is_paused(meta.hlc) : is_kept_state(grid_, meta);
         TreeLabel label{meta.height, meta.revision, is_kept, is_kept && meta.snapshot == meta.hlc};
         label.is_extra_checkpoint = is_extra_checkpoint(meta, grid_);
         TreeCommit commit{label, sorted.changes(), generation.versions.segments(), generation.released};
@@ -73,16 +76,35 @@ class TreeEngine final : public StateEngine {
         if (generation.rules >= consensus::execution_rules_provisional_nodes) {
             commit.shifted_max = shifted_nodes_max;
         }
-        TRY(commit_tree(store_, commit, durability));
+        TRY(is_kept && is_only_for_proofs ? commit_and_charge(commit, meta.hlc, durability)
+                                          : commit_tree(store_, commit, durability));
         reached_.raise(meta.height);
         return {};
     }
 
  private:
+    [[nodiscard]] Result<void> commit_and_charge(const TreeCommit& commit, consensus::Hlc block,
+                                                 Durability durability) {
+        const std::uint64_t before = TRY(next_node());
+        TRY(commit_tree(store_, commit, durability));
+        // An error must not be returned after the commit, because the caller would repeat that commit.
+        const std::uint64_t after = next_node().value_or(before);
+        const std::uint64_t free_up_to = before + commit.changes.size() * shifted_nodes_max;
+        pace_.charge(block, after > free_up_to ? after - free_up_to : 0);
+        return {};
+    }
+
+    [[nodiscard]] Result<std::uint64_t> next_node() const {
+        const auto txn = TRY(store_.begin_read());
+        const TreeRoots roots = TRY(read_tree_roots(*txn));
+        return roots.current.next_node;
+    }
+
     Store& store_;
     consensus::CheckpointGrid grid_;
     mutable InnerNodeCache cache_;  // Only reads use it, and they all run on one thread.
     mutable ReachedHeight reached_;
+    mutable SnapshotPace pace_;
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // TreeRecords reads the flushed state in format 3: the records of the current tree, and the versions that they name.
 #pragma once
 
+#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/stored_records.h"
 #include "kvstore/tree/reached_height.h"
 #include "kvstore/tree/tree_reader.h"
@@ -12,8 +13,8 @@ class TreeRecords final : public StoredRecords {
  public:
     // All arguments must outlive this object. Reads fail with Errc::corrupted if the store's tree is older than
     // `reached`, and raise `reached` if it is newer.
-    TreeRecords(Store& store, InnerNodeCache& cache, ReachedHeight& reached)
-        : store_(store), cache_(cache), reached_(reached) {}
+    TreeRecords(Store& store, InnerNodeCache& cache, ReachedHeight& reached, SnapshotPace* pace = nullptr)
+        : store_(store), cache_(cache), reached_(reached), pace_(pace) {}
 
     [[nodiscard]] Result<std::optional<StateMeta>> meta() override;
     [[nodiscard]] Result<std::optional<ByteView>> find(StateTable table, ByteView key) override;
@@ -25,6 +26,12 @@ class TreeRecords final : public StoredRecords {
     [[nodiscard]] Result<consensus::Height> height();
     // Returns the number of existing user keys in [begin, end). An empty `end` means no upper bound.
     [[nodiscard]] Result<std::uint64_t> count_keys(ByteView begin, ByteView end);
+    // Makes the flush of `block` keep its snapshot at any cost.
+    void note_backup(consensus::Hlc block) {
+        if (pace_ != nullptr) {
+            pace_->note_backup(block);
+        }
+    }
 
  private:
     [[nodiscard]] Result<void> open();
@@ -34,6 +41,7 @@ class TreeRecords final : public StoredRecords {
     Store& store_;
     InnerNodeCache& cache_;
     ReachedHeight& reached_;
+    SnapshotPace* pace_;
     std::unique_ptr<ReadTxn> txn_;
     TreeRoot root_;
 };

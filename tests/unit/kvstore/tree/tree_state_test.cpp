@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "kvstore/state/block_budget.h"
+#include "kvstore/state/snapshot_pace.h"
 #include "kvstore/transfer/tree_builder.h"
 #include "tests/unit/kvstore/tree/stepped_state.h"
 
@@ -209,6 +210,77 @@ TEST_F(ChosenKeys, a_repair_in_place_discards_the_provisional_nodes) {
     EXPECT_FALSE(test::roots_in(eager.store).current.is_provisional);
     EXPECT_EQ(eager.store.tables[tree_roots.index].size(), 1U);
     EXPECT_TRUE(test::holds_only_what_is_needed(eager.store));
+}
+
+TEST(ProofSnapshots, expensive_ones_are_skipped_for_a_while_but_those_of_backups_are_kept) {
+    constexpr std::size_t rounds = 16;
+    const auto keys = test::chosen_keys(StateTable::keys, rounds + 20'000, false);
+    test::Machine state(test::in_format(StateFormat::tree, test::WrittenState::options_with(1'024)));
+    std::uint64_t now_ms = test::start_ms, next_seq = 1;
+    const auto write = [&](std::vector<Operation> operations) {
+        now_ms += 1'000;
+        test::Submission submission{test::key_of('o'), 1, next_seq, std::move(operations)};
+        submission.not_after = consensus::Hlc(now_ms + 1'000, 0);
+        submission.ack_low = next_seq;
+        next_seq += submission.operations.size();
+        const ExecutedBlock executed = state.execute_at({test::envelope_of(submission)}, now_ms);
+        EXPECT_EQ(executed.replies.at(0).outcomes.at(0).status, Status::ok);
+    };
+    const auto keeps = [&](SnapshotTake take) {
+        write({take});
+        state.flush();
+        return test::roots_in(state.store()).current.is_snapshot;
+    };
+    for (std::size_t first = rounds; first < keys.size(); first += 200) {
+        std::vector<Operation> puts;
+        for (std::size_t i = first; i < first + 200; ++i) {
+            puts.emplace_back(test::put(keys[i], "v"));
+        }
+        write(std::move(puts));
+    }
+    for (std::size_t round = 0; round < 4; ++round) {
+        write({test::put("ordinary" + std::to_string(round), "v")});
+        EXPECT_TRUE(keeps({.for_proof = true}));
+    }
+    std::size_t skipped = 0;
+    for (std::size_t round = 0; round < rounds; ++round) {
+        write({test::put(keys[round], "v")});
+        state.flush();
+        const std::uint64_t before = test::roots_in(state.store()).current.next_node;
+        if (!keeps({.for_proof = true})) {
+            EXPECT_LT(test::roots_in(state.store()).current.next_node - before, 100U);
+            if (++skipped == 1) {
+                EXPECT_TRUE(keeps({.for_proof = false}));
+            }
+        }
+    }
+    EXPECT_GE(skipped, rounds / 2);
+    now_ms += 33'000;
+    EXPECT_TRUE(keeps({.for_proof = true}));
+}
+
+TEST(ProofSnapshots, replicas_with_different_costs_stay_within_the_rate_and_keep_common_ones) {
+    constexpr std::uint64_t duration_ms = 3'600'000;
+    constexpr std::array<std::uint64_t, 3> costs{2'500, 4'000, 8'000};
+    std::array<SnapshotPace, costs.size()> paces;
+    std::array<std::uint64_t, costs.size()> written{};
+    std::uint64_t common_ms = 0;
+    for (std::uint64_t ms = 0; ms < duration_ms; ms += limits::proof_snapshot_pause_ms) {
+        const consensus::Hlc block(test::start_ms + ms, 0);
+        std::size_t kept = 0;
+        for (std::size_t i = 0; i < paces.size(); ++i) {
+            if (!paces[i].is_paused(block)) {
+                paces[i].charge(block, costs[i]);
+                written[i] += costs[i];
+                ++kept;
+            }
+        }
+        common_ms = kept == paces.size() ? ms : common_ms;
+        ASSERT_LE(ms - common_ms, 4 * costs.back() * SnapshotPace::ms_per_node);
+    }
+    for (std::size_t i = 0; i < paces.size(); ++i) {
+        EXPECT_LE(written[i], duration_ms / SnapshotPace::ms_per_node + 4 * costs[i]);
+    }
 }
 
 // A state in format 3 that a test fills with operations.
