@@ -92,8 +92,7 @@ def test_the_backup_of_a_release_restores_alike_into_both_formats(
     assert answers[0][0] and answers[0] == answers[1]
 
 
-@long
-@pytest.mark.parametrize("old_version", ["0.1.0", "0.2.0"])
+@pytest.mark.parametrize("old_version", [pytest.param("0.1.0", marks=long), "0.2.0"])
 def test_a_released_client_is_told_to_upgrade(tmp_path: Path, at_end: contextlib.ExitStack, old_version: str) -> None:
     programs = programs_of(old_version)
     cluster = Cluster(tmp_path / "cluster", at_end)

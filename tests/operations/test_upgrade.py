@@ -1,5 +1,5 @@
-"""Upgrades from the release before this one, with its real programs (tests/released/build). Each release takes minutes
-to compile, so the programs of earlier ones run only with LOYAL_LONG=1."""
+"""Upgrades from earlier releases, with their real programs (tests/released/build). Each release takes minutes to
+compile, so the programs of the first one run only with LOYAL_LONG=1."""
 import contextlib
 import json
 import os
@@ -15,12 +15,12 @@ from load import Load
 
 RELEASED = rig.ROOT / "tests/released"
 COMMITS = {line.split()[1]: line.split()[0] for line in (RELEASED / "releases").read_text().splitlines()[1:]}
-*EARLIER, PREVIOUS = COMMITS
+*_, PREVIOUS = COMMITS
 FIRST = "0.1.0"  # its log is in LMDB, and it knows no membership changes
 LIES = "byzantine lie-to-clients"  # it votes: the others need it while one of them is replaced
 long = pytest.mark.skipif(not os.environ.get("LOYAL_LONG"), reason="compiles another release: runs with LOYAL_LONG=1")
 from_each_release = pytest.mark.parametrize(
-    "old_version", [PREVIOUS, *(pytest.param(version, marks=long) for version in EARLIER)])
+    "old_version", [pytest.param(version, marks=long if version == FIRST else ()) for version in reversed(COMMITS)])
 
 
 def programs_of(version: str) -> Path:
@@ -298,7 +298,6 @@ def test_clients_of_the_previous_release_follow_and_make_membership_changes(clus
     use(old, "old-client-new-cluster")
 
 
-@long
 def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp_path, at_end):
     machines = Machines(tmp_path / "cluster", at_end, programs_of("0.2.0"))
     new, old = machines.new, machines.old
@@ -323,7 +322,6 @@ def test_timers_wait_for_the_upgrade_and_earlier_clients_follow_their_change(tmp
     machines.await_all("epoch 2", lambda row: (row["epoch"], row["timers"]["progress_min_ms"]) == (2, 800))
 
 
-@long
 def test_an_older_replica_is_kept_out_of_a_new_cluster(tmp_path: Path, at_end: contextlib.ExitStack) -> None:
     """It would run the cluster in state format 2."""
     rig.Cluster(tmp_path / "cluster", at_end, up=False)
