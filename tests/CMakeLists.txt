@@ -4,6 +4,16 @@ foreach(label unit memory sim system)
     add_custom_target(tests_${label})
 endforeach()
 
+# Registers a GoogleTest program of a sanitizer build as the CTest tests NAME.0 to NAME.3.
+function(loyal_test_shards name program labels environment)
+    foreach(shard RANGE 3)
+        add_test(NAME ${name}.${shard} COMMAND ${program})
+        set_tests_properties(${name}.${shard} PROPERTIES LABELS "${labels}" TIMEOUT 900
+            ENVIRONMENT "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};${environment}"
+            ENVIRONMENT_MODIFICATION "RC_PARAMS=string_prepend:max_success=20 ")
+    endforeach()
+endfunction()
+
 # loyal_test(NAME SOURCES ... LINK ... LABELS ... LONG ...) defines a GoogleTest program and registers each of its tests
 # with CTest. LABELS are taken from the list above. LONG lists slow tests as GoogleTest patterns; they get the label
 # `sim`, so that the `unit` stage stays quick.
@@ -28,13 +38,7 @@ function(loyal_test name)
         target_compile_options(${name} PRIVATE -fno-sanitize=fuzzer-no-link)  # only the fuzzers use the coverage counters
     endif()
     if(LOYAL_SANITIZE)
-        foreach(shard RANGE 3)
-            add_test(NAME ${name}.${shard} COMMAND ${name})
-            set_tests_properties(${name}.${shard} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900
-                ENVIRONMENT
-                "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};GTEST_FILTER=-${long_tests}"
-                ENVIRONMENT_MODIFICATION "RC_PARAMS=string_prepend:max_success=20 ")
-        endforeach()
+        loyal_test_shards(${name} ${name} "${ARG_LABELS}" "GTEST_FILTER=-${long_tests}")
     else()
         list(GET ARG_LABELS 0 stage)  # only one label, because a list would be parsed as further properties
         gtest_discover_tests(${name} TEST_FILTER "*-${long_tests}" PROPERTIES LABELS ${stage} TIMEOUT 120 DISCOVERY_TIMEOUT 60)
