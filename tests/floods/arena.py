@@ -24,6 +24,8 @@ RECOVERY_ROTATION_S = 10  # the default of recovery_rotation_ms
 ARRIVAL_S = 15  # Within this time, the traffic of idle replicas stays below what Flood.arrives() waits for.
 RETURNED_MIB = 16  # Memory counts as returned if at most this much of the growth is left.
 RETURN_S = 3
+ALONE_S = 0.25
+OWN_WORK_S = 0.02  # Covers a replica's own work within ALONE_S, and the rounding of its CPU time to clock ticks.
 
 Metrics = dict[str, float]
 
@@ -94,6 +96,7 @@ class Outcome:
     left_mib: float = 0  # of that growth, after the flood
     queued_bytes: float = 0
     charged_s: float = 0  # of the replica that charged the least to senders of the flood's kind
+    charged_share: float = 0  # see Arena.charged_share()
     sent_bytes_per_s: float = 0
     sender_cores: float = 0
     crashed: bool = False
@@ -146,8 +149,26 @@ class Arena:
                 client.kill()
         return json.loads(report) if client.returncode == 0 else None
 
+    def charged_share(self, kind: str) -> float:
+        """Returns the fraction of a flood's work that the replicas charge to senders of this kind. Other clients must
+        be idle. The work is the replicas' CPU time as the kernel counts it, without their own work and without what
+        they charge to other kinds. A busy machine or a stalled flood only reduces it, and no work gives 1."""
+        def charged(labels: str) -> float:
+            name = "loyal_charged_cpu_seconds_total" + labels
+            return sum(total(new, name) - total(old, name) for new, old in zip(after, before))
+
+        before = [scrape(port) for port in self.ports]
+        began_s = cpu_seconds(self.pids)
+        time.sleep(ALONE_S)
+        used_s = cpu_seconds(self.pids) - began_s
+        after = [scrape(port) for port in self.ports]
+        assert all(before + after), "a replica did not serve its metrics"
+        to_kind_s = charged(f'{{kind="{kind}"}}')
+        work_s = used_s - OWN_WORK_S * len(self.pids) - (charged("") - to_kind_s)
+        return to_kind_s / work_s if work_s > to_kind_s else 1
+
     def measure(self, name: str, mode: str, seconds: float, with_times: bool) -> Outcome:
-        """`with_times` adds the throughput at saturation, and waits for the memory to return."""
+        """`with_times` adds the throughput at saturation, waits for the memory to return, and omits `charged_share`."""
         if with_times and not self.baseline_per_second:
             self.baseline_per_second = self.honest(SATURATING, seconds, Outcome(), self.memory_mib())["ops_per_s"]
         outcome, memory = Outcome(baseline_per_second=self.baseline_per_second), self.memory_mib()
@@ -163,6 +184,8 @@ class Arena:
             if with_times and not outcome.failures:
                 outcome.per_second = (self.honest(SATURATING, seconds, outcome, memory) or {}).get("ops_per_s", 0)
             outcome.sender_cores = (cpu_seconds([flood.process.pid]) - cpu_s) / (time.monotonic() - arrived)
+            if not with_times:
+                outcome.charged_share = self.charged_share(self.kind)
             outcome.sent_bytes_per_s = flood.stop()["bytes"] / (time.monotonic() - began)
         end = time.monotonic() + RETURN_S * with_times
         while True:

@@ -13,6 +13,7 @@ from test_members import Party, assemble
 
 FLOODS = floods()
 MIB = 1 << 20
+CHARGED_SHARE_MIN = 0.1  # Accepting connections and writing the log are not charged to any sender.
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +40,8 @@ def test_flood(clusters, name):
         assert outcome.view_changes <= outcome.planned_view_changes
         assert outcome.failures == 0
         assert outcome.grown_mib < 128
-        assert outcome.charged_s > 0
+        if name != "submit.scans":  # An ordered scan is charged only after it has run, which can take seconds.
+            assert outcome.charged_share >= CHARGED_SHARE_MIN
         # A party's share of the queues, the frames that it may have beyond it, and 1 MiB for the honest parties.
         frames = 1 + (4 if FLOODS[name] == "replica" else 12)
         assert outcome.queued_bytes <= 8 * MIB + frames * outcome.frame_bytes + MIB
