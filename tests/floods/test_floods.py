@@ -1,14 +1,21 @@
 """No replica or client can take what the others need, whichever message it floods the cluster with."""
+import base64
+import collections
 import contextlib
 import json
 import os
+import random
 import re
 import shutil
+import socket
+import struct
+import threading
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rig
-from arena import MODES, TOOL, Flood, arenas, floods
+from arena import MODES, STEADY, TENURE_S, TOOL, Arena, Flood, Outcome, arenas, floods
 from test_members import Party, assemble
 
 FLOODS = floods()
@@ -45,6 +52,60 @@ def test_flood(clusters, name):
         # A party's share of the queues, the frames that it may have beyond it, and 1 MiB for the honest parties.
         frames = 1 + (4 if FLOODS[name] == "replica" else 12)
         assert outcome.queued_bytes <= 8 * MIB + frames * outcome.frame_bytes + MIB
+
+
+def hello(cluster, role, caller):
+    """Returns the first frame of a handshake (crypto/link.cpp). It needs only the public cluster file, and makes a
+    replica compute a shared secret and a signature."""
+    ephemeral_key = (9).to_bytes(32, "little")  # the base point of X25519
+    frame = struct.pack("<BB4sH32sIB32s32s", 1, 1, b"LKVL", 1, bytes.fromhex(cluster["id"]), cluster["epoch"], role,
+                        base64.b64decode(caller["public_key"]), ephemeral_key)
+    return struct.pack("<I", len(frame)) + frame
+
+
+def call_until(stopped, port, requests, responses):
+    """Sends each request on a new connection, again and again, and counts the responses by their first ten bytes. The
+    source is 127.0.0.2, because callers share their address's allowance until they have authenticated."""
+    while not stopped.is_set():
+        with contextlib.suppress(OSError), contextlib.ExitStack() as at_end:
+            connections = []
+            for request in requests:
+                connection = at_end.enter_context(socket.create_connection(("127.0.0.1", port), 5, ("127.0.0.2", 0)))
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # no TIME_WAIT
+                connection.sendall(request)
+                connections.append(connection)
+            for connection in connections:
+                responses[connection.recv(10)] += 1
+
+
+def test_unauthenticated_callers_flood_every_port(tmp_path, at_end):
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    file = tomllib.loads((arena.cluster.folder / "cluster.toml").read_text())
+    garbage = random.Random(rig.SEED).randbytes(512)
+    # The first bytes of a response to a HELLO are its length, its two kinds and the magic.
+    signed, served = struct.pack("<IBB4s", 173, 1, 2, b"LKVL"), b"HTTP/1.1 2"
+    calls = {
+        "peer_port": ([hello(file["cluster"], 1, replica) for replica in file["replica"]], signed),
+        "client_port": ([hello(file["cluster"], 2, client) for client in file["client"]], signed),
+        "http_port": ([b"GET /metrics HTTP/1.1\r\n\r\n", b"GET /health HTTP/1.1\r\n\r\n"], served),
+    }
+    responses = {(replica[port], port): collections.Counter() for replica in file["replica"] for port in calls}
+    stopped = threading.Event()
+    with ThreadPoolExecutor(len(responses)) as pool, contextlib.ExitStack() as at_stop:
+        at_stop.callback(stopped.set)
+        callers = [pool.submit(call_until, stopped, number, calls[port][0] * 4 + [garbage], counts)
+                   for (number, port), counts in responses.items()]
+        rig.soon(lambda: all(counts[calls[port][1]] >= 8 for (_, port), counts in responses.items()), "the flood")
+        steady = arena.honest(STEADY, 1, Outcome(), arena.memory_mib())
+        charged_share = arena.charged_share("unauthenticated")
+    for caller in callers:
+        caller.result()
+    assert steady["ops"] > 0 and steady["errors"] == 0
+    assert charged_share >= CHARGED_SHARE_MIN
+    for number in range(4):
+        metrics = arena.cluster.metrics(number)
+        assert metrics["loyal_view_changes_total"] <= arena.age_s() // TENURE_S
+        assert metrics["loyal_links_expelled_total"] == 0
 
 
 def test_every_message_of_the_wire_format_has_a_small_and_a_large_flood():
