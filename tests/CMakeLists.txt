@@ -4,6 +4,13 @@ foreach(label unit memory sim system)
     add_custom_target(tests_${label})
 endforeach()
 
+# Compiles a target of test code a third faster. It runs almost as fast; -O0 would make some tests seven times slower.
+function(loyal_test_code target)
+    if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT LOYAL_SANITIZE)
+        target_compile_options(${target} PRIVATE -Og -g0)
+    endif()
+endfunction()
+
 # Registers a GoogleTest program of a sanitizer build as the CTest tests NAME.0 to NAME.3.
 function(loyal_test_shards name program labels environment)
     foreach(shard RANGE 3)
@@ -26,10 +33,7 @@ function(loyal_test name)
     list(JOIN ARG_LONG ":" long_tests)
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gtest_main GTest::gmock loyal_flags)
-    if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT LOYAL_SANITIZE)
-        # Test code then compiles a third faster and runs almost as fast. -O0 would make some tests seven times slower.
-        target_compile_options(${name} PRIVATE -Og -g0)
-    endif()
+    loyal_test_code(${name})
     if(LOYAL_SANITIZE AND "memory" IN_LIST ARG_LABELS)
         # With sanitizers, unoptimized test code compiles in less than half the time.
         target_compile_options(${name} PRIVATE -O0)

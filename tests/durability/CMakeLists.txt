@@ -17,4 +17,5 @@ add_executable(loyal-durability bit_flips.cpp catch_up.cpp churn.cpp disks.cpp f
 target_link_libraries(loyal-durability PRIVATE loyal_client loyal_config loyal_kvstore nlohmann_json::nlohmann_json fmt::fmt
     CLI11::CLI11 loyal_flags)
 target_include_directories(loyal-durability PRIVATE ${PROJECT_SOURCE_DIR})
+loyal_test_code(loyal-durability)
 add_dependencies(loyal-durability loyal_kill_switch)

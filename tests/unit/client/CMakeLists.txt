@@ -2,10 +2,12 @@ loyal_waits_more_than_it_computes()
 
 add_library(client_test_support STATIC distant_cluster.cpp loopback_cluster.cpp scripted_cluster.cpp)
 target_link_libraries(client_test_support PUBLIC loyal_client loyal_crypto PRIVATE Boost::headers Threads::Threads loyal_flags)
+loyal_test_code(client_test_support)
 
 # This file is a separate library, so that it sees only the include paths that an application linking loyal_client sees.
 add_library(released_application STATIC released_application.cpp)
 target_link_libraries(released_application PRIVATE loyal_client)
+loyal_test_code(released_application)
 
 loyal_test(client_test
     SOURCES answer_rules_test.cpp session_write_test.cpp session_certainty_test.cpp session_read_test.cpp
