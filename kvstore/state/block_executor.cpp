@@ -37,6 +37,19 @@ bool are_known(const std::vector<EncodedOperation>& operations, std::uint8_t rul
     });
 }
 
+// Returns the work units for copying all client records.
+std::uint64_t copy_units(const ClientDirectory& clients) {
+    std::uint64_t records = clients.all().size();
+    std::uint64_t bytes = 0;
+    for (const auto& [id, client] : clients.all()) {
+        records += client.grants.size();
+        for (const Grant& grant : client.grants) {
+            bytes += grant.prefix.size();
+        }
+    }
+    return records + bytes / price::result_bytes_per_unit;
+}
+
 }  // namespace
 
 struct BlockExecutor::Submission {
@@ -127,6 +140,7 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     if (block_.header.execution_rules >= consensus::execution_rules_organization_limits) {
         free_outcomes(submission.key);
     }
+    const bool had_changed_clients = changed_clients();
     for (std::uint16_t i = 0; i < envelope.count; ++i) {
         const Seq seq = envelope.seq0.plus(i);
         if (seq < submission.low() && seq >= envelope.seq0) {
@@ -142,6 +156,11 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     }
     replies.asked_again = submission.asked_again;
     replies.work_units = submission.work_units;
+    // A block that changes any client ends with a copy of all clients (ExecutedBlock::clients). The first envelope that
+    // causes the copy pays for it. The block's budget is not charged, so results do not depend on this price.
+    if (changed_clients() && !had_changed_clients) {
+        replies.work_units += copy_units(context_.live.clients);
+    }
     return replies;
 }
 

@@ -645,6 +645,22 @@ TEST(OrganizationLimits, the_keys_of_an_organization_share_one_part_of_a_block) 
                 ElementsAre(Status::too_large, Status::too_large, Status::too_large, Status::ok, Status::ok));
 }
 
+TEST(OrganizationLimits, the_first_change_of_clients_in_a_block_is_charged_for_the_copy_of_all_clients) {
+    Consortium cluster;
+    constexpr std::uint64_t kib = 10;
+    cluster.add('x', 'p', "a");
+    for (std::size_t i = 0; i < 4 * kib; ++i) {
+        const Bytes prefix = bytes_of("a" + std::to_string(100 + i) + std::string(252, '.'));
+        ASSERT_EQ(cluster.status('x', RightGrant{"p", prefix, right_write}), Status::ok);
+    }
+    const ExecutedBlock block = cluster.machine.execute(
+        {cluster.in_new_session('x', {GuestLimit{"b", 1}}), cluster.in_new_session('x', {GuestLimit{"c", 1}})});
+    ASSERT_EQ(block.replies.size(), 2U);
+    EXPECT_EQ(block.replies[0].outcomes.at(0).status, Status::ok);
+    EXPECT_EQ(block.replies[1].outcomes.at(0).status, Status::ok);
+    EXPECT_GT(block.replies[0].work_units, block.replies[1].work_units + 4 * kib + kib);
+}
+
 TEST(OrganizationLimits, below_feature_version_7_nothing_changes_and_earlier_holdings_stay_valid) {
     Consortium cluster(three_organizations(), tested_format(), {}, {1, 10, 10, 1'000});
     invite_guests(cluster);
