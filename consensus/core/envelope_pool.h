@@ -13,10 +13,10 @@
 #include <bitset>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -193,6 +193,13 @@ class EnvelopePool {
         std::deque<Place> waiting;
     };
     using Queue = Turns<Place>;
+    // Compares the first word of the digests first, which is cheaper than comparing their bytes.
+    struct DigestOrder {
+        bool operator()(const crypto::Digest& a, const crypto::Digest& b) const {
+            const std::hash<crypto::Digest> word;
+            return word(a) != word(b) ? word(a) < word(b) : a < b;
+        }
+    };
 
     void enqueue(Place place);
     static void leave_turns(Queue& turns, const Entry& entry);
@@ -208,7 +215,8 @@ class EnvelopePool {
 
     std::size_t relayed_operations_max_;
     std::list<Entry> entries_;
-    std::unordered_map<crypto::Digest, Place> by_digest_;
+    // Not a hash table, because a client could choose requests whose digests fall into one bucket.
+    std::map<crypto::Digest, Place, DigestOrder> by_digest_;
     std::map<std::pair<ClientId, SessionId>, std::vector<Place>> by_session_;
     Holdings<Place> holdings_;  // The requests that use the shared capacity, and may be evicted.
     Queue block_turns_;         // The requests that are not in a block.
