@@ -11,6 +11,7 @@
 #include "kvstore/state/conversion.h"
 #include "kvstore/state/storage_ledger.h"
 #include "kvstore/tables/kv_tables.h"
+#include "kvstore/tables/leases.h"
 
 namespace loyal::backup {
 namespace {
@@ -57,7 +58,7 @@ Result<BackupFacts> Restoring::verify() {
         if (old_clients_) {
             TRY(old_clients_->add(record));
         }
-        const auto restored = TRY(restored_record(record, skipped_));
+        const auto restored = TRY(restored_record(record, skipped_, options_.keep_clients));
         if (!restored) {
             return {};
         }
@@ -77,7 +78,7 @@ Result<BackupFacts> Restoring::verify() {
 
 Result<void> Restoring::read_again(const TakeRecord& take, const OnVersion& take_version) const {
     const auto restore = [&](const BackupFacts&, const kvstore::StateRecord& record) -> Result<void> {
-        auto restored = TRY(restored_record(record, skipped_));
+        auto restored = TRY(restored_record(record, skipped_, options_.keep_clients));
         return restored ? take(std::move(*restored)) : Result<void>();
     };
     TRY(verify_backup(
@@ -148,12 +149,20 @@ std::uint64_t numbers_to_skip(std::uint64_t age_ms) {
     return ahead + age_ms * per_ms;
 }
 
-Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::StateRecord& record, std::uint64_t skipped) {
+Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::StateRecord& record, std::uint64_t skipped,
+                                                            bool keeps_clients) {
     switch (record.table) {
         case kvstore::StateTable::keys:
         case kvstore::StateTable::history:
-        case kvstore::StateTable::leases:
-        case kvstore::StateTable::lease_items: return record;
+        case kvstore::StateTable::leases: return record;
+        case kvstore::StateTable::lease_items: {
+            const auto item = kvstore::parse_lease_item_key(record.key);
+            const bool is_guest_mark = item && item->id == kvstore::LeaseId(0);
+            if (is_guest_mark && !keeps_clients) {
+                return std::nullopt;
+            }
+            return record;
+        }
         case kvstore::StateTable::locks: {
             auto lock = TRY(kvstore::decode_lock_report(record.content));
             lock.token += skipped;

@@ -64,7 +64,9 @@ struct RestoreReport {
 [[nodiscard]] std::uint64_t numbers_to_skip(std::uint64_t age_ms);
 // Converts a record from a backup of either format into the record to store in the new cluster. Revision, fencing token
 // and lease ID counters are increased by `skipped`. Returns nullopt for records that a restore drops, such as sessions.
+// Guest marks are kept only with the clients: a cluster with new clients is not governed, and would not update them.
 [[nodiscard]] Result<std::optional<kvstore::StateRecord>> restored_record(const kvstore::StateRecord& record,
-                                                                          std::uint64_t skipped);
+                                                                          std::uint64_t skipped,
+                                                                          bool keeps_clients = true);
 
 }  // namespace loyal::backup

@@ -381,7 +381,7 @@ Result<void> DataRestoring::restore(const kvstore::StateRecord& record, const Ta
     if (record.table == kvstore::StateTable::meta && text_of(record.key) == kvstore::meta_key) {
         report_.meta = TRY(kvstore::decode_meta(record.content));
     }
-    auto restored = TRY(restored_record(record, skipped_));
+    auto restored = TRY(restored_record(record, skipped_, !options_.new_clients));
     return restored ? take(std::move(*restored)) : Result<void>();
 }
 

@@ -16,6 +16,7 @@
 #include "client/backup/take.h"
 #include "client/backup/verify.h"
 #include "crypto/canonical.h"
+#include "kvstore/tables/leases.h"
 #include "kvstore/tree/tree_entries.h"
 #include "tests/unit/base/no_rename_flags.h"
 #include "tests/unit/base/temporary_folder.h"
@@ -732,6 +733,16 @@ TEST(RestoredRecord, of_a_lock_has_a_token_that_nobody_ever_had) {
         restored_record({kvstore::StateTable::locks, bytes_of("lock"), kvstore::encode_lock_report(lock)}, 1'000);
     lock.token += 1'000;
     EXPECT_EQ((*restored)->content, kvstore::encode_lock_report(lock));
+}
+
+TEST(RestoredRecord, of_a_guest_mark_is_kept_only_with_the_clients) {
+    const auto item_of = [](std::uint64_t lease) {
+        const Bytes key = kvstore::lease_item_key(kvstore::LeaseId(lease), kvstore::LeaseItem::key, bytes_of("a"));
+        return kvstore::StateRecord{kvstore::StateTable::lease_items, key, bytes_of(lease == 0 ? "guest" : "")};
+    };
+    EXPECT_TRUE(restored_record(item_of(0), 1'000, true).value().has_value());
+    EXPECT_FALSE(restored_record(item_of(0), 1'000, false).value().has_value());
+    EXPECT_TRUE(restored_record(item_of(3), 1'000, false).value().has_value());
 }
 
 // Otherwise there would be two gaps between its revisions.
