@@ -100,6 +100,7 @@ Bytes encode(const ClientMessage& message) {
 }
 
 Result<ClientMessage> decode_client(ByteView bytes) {
+    TRY(check_field_count(bytes, "client frame"));
     v1::ClientFrame frame;
     TRY(parse(frame, bytes, "client frame"));
     if (frame.has_submit() && !begins_as_submit(bytes)) {

@@ -240,6 +240,11 @@ Result<PeerMessage> decode_peer(const ClusterContext& context, ByteView bytes) {
         blocks_max) {
         return malformed("peer frame", "malformed, or too many blocks");
     }
+    TRY(check_field_count(bytes, "peer frame"));
+    if (count_elements(bytes, v1::PeerFrame::kRecoverAckFieldNumber, v1::RecoverAck::kViewChangesFieldNumber,
+                       limits::replicas_max) > limits::replicas_max) {
+        return malformed("RECOVER-ACK", "malformed, or too many view changes");
+    }
     v1::PeerFrame frame;
     TRY(parse(frame, bytes, "peer frame"));
     if (kind != kind_of_field(static_cast<int>(frame.message_case()))) {

@@ -48,6 +48,24 @@ bool count_in(CodedInputStream& in, std::uint32_t size, int field, std::size_t l
 
 }  // namespace
 
+Result<void> check_field_count(ByteView frame, const char* what) {
+    constexpr std::size_t fields_max = 64;
+    if (frame.size() <= 2 * fields_max || frame.size() > limits::frame_bytes_max) {
+        return {};
+    }
+    CodedInputStream in(frame.data(), static_cast<int>(frame.size()));
+    for (std::size_t count = 0; count <= fields_max; ++count) {
+        const std::uint32_t tag = in.ReadTag();
+        if (tag == 0) {
+            return {};
+        }
+        if (!skip_value(in, tag)) {
+            break;
+        }
+    }
+    return malformed(what, "malformed, or too many fields");
+}
+
 std::size_t count_elements(ByteView frame, int outer, int inner, std::size_t limit) {
     std::size_t count = 0;
     if (frame.size() > limits::frame_bytes_max) {

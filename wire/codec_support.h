@@ -44,6 +44,9 @@ template <class Message>
 // or the bytes are malformed. Call it before parsing to bound memory use: an empty element takes 2 bytes on the wire
 // but 50 in memory.
 [[nodiscard]] std::size_t count_elements(ByteView frame, int outer, int inner, std::size_t limit);
+// Rejects a frame with many fields before it is parsed. Protobuf would allocate a message for each repetition of a
+// oneof.
+[[nodiscard]] Result<void> check_field_count(ByteView frame, const char* what);
 
 template <class Message>
 [[nodiscard]] Result<void> parse(Message& message, ByteView frame, const char* what) {

@@ -56,6 +56,25 @@ TEST(HostileFrames, a_million_empty_outcomes_are_counted_not_built) {
     EXPECT_LT(resident_peak_kib() - before, 32 * 1024);
 }
 
+TEST(HostileFrames, two_million_empty_view_changes_are_counted_not_built) {
+    const Bytes frame = field(18, empty_fields(4, 1'900'000));
+    const long before = resident_peak_kib();
+    EXPECT_FALSE(decode_peer(context(), frame));
+    EXPECT_LT(resident_peak_kib() - before, 32 * 1024);
+}
+
+TEST(HostileFrames, a_frame_that_repeats_its_message_a_thousand_times_is_refused) {
+    const auto repeated = [](const Bytes& message) {
+        Bytes frame;
+        for (int i = 0; i < 1'000; ++i) {
+            frame.insert(frame.end(), message.begin(), message.end());
+        }
+        return frame;
+    };
+    EXPECT_FALSE(decode_client(repeated(encode(ClientMessage(StatusRequest{1})))));
+    EXPECT_FALSE(decode_peer(context(), repeated(encode(consensus::PeerMessage(consensus::Recover{1})))));
+}
+
 TEST(HostileFrames, elements_spread_over_repeated_parents_are_counted_together) {
     // Protobuf merges repeated occurrences of one message.
     Bytes frame;
