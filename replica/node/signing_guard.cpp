@@ -22,6 +22,10 @@ std::int64_t signed_view(consensus::View view) {
     return static_cast<std::int64_t>(view.value);
 }
 
+// Readers can get a snapshot signed in every block, and must not displace the stable checkpoint. This covers eight
+// intervals of the default length.
+constexpr std::size_t roots_remembered_max = 65'536;
+
 crypto::Digest key_of(SignDomain domain, ByteView content) {
     const auto tag = static_cast<std::uint8_t>(domain);
     return crypto::Hasher("guard").update(ByteView(&tag, 1)).update(content).finish();
@@ -34,13 +38,13 @@ tl::unexpected<Error> contradiction(const char* what) {
 // Allows one statement per height. Only recent heights are tracked.
 template <class Statement>
 Result<void> allow_once(std::map<consensus::Height, Statement>& said, consensus::Height height,
-                        const Statement& statement) {
+                        const Statement& statement, std::size_t heights_max) {
     const auto [before, is_new] = said.try_emplace(height, statement);
     if (!is_new) {
         return before->second == statement ? Result<void>()
                                            : contradiction("a second, different result for the same height");
     }
-    if (said.size() <= receipts_remembered_max) {
+    if (said.size() <= heights_max) {
         return {};
     }
     const bool too_old = said.begin() == before;
@@ -72,7 +76,7 @@ SigningHistory::SigningHistory(const consensus::ClusterContext& context, std::si
     }
     if (recovered.new_view && recovered.new_view->leader == self_) {
         new_view_ = signed_view(recovered.new_view->view);
-        remember(key_of(SignDomain::new_view, consensus::new_view_content(*recovered.new_view)));
+        new_view_key_ = key_of(SignDomain::new_view, consensus::new_view_content(*recovered.new_view));
     }
 }
 
@@ -96,12 +100,12 @@ Result<void> SigningHistory::allow(const consensus::ReceiptStatement& receipt) {
     if (silent_) {
         return contradiction("a receipt while this replica may have lost votes (amnesiac)");
     }
-    return allow_once(receipts_, receipt.block.height, receipt);
+    return allow_once(receipts_, receipt.block.height, receipt, receipts_remembered_max);
 }
 
 Result<void> SigningHistory::allow(const kvstore::StateRoot& root) {
     return silent_ ? contradiction("a state root while this replica may have lost votes (amnesiac)")
-                   : allow_once(roots_, root.height, root.root);
+                   : allow_once(roots_, root.height, root.root, roots_remembered_max);
 }
 
 // Amnesia ends with a lock of some view u. From then on, no message of view u or below is allowed (A2, A5).
@@ -221,7 +225,7 @@ Result<void> SigningHistory::allow(const consensus::NewView& message) {
     }
     new_view_ = view;
     promised_ = view;
-    remember(key);
+    new_view_key_ = key;
     return {};
 }
 

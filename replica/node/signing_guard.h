@@ -71,7 +71,7 @@ class SigningHistory {
         consensus::BlockRef block;
         [[nodiscard]] bool outranks(std::int64_t other_view, consensus::Height other_height) const;
     };
-    [[nodiscard]] bool known(const crypto::Digest& key) const { return allowed_.contains(key); }
+    [[nodiscard]] bool known(const crypto::Digest& key) const { return key == new_view_key_ || allowed_.contains(key); }
     void remember(const crypto::Digest& key);
 
     consensus::ClusterContext context_;
@@ -84,7 +84,8 @@ class SigningHistory {
     Head prep_, com_, proposed_;
     // The view of the last VIEW-CHANGE message that was allowed, or -1 if there was none.
     std::int64_t view_change_ = -1;
-    std::int64_t new_view_ = -1;  // The view of the last NEWVIEW message that was allowed, or -1 if there was none.
+    std::int64_t new_view_ = -1;   // The view of the last NEWVIEW message that was allowed, or -1 if there was none.
+    crypto::Digest new_view_key_;  // Peers can request that message for as long as the view lasts.
     // Digests of recently allowed messages, so that a retransmission passes even after newer votes were allowed.
     std::unordered_set<crypto::Digest> allowed_;
     std::deque<crypto::Digest> allowed_order_;

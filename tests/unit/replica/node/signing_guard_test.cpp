@@ -233,6 +233,24 @@ TEST_F(SigningGuardTest, one_newview_a_view) {
     EXPECT_TRUE(key.check(of_another)) << "handed on, with its leader's signature";
 }
 
+TEST_F(SigningGuardTest, repeats_its_newview_however_many_proposals_have_followed) {
+    SigningGuard key = guard();
+    const consensus::NewView one{View(1), {}, {}, {}, replica(1), {}};
+    ASSERT_TRUE(key.check(one));
+    for (std::uint64_t height = 1; height <= 1'100; ++height) {
+        ASSERT_TRUE(key.check(propose(1, height, 1)));
+    }
+    EXPECT_TRUE(key.check(one));
+}
+
+TEST_F(SigningGuardTest, a_snapshot_in_every_block_does_not_displace_the_stable_checkpoint) {
+    SigningHistory history(cluster_.membership.context, 4, replica(1), {});
+    for (std::uint64_t height = 8'193; height <= 3 * 8'192; ++height) {
+        ASSERT_TRUE(history.allow(kvstore::StateRoot{Height(height), {}}));
+    }
+    EXPECT_TRUE(history.allow(kvstore::StateRoot{Height(8'192), {}}));
+}
+
 TEST_F(SigningGuardTest, refuses_bytes_that_are_no_message_of_this_cluster) {
     SigningGuard key = guard();
     EXPECT_TRUE(key.sign(view_of("anything")).is_zero());
