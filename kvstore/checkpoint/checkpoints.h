@@ -31,6 +31,8 @@ struct CheckpointOptions {
     // When disk space is low, a snapshot is discarded if no client has requested or read it for this long.
     std::chrono::milliseconds snapshot_rest{10'000};
     StateFormats formats = {};
+    // When a compaction needs its space, a snapshot of this age is discarded even if a backup is still reading it.
+    std::chrono::milliseconds snapshot_age_max = std::chrono::hours(1);
 };
 
 // Fails with Errc::conflict if the state was created with another checkpoint interval than `options` has.

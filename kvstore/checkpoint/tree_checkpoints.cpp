@@ -141,6 +141,9 @@ class TreeCheckpoints final : public Checkpoints {
         }
         const TreeRoots stored = TRY(read_roots());
         discard_snapshots_below(stored.current.height, false);
+        std::erase_if(snapshots_, [&](const auto& each) {
+            return each.first < stored.current.height && Clock::now() - each.second.taken >= options_.snapshot_age_max;
+        });
         // Nothing newer than a snapshot is freed while a backup is reading it.
         return evict(stored, snapshots_.empty() ? stored.current.height : snapshots_.begin()->first);
     }
@@ -183,6 +186,7 @@ class TreeCheckpoints final : public Checkpoints {
         Clock::time_point backed_up;           // When a backup last read it.
         std::uint64_t use = 0;                 // Orders the snapshots by the last read of any kind.
         std::optional<Height> backed_up_at{};  // The state's height at `backed_up`, or nullopt until the next work().
+        Clock::time_point taken = Clock::now();
     };
 
     [[nodiscard]] Result<TreeRoots> read_roots() const {

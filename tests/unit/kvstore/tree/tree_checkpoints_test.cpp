@@ -110,6 +110,23 @@ TEST(TreeCheckpoints, reading_its_tree_as_a_peer_does_cannot_keep_a_snapshot) {
     EXPECT_FALSE(state.checkpoints->tree(Height(1)));
 }
 
+TEST(TreeCheckpoints, a_backup_cannot_keep_an_old_snapshot_from_a_compaction_that_needs_its_space) {
+    for (const bool is_old : {false, true}) {
+        WrittenState state(100);
+        state.write({put("large", std::string(100'000, 'x')), SnapshotTake{}});
+        state.write({del("large")});
+        state.write({Compact{state->revision()}});
+        CheckpointOptions options{{}, 100, std::chrono::hours(1), StateFormats::always(StateFormat::tree)};
+        options.snapshot_age_max = std::chrono::hours(is_old ? 0 : 1);
+        state.checkpoints = must(Checkpoints::open(state.store, options));
+        state.work();
+        state.checkpoints->note_backup(Height(1));
+        must(state.checkpoints->evict_for_compaction(100'000));
+        state.work();
+        EXPECT_EQ(state.checkpoints->tree(Height(1)).has_value(), !is_old);
+    }
+}
+
 TEST(TreeCheckpoints, a_compaction_that_needs_their_space_evicts_the_checkpoints_but_not_their_roots) {
     WrittenState state(4);
     state.write({put("large", std::string(100'000, 'x'))});
