@@ -134,8 +134,13 @@ std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
     for (const auto& change : latest_) {
         if (change && change->new_view == view) {
             wanting.push_back(*change);
-            add_headers(setup_.context, change->headers, headers);
         }
+    }
+    if (wanting.size() < setup_.quorum.q) {
+        return std::nullopt;
+    }
+    for (const ViewChange& change : wanting) {
+        add_headers(setup_.context, change.headers, headers);
     }
     if (choice == Choice::lowest_locks) {
         std::stable_sort(wanting.begin(), wanting.end(), [](const ViewChange& one, const ViewChange& other) {
