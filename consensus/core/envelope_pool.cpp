@@ -41,7 +41,7 @@ bool EnvelopePool::within_bounds() const {
 
 // A backup replica times out if the primary does not propose what it relayed. Clients that fill the pool must therefore
 // not be able to block, evict or delay the envelopes that were sent to backup replicas. Each backup replica has a
-// separate relay quota, which a correct one never exceeds.
+// separate relay quota, which a correct one never exceeds. Relays beyond it are dropped.
 bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_leader,
                        std::optional<MemberIndex> relayed_by, const std::optional<Principal>& principal) {
     if (const auto known = by_digest_.find(envelope.digest); known != by_digest_.end()) {
@@ -57,8 +57,12 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
     // A session cannot have more operations pending than its window, and executed() scans a session's envelopes.
     const auto session = by_session_.find({envelope.client, envelope.session});
     const bool is_session_full = session != by_session_.end() && session->second.size() >= limits::session_window;
-    if (!is_reserved && (is_session_full || !holdings_.make_room(owner, envelope.bytes.size(), make_way))) {
-        crowded_out_.push_back({owner, relayed_by ? std::nullopt : std::optional(envelope)});
+    if (relayed_by && !is_reserved) {
+        crowded_out_.push_back({Principal::member(*relayed_by)});
+        return false;
+    }
+    if (!relayed_by && (is_session_full || !holdings_.make_room(owner, envelope.bytes.size(), make_way))) {
+        crowded_out_.push_back({owner, envelope});
         return false;
     }
     Entry entry;

@@ -380,9 +380,14 @@ TEST(Pool, a_relayed_envelope_is_never_evicted) {
     }
 }
 
-TEST(Pool, a_byzantine_backup_cannot_pin_the_pool_by_relaying_all_of_it) {
-    EnvelopePool pool(10'000);
+TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
+    EnvelopePool pool(100'000);
     for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
+    }
+    EXPECT_EQ(pool.size(), 2 * EnvelopePool::relayed_envelopes_max);
+    EXPECT_EQ(pool.take_crowded_out().at(0).principal, Principal::member(ReplicaId(3)));
+    for (std::uint64_t seq = 1'000; pool.add(of_client(1, seq), 0, true); ++seq) {
+        pool.add(of_client(1, seq), 0, true, member_at(3));
     }
     EXPECT_TRUE(pool.add(of_client(2, 1), 0, true));
 }
@@ -458,6 +463,7 @@ TEST(Pool, priority_is_limited_for_each_peer_and_no_peer_can_take_it_away) {
         return std::pair(batch.at(0).session.value, batch.at(1).session.value);
     };
     using Sessions = std::pair<std::uint64_t, std::uint64_t>;
+    pool.add(full(100), 0, true);
     for (std::uint64_t session = 1; session <= 100; ++session) {
         pool.add(full(session), 0, true, member_at(3));
     }
