@@ -7,6 +7,7 @@ namespace {
 
 // The estimated cost of a request to the background thread, such as a page of a proof or a part of a backup.
 constexpr std::chrono::milliseconds background_request_cost{1};
+constexpr std::chrono::microseconds audit_entry_cost{200};  // Another thread encodes, hashes and writes the entry.
 
 bool may_send(const kvstore::ClientRecord& client, const faults::ControlCommand& command) {
     return std::holds_alternative<faults::EvidenceList>(command) ? kvstore::may_inspect(client)
@@ -110,6 +111,9 @@ void AdminRequests::backup(LinkId link, const consensus::ClientId& client, Serve
     }
     if (!task.request) {
         audit_.served(caller_of(clients_, link, client), "backup");
+        if (const Link* from = clients_.find(link)) {
+            from->payer().account->spend(audit_entry_cost);
+        }
     }
     submit(std::move(task));
 }

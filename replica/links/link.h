@@ -106,7 +106,10 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
     [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }
-    [[nodiscard]] std::size_t outbound_bulk_bytes() const { return queue_.bytes(wire::SendClass::bulk); }
+    [[nodiscard]] std::size_t outbound_bulk_bytes() const {
+        constexpr std::size_t frame_overhead_bytes = 96;  // A peer can request responses of a few bytes.
+        return queue_.bytes(wire::SendClass::bulk) + frame_overhead_bytes * queue_.frames(wire::SendClass::bulk);
+    }
     [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
     [[nodiscard]] std::size_t outbound_proposal_bytes() const { return queue_.bytes(wire::SendClass::proposal); }
     // Returns the memory, in bytes, that this connection uses for frames that are unsent or partly received.

@@ -25,6 +25,11 @@ class PeerBans {
     // Records an invalid message from this key. Returns true if the key has just been banned and its connection must be
     // closed.
     [[nodiscard]] bool strike(const crypto::PublicKey& who, Clock::time_point now) {
+        if (!records_.contains(who) && records_.size() >= pruned_from) {
+            std::erase_if(records_, [now](const auto& entry) {
+                return now - std::max(entry.second.last_forgiven, entry.second.banned_until) > forgotten_after;
+            });
+        }
         Record& record = records_[who];
         forgive(record, now);
         if (++record.strikes < strikes_max) {
@@ -41,6 +46,8 @@ class PeerBans {
     }
 
  private:
+    // An organization can register and remove keys forever, so old records are erased once there are this many.
+    static constexpr std::size_t pruned_from = 256;
     struct Record {
         int strikes = 0;
         Clock::time_point last_forgiven;
