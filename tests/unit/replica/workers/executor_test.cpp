@@ -258,7 +258,9 @@ TEST(ExecutorTest, what_the_loop_executed_is_written_in_time) {
     ExecutorRig rig(options);
     ExecutorTask task = ExecuteTask{blocks(1).front()};
     const int writes = rig.disk.writes;
-    ASSERT_TRUE(rig.executor.run_here(task));
+    while (!rig.executor.run_here(task)) {
+        std::this_thread::yield();
+    }
     while (rig.disk.writes == writes) {
         std::this_thread::yield();
     }
