@@ -168,6 +168,8 @@ class Core {
     // The core stores the evidence and reports it with an Accuse effect. It ignores evidence that is invalid, already
     // known, or beyond the storage limits.
     void accuse(const Evidence& evidence, Effects& out);
+    // Reports the lowest height that the log holds, by which the core prices requests for blocks (rule N10).
+    void log_begins_at(Height first);
 
     // Returns the newest VOTE and VIEW-CHANGE received from `peer`, or nullopt if there is neither. They are sent back
     // to the peer, which can then detect whether it has lost its record of its votes.

@@ -306,6 +306,7 @@ void Replica::on_read_done(ReadDone done) {
 }
 
 void Replica::on_served(ServedRange range) {
+    node_.log_begins_at(range.log_first);
     if (!answers_.read(range.to)) {
         return;
     }

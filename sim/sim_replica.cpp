@@ -499,9 +499,13 @@ void SimReplica::serve_committed(const consensus::ServeCommitted& request) {
     if (!answer) {
         return log_unreadable(answer.error());
     }
-    after(context_.scenario.execute_us, [this, to = request.to, blocks = std::move(*answer)] {
-        post([this, to, blocks] { node_->served(to, blocks); });
-    });
+    after(context_.scenario.execute_us,
+          [this, to = request.to, blocks = std::move(*answer), first = log_->first_height()] {
+              post([this, to, blocks, first] {
+                  node_->log_begins_at(first);
+                  node_->served(to, blocks);
+              });
+          });
 }
 
 // ---- NodePort: the executor

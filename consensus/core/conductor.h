@@ -63,6 +63,7 @@ class Core::Conductor {
     [[nodiscard]] Status status() const;
     [[nodiscard]] std::optional<std::uint64_t> oldest_request_ms() const;
     [[nodiscard]] bool serving() const;
+    void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
     void check_invariants() const;

@@ -54,6 +54,10 @@ ReadTarget Core::read_target() const {
     return conductor_->read_target();
 }
 
+void Core::log_begins_at(Height first) {
+    conductor_->log_begins_at(first);
+}
+
 bool Core::is_executed(const BlockRef& block) const {
     return conductor_->is_executed(block);
 }

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <vector>
 
 #include "consensus/core/distances.h"
@@ -28,6 +29,8 @@ class FetchBudget {
     void committed(const Header& header, Height stable);
     // Returns true if `peer` may be sent a response now. That response may overdraw its credit.
     [[nodiscard]] bool has_credit(ReplicaId peer, std::uint64_t tick);
+    // Until this is called, the log is taken to begin at the stable checkpoint.
+    void log_begins_at(Height first) { log_first_ = first; }
     void charge(const ServeCommitted& response, Height stable);
     // Charges for a response whose blocks have `bytes`.
     void charge(ReplicaId peer, std::uint64_t bytes);
@@ -49,6 +52,7 @@ class FetchBudget {
     const Distances& distances_;
     const std::uint64_t response_bytes_;  // The size of a response without headers and blocks.
     std::vector<Peer> peers_;
+    std::optional<Height> log_first_;
     Height first_;                     // The height of the first entry of `sizes_`.
     std::deque<std::uint32_t> sizes_;  // The sizes of the committed blocks that the log may still hold.
     // The credit that all committed blocks have added, and the part of it that is due to those in `sizes_`.

@@ -86,6 +86,7 @@ class Node {
     // These two methods send a lagging replica the data that it requested, once that has been read from disk: committed
     // blocks, or a chunk of a checkpoint.
     void served(consensus::ReplicaId to, consensus::Blocks blocks) { peers_.send(to, std::move(blocks)); }
+    void log_begins_at(consensus::Height first) { core_->log_begins_at(first); }
     void state_served(consensus::ReplicaId to, consensus::StateChunk chunk) { peers_.send(to, std::move(chunk)); }
     // Returns the frame that carries a state transfer request to replica `to`, without sending it. The caller sends the
     // frame itself, because these requests come from the background thread rather than from the consensus core.

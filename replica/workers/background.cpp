@@ -146,7 +146,7 @@ void Background::serve_blocks() {
         }
         for (auto& [peer, requests] : waiting) {
             const CpuTime before = thread_cpu_time();
-            served_.push({peer, read_committed(log_, requests.front().task)});
+            served_.push({peer, read_committed(log_, requests.front().task), log_.first_height()});
             spend(requests.front().charge, thread_cpu_time() - before);
             requests.pop_front();
         }

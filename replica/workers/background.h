@@ -35,6 +35,7 @@ namespace loyal::replica {
 struct ServedRange {
     consensus::ReplicaId to;
     Result<consensus::Blocks> blocks;
+    consensus::Height log_first{};  // The lowest height that the log held.
 };
 
 struct KeepState {

@@ -403,5 +403,27 @@ TEST(FetchFlood, each_peer_can_fetch_the_whole_log_once_without_waiting) {
     EXPECT_TRUE(budget.has_credit(ReplicaId(3), 0)) << "requests for truncated blocks get only a proof";
 }
 
+TEST(FetchFlood, the_price_below_the_stable_checkpoint_depends_on_where_the_log_begins) {
+    const TestCluster keys(shape_of({}));
+    const consensus::Setup setup(Options{}, *keys.verifier, *keys.signers[0]);
+    const Distances distances(setup);
+    const auto keeps_credit = [&](Height started, Height log_first, Height from) {
+        FetchBudget budget(setup, distances, started);
+        Header header;
+        header.body_bytes = limits::body_bytes_target;
+        for (int i = 0; i < 10; ++i) {
+            budget.committed(header, Height());
+        }
+        budget.log_begins_at(log_first);
+        for (int i = 0; i < 100; ++i) {
+            budget.charge({ReplicaId(1), from, Height(100), {}, 1, BlockSource::request_bytes}, Height(100));
+        }
+        return budget.has_credit(ReplicaId(1), 0);
+    };
+    EXPECT_TRUE(keeps_credit(Height(90), Height(100), Height(95))) << "the response is a proof";
+    EXPECT_FALSE(keeps_credit(Height(90), Height(50), Height(95)));
+    EXPECT_FALSE(keeps_credit(Height(90), Height(50), Height(60))) << "the block is from before a restart";
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test::catch_up
