@@ -129,6 +129,13 @@ class Replica final : private NodePort {
     void read(LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
+    bool may_send_events(LinkId link) override;
+    void charge_for_watches(const consensus::Principal& principal, CpuTime time) override {
+        scheduler_.payer(principal).account->spend(time);
+    }
+    bool is_in_debt(const consensus::Principal& principal) override {
+        return scheduler_.is_in_debt(scheduler_.payer(principal));
+    }
     consensus::Principal principal_of(const consensus::ClientId& client) override {
         return clients_.principal_of(client);
     }

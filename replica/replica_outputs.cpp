@@ -19,8 +19,6 @@ constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
 // One block can release the reads that a party has parked for seconds. Those beyond this much estimated work are
 // refused.
 constexpr std::chrono::milliseconds released_reads_max{500};
-// Matching and encoding the changes of a watch, which happens outside its client's turns.
-constexpr std::chrono::microseconds watch_message_cost{10};
 // What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
 // envelopes, so it cannot be measured for one client.
 constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{400};
@@ -55,9 +53,6 @@ void Replica::limit_proposals(consensus::ReplicaId to, std::optional<std::size_t
 }
 
 void Replica::to_client(LinkId link, const wire::ReplicaMessage& message) {
-    if (const Link* to = std::holds_alternative<wire::WatchEvents>(message) ? clients_.find(link) : nullptr) {
-        to->payer().account->spend(watch_message_cost);
-    }
     transport_.send(link, message);
 }
 
@@ -237,11 +232,12 @@ void Replica::read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQue
 
 std::size_t Replica::client_backlog(LinkId link) {
     const Link* target = clients_.find(link);
-    if (target == nullptr) {
-        return 0;
-    }
-    const bool may_get_more = target->has_room_for_large_frame() && !scheduler_.is_in_debt(target->payer());
-    return may_get_more ? target->outbound_bytes() : limits::client_outbound_bytes_max;
+    return target == nullptr ? 0 : target->outbound_bytes();
+}
+
+bool Replica::may_send_events(LinkId link) {
+    const Link* target = clients_.find(link);
+    return target == nullptr || (target->has_room_for_large_frame() && !scheduler_.is_in_debt(target->payer()));
 }
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {

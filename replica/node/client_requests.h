@@ -126,9 +126,16 @@ class ClientRequests final : private ReadView, private WatchPort {
     [[nodiscard]] bool contains(const consensus::BlockRef& block) const override;
     [[nodiscard]] consensus::Height executed() const override { return standing_.executed_height; }
     [[nodiscard]] consensus::Principal principal_of(std::uint64_t link) const override;  // Also of WatchPort.
-    // The next four methods implement WatchPort, through which watches send messages and read the history.
+    // The next methods implement WatchPort, through which watches send messages and read the history.
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
+    [[nodiscard]] bool may_send_events(std::uint64_t link) override { return port_.may_send_events(link); }
+    void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) override {
+        port_.charge_for_watches(principal, time);
+    }
+    [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override {
+        return port_.is_in_debt(principal);
+    }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         port_.read_changes(link, ticket, std::move(query));
     }

@@ -3,6 +3,7 @@
 // the middle of a step, so an implementation must not call back into the node before returning.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -58,6 +59,10 @@ class NodePort : public ProposalQueues {
     virtual void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) = 0;
     // Returns the number of bytes queued for sending on this client connection.
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
+    // The next three methods are those of WatchPort.
+    [[nodiscard]] virtual bool may_send_events(LinkId) { return true; }
+    virtual void charge_for_watches(const consensus::Principal& /*principal*/, std::chrono::nanoseconds /*time*/) {}
+    [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& /*principal*/) { return false; }
     // Returns the principal that is charged for this client's requests. The result can change when a block changes the
     // clients, so a holder of a share must remember the principal that it charged.
     [[nodiscard]] virtual consensus::Principal principal_of(const consensus::ClientId& client) {

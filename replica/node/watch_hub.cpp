@@ -14,6 +14,8 @@ using kvstore::ChangeId;
 
 // Costs of work (WatchBounds::work_per_ms). Looking at one change or match costs 1.
 constexpr std::size_t message_cost = 40, event_cost = 8, lookup_cost = 8, bytes_per_cost = 32;
+constexpr std::chrono::nanoseconds time_per_cost{
+    100};  // What a party is charged, including the encoding of its events.
 constexpr std::size_t read_cost = 4 * message_cost;
 constexpr std::size_t lane_turn_work = 16 * message_cost;  // A lane keeps its turn until it has done this much.
 // Each block allows some work in proportion to its own cost, so that a party with few events never waits for a tick.
@@ -406,11 +408,13 @@ void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& b
     std::map<consensus::Party, std::size_t> costs;
     while (slice.sent < slice.matches.size()) {
         std::size_t& of_party = costs[links_.at(watches_.at(slice.matches[slice.sent].watch).link).owner.party];
-        if (of_party < shared_work_of_party) {
-            of_party += tell_next(slice, true);
-        } else {
-            work_left_ -= std::min(work_left_, tell_next(slice, work_left_ > bounds_.work_max / 2));
-        }
+        const bool is_beyond_share = of_party >= shared_work_of_party;
+        const std::size_t cost = tell_next(slice, !is_beyond_share || work_left_ > bounds_.work_max / 2);
+        of_party += cost;
+        work_left_ -= is_beyond_share ? std::min(work_left_, cost) : 0;
+    }
+    for (const auto& [party, cost] : costs) {
+        port_.charge({party, {}}, cost * time_per_cost);
     }
 }
 
@@ -548,12 +552,22 @@ void WatchHub::allow_work(std::size_t work) {
 // A connection or lane with more work joins the turns again before its present turn is charged, so that its principal
 // keeps its place.
 void WatchHub::feed() {
+    std::vector<Turns::Item> in_debt;
     while (work_left_ > 0 && !turns_[for_work].empty()) {
         Turns::Item turn = turns_[for_work].next();
         const bool is_lane = turn.owner == lane_of(turn.owner.party);
+        if (is_lane && port_.is_in_debt(turn.owner)) {
+            turns_[for_work].remove(turn.owner, turn.id);
+            in_debt.push_back(turn);
+            continue;
+        }
         turn.cost = 1 + (is_lane ? feed_lane(turn.owner.party) : feed_link(turn.value));
         turns_[for_work].serve(turn);
+        port_.charge(turn.owner, turn.cost * time_per_cost);
         work_left_ -= std::min<std::size_t>(work_left_, turn.cost);
+    }
+    for (const Turns::Item& turn : in_debt) {
+        turns_[for_work].add(turn);
     }
     begin_reads();
 }
@@ -767,7 +781,7 @@ void WatchHub::tell_progress(std::uint64_t link, LinkState& state) {
     }
     const ChangeId position = position_of(state.owner.party);
     const bool news = state.told_since || state.progress < position;
-    if ((!news && now_ms_ < state.progress_at + heartbeat_ms) || congested(link)) {
+    if ((!news && now_ms_ < state.progress_at + heartbeat_ms) || is_not_reading(link)) {
         return;
     }
     state.told_since = false;

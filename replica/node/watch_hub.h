@@ -19,6 +19,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -44,6 +45,11 @@ class WatchPort {
     virtual void tell(std::uint64_t link, const wire::ReplicaMessage& message) = 0;
     // Returns the number of bytes queued for sending on this connection.
     [[nodiscard]] virtual std::size_t backlog(std::uint64_t link) = 0;
+    // Returns false while the connection's party is above its share of CPU time or of unread responses.
+    [[nodiscard]] virtual bool may_send_events(std::uint64_t link) = 0;
+    virtual void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) = 0;
+    // Returns true while the principal's party is above its share of CPU time.
+    [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& principal) = 0;
     // Starts reading past changes from the stored history, for a watch that is catching up. The result goes to
     // WatchHub::changes_read(), and is Errc::permission if the client may not read the range. Results and executed
     // blocks must reach the hub in the order in which the executor produced them.
@@ -212,9 +218,10 @@ class WatchHub {
     // Returns the position up to which all live watches of the party have received the changes. Requires `newest_`.
     [[nodiscard]] kvstore::ChangeId position_of(const consensus::Party& party) const;
     void tell_progress(std::uint64_t link, LinkState& state);
-    [[nodiscard]] bool congested(std::uint64_t link) {
+    [[nodiscard]] bool is_not_reading(std::uint64_t link) {
         return links_.at(link).closed || port_.backlog(link) > bounds_.backlog_bytes;
     }
+    [[nodiscard]] bool congested(std::uint64_t link) { return is_not_reading(link) || !port_.may_send_events(link); }
 
     WatchPort& port_;
     WatchBounds bounds_;

@@ -125,6 +125,41 @@ TEST(WatchHub, who_does_not_read_is_told_so_and_fed_when_it_reads_again) {
     EXPECT_TRUE(world.told_of<WatchEvents>(link).back().live);
 }
 
+TEST(WatchHub, a_party_pays_for_its_watches_and_in_debt_gets_only_progress_until_it_has_paid) {
+    constexpr std::uint64_t watches = 200;
+    Committed log = some_writes(2);
+    HubWorld world(log);
+    world.execute_all();
+    for (std::uint64_t id = 1; id <= watches; ++id) {
+        world.hub.ask(link, watch_of(id, "a", {}, 2));
+    }
+    world.answer_reads();
+    const consensus::Party party = world.principal_of(link).party;
+    const auto cost_of_ten_writes = [&] {
+        world.charged.clear();
+        for (int i = 0; i < 10; ++i) {
+            log.change("a", "x");
+            log.block();
+            world.execute_all();
+            world.tick(200);
+        }
+        return world.charged[party];
+    };
+    const std::chrono::nanoseconds usual = cost_of_ten_writes();
+    EXPECT_GT(usual, 10 * watches * std::chrono::microseconds(1));
+    world.debtor = party;
+    const std::size_t reports = world.told_of<WatchProgress>(link).size();
+    EXPECT_LT(cost_of_ten_writes(), usual / 10);
+    EXPECT_GT(world.told_of<WatchProgress>(link).size(), reports);
+    EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 10U);
+    world.debtor.reset();
+    for (int i = 0; i < 10; ++i) {
+        world.tick();
+    }
+    EXPECT_EQ(world.changes_told(link, WatchId(1)).size(), 20U);
+    EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 20U);
+}
+
 TEST(WatchHub, asking_again_replaces_and_an_older_asking_changes_nothing) {
     const Committed log = some_writes(6);
     HubWorld world(log);

@@ -59,6 +59,11 @@ class HubWorld final : public replica::WatchPort {
         return consensus::Principal::in_organization(std::to_string(link / 100),
                                                      {{static_cast<std::uint8_t>(link), 1}});
     }
+    [[nodiscard]] bool may_send_events(std::uint64_t link) override { return !is_in_debt(principal_of(link)); }
+    void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) override {
+        charged[principal.party] += time;
+    }
+    [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override { return debtor == principal.party; }
     void throttled(const consensus::Principal& principal) override { throttles.push_back(principal); }
 
     // Executes the next block; false: there is none.
@@ -91,6 +96,8 @@ class HubWorld final : public replica::WatchPort {
     bool lists_changes = true;
     kvstore::Revision compacted;
     std::set<std::uint64_t> slow, denied;
+    std::optional<consensus::Party> debtor;
+    std::map<consensus::Party, std::chrono::nanoseconds> charged;
     std::deque<Read> reads;
     std::vector<consensus::Principal> throttles;
     std::vector<std::pair<std::uint64_t, wire::ReplicaMessage>> told;
