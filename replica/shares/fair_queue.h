@@ -8,9 +8,9 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <chrono>
 #include <cstdint>
-#include <cstring>
 #include <list>
 #include <utility>
 #include <vector>
@@ -72,7 +72,9 @@ class FairQueue {
     static constexpr std::size_t lane_level = 3, leaf_level = 4;
     // A node keeps this many children even if they are idle, so that a few busy principals cause no allocations.
     static constexpr std::size_t kept_children = 8;
-    using Name = std::array<std::uint64_t, 2>;
+    // A newcomer starts at most this far ahead of the principals that are being served, however long they were busy.
+    static constexpr std::int64_t head_start_max_ns = 20'000'000;
+    using Name = std::pair<std::uint64_t, std::uint64_t>;
 
     struct Node {
         Name name{};
@@ -102,7 +104,9 @@ class FairQueue {
             const auto goes_first = [](const Node& a, const Node& b) {
                 return a.competes() && (!b.competes() || a.charged < b.charged);
             };
-            return *std::min_element(children.begin(), children.end(), goes_first);
+            Node& least = *std::min_element(children.begin(), children.end(), goes_first);
+            clock = std::max(clock, least.charged - head_start_max_ns);
+            return least;
         }
         // The clock advances as if all competing children had been served at once, so that debts expire even if
         // newcomers take every turn.
@@ -115,9 +119,8 @@ class FairQueue {
     using Path = std::array<Node*, leaf_level + 1>;
 
     [[nodiscard]] static Name name_of(const std::array<std::uint8_t, 16>& id) {
-        Name name{};
-        std::memcpy(name.data(), id.data(), id.size());
-        return name;
+        const auto halves = std::bit_cast<std::array<std::uint64_t, 2>>(id);
+        return {halves[0], halves[1]};
     }
     [[nodiscard]] Path path_to(const Flow& flow) {
         const auto& [party, key] = flow.principal;

@@ -79,6 +79,26 @@ TEST(FairQueueTest, a_principal_keeps_its_debt_when_its_queue_runs_empty_and_sav
     EXPECT_EQ(order, "hlllhll");
 }
 
+// The verifier takes new values between pop() and charge().
+TEST(FairQueueTest, cheap_values_that_arrive_during_the_turns_of_another_principal_earn_no_lasting_credit) {
+    FairQueue<char> queue;
+    const Flow busy{key_in("a", 1)}, flooder{key_in("d", 2)};
+    for (int i = 0; i < 1'000; ++i) {
+        queue.push(busy, 'b');
+        const Flow served = queue.pop().flow;
+        queue.push(flooder, 'f');
+        queue.charge(served, 1ms);
+        queue.charge(queue.pop().flow, 1us);
+    }
+    queue.push(busy, 'b');
+    int overtaken = 0;
+    for (queue.push(flooder, 'f'); queue.pop().value == 'f'; queue.push(flooder, 'f')) {
+        queue.charge(flooder, 1ms);
+        ++overtaken;
+    }
+    EXPECT_LE(overtaken, 22);
+}
+
 TEST(FairQueueTest, every_value_leaves_once_in_the_order_of_its_flow_and_never_from_a_blocked_lane) {
     std::mt19937 random(45);
     FairQueue<int> queue;
