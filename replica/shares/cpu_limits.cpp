@@ -26,18 +26,19 @@ std::vector<double> sorted_rivals(const std::vector<RecentUse>& parties, PartyKi
     return cores;
 }
 
-// A member is compared with the upper median of the others, so that f quiet members cannot get a correct one limited. A
-// client is compared with the lower median, so that two floods do not excuse each other.
+// A member is compared with the f-th busiest of the others. Quiet members therefore cannot get a correct one limited,
+// and clients that write through backup replicas can get at most f limited, which leaves a quorum. A client is compared
+// with the lower median, so that two floods do not excuse each other.
 std::optional<double> limit_among(const std::vector<double>& rivals, const RecentUse& party) {
     const std::size_t others = rivals.size() - (is_rival(party) ? 1 : 0);
     if (others == 0) {
         return std::nullopt;
     }
     const bool is_member = party.kind == PartyKind::member;
-    const std::size_t median = is_member ? others / 2 : (others - 1) / 2;
-    const bool skips_itself = is_rival(party) && party.cores <= rivals[median];
+    const std::size_t typical = is_member ? others - (others + 2) / 3 : (others - 1) / 2;
+    const bool skips_itself = is_rival(party) && party.cores <= rivals[typical];
     return std::max(cpu_limit_min,
-                    rivals[median + (skips_itself ? 1 : 0)] * (is_member ? member_margin : client_margin));
+                    rivals[typical + (skips_itself ? 1 : 0)] * (is_member ? member_margin : client_margin));
 }
 
 }  // namespace
