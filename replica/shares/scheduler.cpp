@@ -17,6 +17,7 @@ using consensus::Resource;
 using namespace std::chrono_literals;
 
 constexpr auto turn_length = 500us, slice_length = 1000us;
+constexpr auto short_turn = 100us, cpu_reading_lasts = 2000us;
 constexpr auto resume_interval = 2ms;
 constexpr auto review_interval = 100ms;
 // A party under a CPU limit may save up its allowance for this long.
@@ -75,18 +76,20 @@ void Scheduler::schedule() {
     }
     boost::asio::post(loop_, [this, lifetime = std::weak_ptr(lifetime_)] {
         if (!lifetime.expired()) {
-            serve();
+            serve(Clock::now());
         }
     });
 }
 
-void Scheduler::serve() {
-    Clock::time_point now = Clock::now();
+void Scheduler::serve(Clock::time_point now) {
     if (now - reviewed_at_ >= review_interval) {
         review(now);
     }
+    if (now - cpu_read_at_ > cpu_reading_lasts) {
+        read_cpu_clock(now);
+    }
     const Clock::time_point began = now, slice_ends = now + slice_length;
-    for (CpuTime cpu = thread_cpu_time(); !stopped_ && queue_.has_ready() && now < slice_ends; now = Clock::now()) {
+    while (!stopped_ && queue_.has_ready() && now < slice_ends) {
         auto [flow, task] = queue_.pop();
         if (const auto excess = flow.lane == input_lane ? excess_of(task.payer, false, now) : std::nullopt) {
             block(std::move(task), *excess);
@@ -95,9 +98,10 @@ void Scheduler::serve() {
         turn_ends_ = now + turn_length;
         std::exchange(task.job, nullptr)();
         hooks_.after_turn(flow.principal);
-        const CpuTime before = std::exchange(cpu, thread_cpu_time());
-        queue_.charge(flow, cpu - before);
-        task.payer.account->spend(cpu - before);
+        const Clock::time_point turn_began = std::exchange(now, Clock::now());
+        const CpuTime used = cpu_time_of_turn(now - turn_began, now);
+        queue_.charge(flow, used);
+        task.payer.account->spend(used);
     }
     if (!stopped_) {
         hooks_.after_slice(queue_.has_ready());
@@ -105,6 +109,23 @@ void Scheduler::serve() {
     busy_until_ = now + (now - began);  // Other sockets get as much time before a job runs without waiting again.
     is_scheduled_ = false;
     resume();
+}
+
+// Reading the thread's CPU clock is a system call, which would add 5 % to a single read. A short turn was hardly
+// preempted, so its elapsed time counts. A longer one pays at most for the CPU time that no other turn has paid for.
+CpuTime Scheduler::cpu_time_of_turn(CpuTime elapsed, Clock::time_point now) {
+    if (elapsed <= short_turn) {
+        cpu_charged_until_ += elapsed;
+        return elapsed;
+    }
+    const CpuTime before = cpu_charged_until_;
+    read_cpu_clock(now);
+    return std::clamp(cpu_charged_until_ - before, CpuTime(), elapsed);
+}
+
+void Scheduler::read_cpu_clock(Clock::time_point now) {
+    cpu_charged_until_ = thread_cpu_time();
+    cpu_read_at_ = now;
 }
 
 bool Scheduler::may_continue(const Payer& payer) {

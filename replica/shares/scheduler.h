@@ -50,12 +50,13 @@ class Scheduler {
     // saves a round of the event loop. Only a handler of the loop may call it.
     template <class Post>
     void post_and_serve(const Post& post) {
-        if (is_scheduled_ || Clock::now() < busy_until_) {
+        const Clock::time_point now = Clock::now();
+        if (is_scheduled_ || now < busy_until_) {
             return post();
         }
         is_scheduled_ = true;
         post();
-        serve();
+        serve(now);
     }
     // Queues a job that finishes work which the replica has already accepted. The caller must bound their number.
     void post_result(const Payer& payer, Job job);
@@ -82,7 +83,9 @@ class Scheduler {
         Job job;
     };
     void schedule();
-    void serve();
+    void serve(Clock::time_point now);
+    [[nodiscard]] CpuTime cpu_time_of_turn(CpuTime elapsed, Clock::time_point now);
+    void read_cpu_clock(Clock::time_point now);
     void block(Task task, consensus::Resource resource);
     void resume_later();
     // Returns the resource of which the party has more than its share. A party that `is_blocked` must get clearly below
@@ -101,6 +104,8 @@ class Scheduler {
     ThrottleLog throttles_;
     boost::asio::steady_timer timer_;
     Clock::time_point turn_ends_, busy_until_, reviewed_at_ = Clock::now(), short_of_cpu_until_;
+    Clock::time_point cpu_read_at_;
+    CpuTime cpu_charged_until_{};  // The thread's CPU time at `cpu_read_at_`, plus the short turns since then.
     std::optional<LoopTimes> thread_times_;  // At the last review, if it needed them.
     // Expires with this object, because the loop may still hold its handlers then.
     const std::shared_ptr<bool> lifetime_ = std::make_shared<bool>();
