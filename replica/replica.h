@@ -166,7 +166,7 @@ class Replica final : private NodePort {
     [[nodiscard]] std::optional<Payer> payer_of(LinkId link);
     [[nodiscard]] ChargePtr charge(LinkId link, std::size_t bytes, CpuTime estimate);
     // Counts an admitted envelope against its sender. Returns false if it must be dropped instead.
-    [[nodiscard]] bool count_pending(LinkId link, const consensus::Envelope& envelope);
+    [[nodiscard]] bool count_pending(LinkId link, const consensus::Envelope& envelope, bool scans);
     [[nodiscard]] static CpuTime usual_cost_of(const wire::Read& request);
     void charge_client(const consensus::ClientId& client, std::size_t operations, CpuTime time);
     void charge_clients(const kvstore::ExecutedBlock& block);

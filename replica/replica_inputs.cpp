@@ -257,12 +257,12 @@ void Replica::on_executor_result(ExecutorResult result) {
         clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
-        if (!admission->result || (admission->result->verdict == kvstore::Admission::admit &&
-                                   !count_pending(admission->link, *admission->envelope))) {
-            node_.admitted(admission->link, std::move(admission->envelope), {kvstore::Admission::unavailable, {}});
-        } else {
-            node_.admitted(admission->link, std::move(admission->envelope), *admission->result);
+        kvstore::AdmissionResult checked =
+            std::move(admission->result).value_or(kvstore::AdmissionResult{kvstore::Admission::unavailable, {}});
+        if (node_.accepts(checked) && !count_pending(admission->link, *admission->envelope, checked.scans)) {
+            checked.verdict = kvstore::Admission::busy;
         }
+        node_.admitted(admission->link, std::move(admission->envelope), checked);
     } else if (auto* answer = std::get_if<ReadDone>(&result)) {
         if (!answer->charge || !answer->answer || answer->answer->result.size() <= short_result_bytes) {
             return on_read_done(std::move(*answer));

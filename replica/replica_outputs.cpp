@@ -106,25 +106,21 @@ ChargePtr Replica::charge(LinkId link, std::size_t bytes, CpuTime estimate) {
     return payer ? std::make_shared<const Charge>(*payer, bytes, payer->account->estimate(estimate)) : nullptr;
 }
 
-// A peer pays half for what only it has relayed. A correct one then stays within its limit, because it limits the
-// client.
-bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope) {
+// A peer pays for what it has relayed, unless the client has sent it too. Relays take no space in the peer's
+// queue, where they could hold up its votes; the pool bounds them.
+bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope, bool scans) {
     const std::optional<Payer> payer = payer_of(link);
     if (!payer || pending_writes_.contains(envelope)) {
         return true;
     }
-    const std::optional<consensus::ReplicaId> peer = relayed_by(link);
-    if (!peer) {
-        const CpuTime estimate = payer->account->estimate(operation_cost, envelope.count);
-        pending_writes_.add(envelope, std::make_shared<const Charge>(*payer, envelope.bytes.size(), estimate));
-        return true;
-    }
-    if (!pending_writes_.add_relayed(envelope, *peer)) {
+    if (relayed_by(link)) {
+        const auto bytes = static_cast<std::int64_t>(envelope.bytes.size());
+        payer->account->spend(envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes);
+    } else if (!pending_writes_.add(envelope, *payer, payer->account->estimate(operation_cost, envelope.count),
+                                    scans)) {
         throttled(payer->principal, consensus::Resource::writes);
         return false;
     }
-    const auto bytes = static_cast<std::int64_t>(envelope.bytes.size());
-    payer->account->spend((envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes) / 2);
     return true;
 }
 
@@ -138,11 +134,11 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
 
 void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
     for (const kvstore::Replies& replies : block.replies) {
+        const CpuTime cost = envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units);
         if (!replies.outcomes.empty()) {
-            pending_writes_.executed(replies.client, replies.session, replies.outcomes.front().seq);
+            pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq, cost);
         }
-        charge_client(replies.client, replies.outcomes.size(),
-                      envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units));
+        charge_client(replies.client, replies.outcomes.size(), cost);
     }
 }
 

@@ -40,6 +40,17 @@ bool epoch_needs_block(const LiveState& live) {
            });
 }
 
+struct CanScan {
+    bool operator()(const Range& range) const { return range.end || range.history; }
+    bool operator()(const Delete& erase) const { return erase.end.has_value(); }
+    bool operator()(const Txn& txn) const {
+        const auto step_scans = [this](const TxnOperation& step) { return std::visit(*this, step); };
+        return std::ranges::any_of(txn.compares, [](const Compare& each) { return each.end.has_value(); }) ||
+               std::ranges::any_of(txn.then, step_scans) || std::ranges::any_of(txn.otherwise, step_scans);
+    }
+    bool operator()(const auto& /*operation*/) const { return false; }
+};
+
 }  // namespace
 
 Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachineOptions options) {
@@ -203,6 +214,9 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     const auto is_roomless = [this](const EncodedOperation& each) { return !needs_disk_space(each.operation); };
     result.takes_no_room = operations && envelope.operations.size() <= limits::roomless_bytes_max &&
                            std::all_of(operations->begin(), operations->end(), is_roomless);
+    result.scans = operations && std::any_of(operations->begin(), operations->end(), [](const EncodedOperation& each) {
+                       return std::visit(CanScan{}, each.operation);
+                   });
     return result;
 }
 

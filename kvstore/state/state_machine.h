@@ -47,12 +47,15 @@ enum class Admission : std::uint8_t {
     invalid,
     denied,  // The client is unknown. Tests that disable protocol rule C6 also get this value for a missing permission.
     unavailable,  // The replica cannot check the request, because it currently has no usable state.
+    busy,         // The sender has too much expensive work waiting to be ordered on this replica.
 };
 struct AdmissionResult {
     Admission verdict = Admission::admit;
     Replies replies;  // The cached outcomes to respond with, if the request's operations were all executed before.
     // True if the request needs no additional disk space, so it may be accepted even when the disk is nearly full.
     bool takes_no_room = false;
+    // True if an operation reads or deletes a range of keys, so that the request's size says little about its cost.
+    bool scans = false;
 };
 
 struct ReadAnswer {

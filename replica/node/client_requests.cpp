@@ -34,7 +34,8 @@ wire::RefusalCode refusal_of(kvstore::Admission verdict) {
         case kvstore::Admission::expired: return wire::RefusalCode::expired;
         case kvstore::Admission::window: return wire::RefusalCode::window;
         case kvstore::Admission::denied: return wire::RefusalCode::denied;
-        case kvstore::Admission::unavailable: return wire::RefusalCode::busy;
+        case kvstore::Admission::unavailable:
+        case kvstore::Admission::busy: return wire::RefusalCode::busy;
         default: return wire::RefusalCode::invalid;
     }
 }
@@ -46,6 +47,8 @@ const char* refusal_text_of(kvstore::Admission verdict) {
         case kvstore::Admission::denied:
             return "this client's key is not registered; an admin can add it with `loyal auth add-client`";
         case kvstore::Admission::unavailable: return recovering_now;
+        case kvstore::Admission::busy:
+            return "this client or its organization has too many range operations pending; try again later";
         default: return "the request is malformed or exceeds a limit";
     }
 }

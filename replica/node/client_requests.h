@@ -73,7 +73,7 @@ class ClientRequests final : private ReadView, private WatchPort {
         LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
     // Handles a refusal or eviction in the consensus core's pool.
     void crowded_out(const consensus::CrowdedOut& effect);
-    // Returns true if consensus may order a client's request batch that another replica forwarded. Two conditions must
+    // Returns true if consensus may order a client's request batch. Two conditions must
     // hold: `result` shows that the batch passed the check for duplicates and expiry, and this replica is not currently
     // refusing writes of its kind.
     [[nodiscard]] bool accepts(const kvstore::AdmissionResult& result) const {

@@ -112,6 +112,7 @@ class Node {
     void client_envelope(LinkId link, crypto::Verified<consensus::Envelope> envelope) {
         clients_.envelope(link, std::move(envelope));
     }
+    [[nodiscard]] bool accepts(const kvstore::AdmissionResult& result) const { return clients_.accepts(result); }
     void admitted(LinkId link, crypto::Verified<consensus::Envelope> envelope, const kvstore::AdmissionResult& result);
     void client_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
         clients_.read(link, client, std::move(request));

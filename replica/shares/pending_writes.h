@@ -4,11 +4,11 @@
 // event loop.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <map>
 #include <tuple>
 
-#include "base/limits.h"
 #include "consensus/envelope.h"
 #include "replica/shares/account.h"
 
@@ -18,36 +18,36 @@ class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;
     static constexpr std::chrono::seconds counted_for{1};
-    // Twice the quota that a correct backup replica observes (rule C2).
-    static constexpr std::size_t relayed_envelopes_max = 128, relayed_bytes_max = 4 * limits::envelope_bytes_max;
+    // With these estimates, the scans that a party has pending fit one block, and so share one work budget.
+    static constexpr CpuTime scan_operation_cost = std::chrono::microseconds(200);
+    static constexpr CpuTime pending_scans_max = std::chrono::milliseconds(50);
 
     [[nodiscard]] bool contains(const consensus::Envelope& envelope) const {
         return entries_.contains(key_of(envelope));
     }
-    // Adds an envelope that its client has sent.
-    void add(const consensus::Envelope& envelope, ChargePtr charge, Clock::time_point now = Clock::now()) {
-        entries_.try_emplace(key_of(envelope), Entry{now + counted_for, std::move(charge)});
-    }
-    // Adds an envelope that a peer has relayed. It takes no space in the peer's queue, where it could hold up the votes
-    // that it needs. Returns false instead if the peer has relayed twice as much as a correct one does (rule C2).
-    [[nodiscard]] bool add_relayed(const consensus::Envelope& envelope, consensus::ReplicaId peer,
-                                   Clock::time_point now = Clock::now()) {
-        Relayed& relayed = relayed_[peer];
-        if (relayed.envelopes >= relayed_envelopes_max || relayed.bytes >= relayed_bytes_max) {
+    // Adds an envelope that its client has sent. An envelope that `scans` can cost all that a party may use of a block,
+    // whatever its size. Returns false instead if the party has enough of those pending.
+    [[nodiscard]] bool add(const consensus::Envelope& envelope, const Payer& payer, CpuTime estimate, bool scans,
+                           Clock::time_point now = Clock::now()) {
+        Account& account = *payer.account;
+        if (scans && account.pending_scans >= pending_scans_max) {
             return false;
         }
-        if (entries_.try_emplace(key_of(envelope), Entry{now + counted_for, nullptr, &relayed, envelope.bytes.size()})
-                .second) {
-            ++relayed.envelopes;
-            relayed.bytes += envelope.bytes.size();
+        const CpuTime of_scans = scans ? std::max(scan_operation_cost * envelope.count, account.scan_cost) : CpuTime();
+        auto charge = std::make_shared<const Charge>(payer, envelope.bytes.size(), std::max(estimate, of_scans));
+        if (entries_.try_emplace(key_of(envelope), Entry{now + counted_for, std::move(charge), of_scans}).second) {
+            account.pending_scans += of_scans;
         }
         return true;
     }
-    // Removes the envelopes that begin with this operation.
-    void executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq first) {
-        const Operation operation{client, session, first};
-        for (auto entry = entries_.lower_bound({operation, {}});
-             entry != entries_.end() && entry->first.first == operation;) {
+    // Removes the session's envelopes up to operation `last`. `cost` is what the execution was charged.
+    void executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last, CpuTime cost) {
+        const Operation first{client, session, consensus::Seq(0)}, end{client, session, last};
+        for (auto entry = entries_.lower_bound({first, {}}); entry != entries_.end() && entry->first.first <= end;) {
+            if (entry->second.of_scans > CpuTime()) {
+                CpuTime& recent = entry->second.charge->payer().account->scan_cost;
+                recent = std::max(cost, recent / 2);
+            }
             entry = remove(entry);
         }
     }
@@ -60,14 +60,10 @@ class PendingWrites {
  private:
     using Operation = std::tuple<consensus::ClientId, consensus::SessionId, consensus::Seq>;
     using Key = std::pair<Operation, crypto::Digest>;
-    struct Relayed {
-        std::size_t envelopes = 0, bytes = 0;
-    };
     struct Entry {
         Clock::time_point until;
         ChargePtr charge;
-        Relayed* relayed = nullptr;
-        std::size_t bytes = 0;
+        CpuTime of_scans{};
     };
     using Entries = std::map<Key, Entry>;
 
@@ -75,14 +71,10 @@ class PendingWrites {
         return {{envelope.client, envelope.session, envelope.seq0}, envelope.digest};
     }
     Entries::iterator remove(Entries::iterator entry) {
-        if (Relayed* relayed = entry->second.relayed) {
-            --relayed->envelopes;
-            relayed->bytes -= entry->second.bytes;
-        }
+        entry->second.charge->payer().account->pending_scans -= entry->second.of_scans;
         return entries_.erase(entry);
     }
 
-    std::map<consensus::ReplicaId, Relayed> relayed_;
     Entries entries_;
 };
 

@@ -8,7 +8,6 @@
 #include <set>
 
 #include "base/limits.h"
-#include "consensus/core/envelope_pool.h"
 #include "replica/shares/cpu_limits.h"
 #include "replica/shares/pending_writes.h"
 #include "tests/unit/replica/loop_fixture.h"
@@ -158,6 +157,7 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
 consensus::Envelope envelope_number(std::uint64_t seq) {
     consensus::Envelope envelope;
     envelope.seq0 = consensus::Seq(seq);
+    envelope.count = 1;
     return envelope;
 }
 
@@ -166,28 +166,35 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
     PendingWrites pending;
     const PendingWrites::Clock::time_point start;
     for (const std::uint64_t seq : {1U, 2U, 2U, 3U}) {
-        pending.add(envelope_number(seq), std::make_shared<Charge>(payer, 0, CpuTime()), start);
+        EXPECT_TRUE(pending.add(envelope_number(seq), payer, CpuTime(), false, start));
     }
     EXPECT_EQ(payer.account->own.inputs, 3U);
-    pending.executed({}, {}, consensus::Seq(2));
+    pending.executed({}, {}, consensus::Seq(2), CpuTime());
     pending.expire(start + 999ms);
-    EXPECT_EQ(payer.account->own.inputs, 2U);
+    EXPECT_EQ(payer.account->own.inputs, 1U) << "an acknowledged operation has no outcome";
     pending.expire(start + 1s);
     EXPECT_EQ(payer.account->own.inputs, 0U);
 }
 
-TEST(PendingWritesTest, a_peer_may_relay_twice_its_quota_and_takes_nothing_from_another) {
+TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_allows) {
+    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
-    const consensus::ReplicaId flooder(1), other(2);
-    std::uint64_t seq = 0;
-    while (seq < 1'000 && pending.add_relayed(envelope_number(seq), flooder)) {
-        ++seq;
-    }
-    EXPECT_EQ(seq, 2 * consensus::EnvelopePool::relayed_envelopes_max);
-    EXPECT_EQ(PendingWrites::relayed_bytes_max, 2 * consensus::EnvelopePool::relayed_bytes_max);
-    EXPECT_TRUE(pending.add_relayed(envelope_number(seq + 1), other));
-    pending.executed({}, {}, consensus::Seq(0));
-    EXPECT_TRUE(pending.add_relayed(envelope_number(seq), flooder));
+    std::uint64_t first = 0, next = 0;
+    const auto fill_and_execute = [&](CpuTime cost) {
+        while (next - first < 1'000 && pending.add(envelope_number(next), payer, CpuTime(), true)) {
+            ++next;
+        }
+        const std::uint64_t taken = next - first;
+        EXPECT_TRUE(pending.add(envelope_number(next++), payer, CpuTime(), false)) << "a plain write is not refused";
+        for (; first < next; ++first) {
+            pending.executed({}, {}, consensus::Seq(first), cost);
+        }
+        return taken;
+    };
+    EXPECT_EQ(fill_and_execute(80ms), 250U);
+    EXPECT_EQ(fill_and_execute(10us), 1U);
+    EXPECT_EQ(fill_and_execute(10us), 2U);
+    EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
 class SchedulerTest : public test::LoopTest {

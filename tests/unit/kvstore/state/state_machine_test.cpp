@@ -210,6 +210,21 @@ TEST(StateMachine, a_missing_right_is_for_the_execution_to_tell) {
     EXPECT_EQ(must(machine->admit(envelope_of(submission))).verdict, Admission::denied) << "nobody's client";
 }
 
+TEST(StateMachine, admission_reports_whether_an_envelope_can_scan) {
+    Machine machine;
+    const auto scans = [&](Operation operation) {
+        Submission submission;
+        submission.operations = {test::put("k", "v"), std::move(operation)};
+        return must(machine->admit(envelope_of(submission))).scans;
+    };
+    const Range all{bytes_of("a"), Bytes()};
+    EXPECT_FALSE(scans(Txn{{Compare{bytes_of("k"), {}, {}, 0, {}}}, {Range{bytes_of("k")}}, {del("k")}}));
+    EXPECT_TRUE(scans(all));
+    EXPECT_TRUE(scans(Delete{bytes_of("a"), Bytes()}));
+    EXPECT_TRUE(scans(Txn{{Compare{bytes_of("a"), {}, {}, 0, {}, Bytes()}}, {}, {}}));
+    EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
+}
+
 // Every log keeps what is compared, whatever becomes of the state.
 TEST(StateMachine, what_takes_no_room_is_short) {
     Machine machine;

@@ -190,11 +190,10 @@ TEST(NodeTest, a_backup_of_the_crash_model_answers_a_retry_that_it_executed) {
 TEST(NodeTest, what_is_not_admitted_is_refused_by_name) {
     using kvstore::Admission;
     using wire::RefusalCode;
-    const std::vector<std::pair<Admission, RefusalCode>> cases = {{Admission::expired, RefusalCode::expired},
-                                                                  {Admission::window, RefusalCode::window},
-                                                                  {Admission::invalid, RefusalCode::invalid},
-                                                                  {Admission::denied, RefusalCode::denied},
-                                                                  {Admission::unavailable, RefusalCode::busy}};
+    const std::vector<std::pair<Admission, RefusalCode>> cases = {
+        {Admission::expired, RefusalCode::expired},  {Admission::window, RefusalCode::window},
+        {Admission::invalid, RefusalCode::invalid},  {Admission::denied, RefusalCode::denied},
+        {Admission::unavailable, RefusalCode::busy}, {Admission::busy, RefusalCode::busy}};
     World world(4);
     connect(world, 0, 10);
     for (std::size_t i = 0; i < cases.size(); ++i) {
