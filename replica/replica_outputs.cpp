@@ -128,6 +128,7 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
     if (clients_.clients().find(client) != nullptr) {
         const Payer payer = scheduler_.payer(principal_of(client));
         payer.account->requests += operations;
+        payer.account->costliest_write = std::max(payer.account->costliest_write, time);
         payer.account->spend(time);
     }
 }
@@ -136,7 +137,7 @@ void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
     for (const kvstore::Replies& replies : block.replies) {
         const CpuTime cost = envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units);
         if (!replies.outcomes.empty()) {
-            pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq, cost);
+            pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq);
         }
         charge_client(replies.client, replies.outcomes.size(), cost);
     }

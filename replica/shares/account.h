@@ -55,8 +55,8 @@ struct Account {
     double cores = 0, requests_per_s = 0;
     // The party's recent CPU time per request while the host is short of CPU, and otherwise zero.
     CpuTime request_cost{};
-    // The estimated cost of the party's pending envelopes with scans, and the cost of a recent one (PendingWrites).
-    CpuTime pending_scans{}, scan_cost{};
+    CpuTime pending_scans{};    // The estimated cost of the party's pending envelopes with scans (PendingWrites).
+    CpuTime costliest_write{};  // The highest charge for one of its envelopes, which halves every second.
     // The fraction of a core that the party may use, or nullopt if it has no limit (cpu_limits.h).
     std::optional<double> cpu_limit;
     // Under a limit, the party has paid for `paid_ns` of its CPU time once `paid_at` has passed.

@@ -33,21 +33,18 @@ class PendingWrites {
         if (scans && account.pending_scans >= pending_scans_max) {
             return false;
         }
-        const CpuTime of_scans = scans ? std::max(scan_operation_cost * envelope.count, account.scan_cost) : CpuTime();
+        const CpuTime of_scans =
+            scans ? std::max(scan_operation_cost * envelope.count, account.costliest_write) : CpuTime();
         auto charge = std::make_shared<const Charge>(payer, envelope.bytes.size(), std::max(estimate, of_scans));
         if (entries_.try_emplace(key_of(envelope), Entry{now + counted_for, std::move(charge), of_scans}).second) {
             account.pending_scans += of_scans;
         }
         return true;
     }
-    // Removes the session's envelopes up to operation `last`. `cost` is what the execution was charged.
-    void executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last, CpuTime cost) {
+    // Removes the session's envelopes up to operation `last`.
+    void executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last) {
         const Operation first{client, session, consensus::Seq(0)}, end{client, session, last};
         for (auto entry = entries_.lower_bound({first, {}}); entry != entries_.end() && entry->first.first <= end;) {
-            if (entry->second.of_scans > CpuTime()) {
-                CpuTime& recent = entry->second.charge->payer().account->scan_cost;
-                recent = std::max(cost, recent / 2);
-            }
             entry = remove(entry);
         }
     }

@@ -212,7 +212,7 @@ void Scheduler::review(Clock::time_point now) {
     std::erase_if(accounts_, [now](const auto& entry) {
         const Account& account = *entry.second;
         return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now &&
-               account.requests_per_s < rival_requests_per_s;
+               account.requests_per_s < rival_requests_per_s && account.costliest_write < turn_length;
     });
     const double weight =
         std::min(1.0, review_weight * elapsed_s / std::chrono::duration<double>(review_interval).count());
@@ -224,6 +224,8 @@ void Scheduler::review(Clock::time_point now) {
         const auto requests = static_cast<double>(std::exchange(account->requests, 0));
         account->cores = std::lerp(account->cores, spent_s / elapsed_s, weight);
         account->requests_per_s = std::lerp(account->requests_per_s, requests / elapsed_s, weight);
+        account->costliest_write =
+            std::chrono::duration_cast<CpuTime>(account->costliest_write * std::exp2(-elapsed_s));
         uses.push_back({party.kind, account->cores, account->requests_per_s});
         is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
     }

@@ -169,7 +169,7 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
         EXPECT_TRUE(pending.add(envelope_number(seq), payer, CpuTime(), false, start));
     }
     EXPECT_EQ(payer.account->own.inputs, 3U);
-    pending.executed({}, {}, consensus::Seq(2), CpuTime());
+    pending.executed({}, {}, consensus::Seq(2));
     pending.expire(start + 999ms);
     EXPECT_EQ(payer.account->own.inputs, 1U) << "an acknowledged operation has no outcome";
     pending.expire(start + 1s);
@@ -180,20 +180,21 @@ TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_a
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;
     std::uint64_t first = 0, next = 0;
-    const auto fill_and_execute = [&](CpuTime cost) {
+    const auto fill_and_execute = [&](CpuTime recent_cost) {
+        payer.account->costliest_write = recent_cost;
         while (next - first < 1'000 && pending.add(envelope_number(next), payer, CpuTime(), true)) {
             ++next;
         }
         const std::uint64_t taken = next - first;
         EXPECT_TRUE(pending.add(envelope_number(next++), payer, CpuTime(), false)) << "a plain write is not refused";
         for (; first < next; ++first) {
-            pending.executed({}, {}, consensus::Seq(first), cost);
+            pending.executed({}, {}, consensus::Seq(first));
         }
         return taken;
     };
-    EXPECT_EQ(fill_and_execute(80ms), 250U);
-    EXPECT_EQ(fill_and_execute(10us), 1U);
-    EXPECT_EQ(fill_and_execute(10us), 2U);
+    EXPECT_EQ(fill_and_execute(10us), 250U);
+    EXPECT_EQ(fill_and_execute(80ms), 1U);
+    EXPECT_EQ(fill_and_execute(20ms), 3U);
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
