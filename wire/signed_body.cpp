@@ -8,8 +8,10 @@ using namespace detail;
 
 std::optional<SignedBody> signed_body_of(ByteView frame) {
     v1::PeerFrame parsed;
-    // Reject frames with BLOCKS elements before parsing, because they are cheap to send and expensive to parse.
-    if (count_elements(frame, v1::PeerFrame::kBlocksFieldNumber, v1::Blocks::kBlocksFieldNumber, 0) > 0 ||
+    // Reject frames with repeated elements before parsing, because they are cheap to send and expensive to parse.
+    if (!check_field_count(frame, "peer frame") ||
+        count_elements(frame, v1::PeerFrame::kBlocksFieldNumber, v1::Blocks::kBlocksFieldNumber, 0) > 0 ||
+        count_elements(frame, v1::PeerFrame::kRecoverAckFieldNumber, v1::RecoverAck::kViewChangesFieldNumber, 0) > 0 ||
         !parse(parsed, frame, "peer frame") || parsed.message_case() != v1::PeerFrame::kPropose) {
         return std::nullopt;
     }
