@@ -62,7 +62,7 @@ void FetchBudget::charge(ReplicaId peer, std::uint64_t bytes) {
 
 void FetchBudget::charge(const ServeCommitted& response, Height stable) {
     const Height from = std::max(response.from, Height(1));
-    if (from < log_first_.value_or(stable) || from.plus(kept_blocks) < stable) {
+    if (from < log_first_.value_or(stable)) {
         charge(response.to, proof_bytes);
     } else {
         charge(response.to, from >= first_ ? price_of_known(response) : price_of_unknown(response));
