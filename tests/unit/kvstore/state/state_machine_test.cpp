@@ -218,10 +218,12 @@ TEST(StateMachine, admission_reports_whether_an_envelope_can_scan) {
         return must(machine->admit(envelope_of(submission))).scans;
     };
     const Range all{bytes_of("a"), Bytes()};
-    EXPECT_FALSE(scans(Txn{{Compare{bytes_of("k"), {}, {}, 0, {}}}, {Range{bytes_of("k")}}, {del("k")}}));
+    Compare compare{bytes_of("a"), CompareTarget::version, Relation::equal, 0, {}};
+    EXPECT_FALSE(scans(Txn{{compare}, {Range{bytes_of("k")}}, {del("k")}}));
     EXPECT_TRUE(scans(all));
     EXPECT_TRUE(scans(Delete{bytes_of("a"), Bytes()}));
-    EXPECT_TRUE(scans(Txn{{Compare{bytes_of("a"), {}, {}, 0, {}, Bytes()}}, {}, {}}));
+    compare.end = bytes_of("z");
+    EXPECT_TRUE(scans(Txn{{compare}, {del("k")}, {}}));
     EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
 }
 
