@@ -133,6 +133,10 @@ class Replica final : private NodePort {
     void charge_for_watches(const consensus::Principal& principal, CpuTime time) override {
         scheduler_.payer(principal).account->spend(time);
     }
+    bool post_for_watches(const consensus::Principal& principal, const std::function<void()>& job) override {
+        scheduler_.post_result(scheduler_.payer(principal), job);
+        return true;
+    }
     bool is_in_debt(const consensus::Principal& principal) override {
         return scheduler_.is_in_debt(scheduler_.payer(principal));
     }

@@ -301,7 +301,7 @@ bool Link::has_room_for_large_frame() const {
 void Link::count_unsent() {
     if (buffers_) {
         buffers_->unsent_bytes -= counted_unsent_;
-        counted_unsent_ = unsent_bytes();
+        counted_unsent_ = unsent_bytes() + frame_overhead_bytes * queue_.frames(wire::SendClass::control);
         buffers_->unsent_bytes += counted_unsent_;
     }
 }

@@ -107,7 +107,6 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
     [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }
     [[nodiscard]] std::size_t outbound_bulk_bytes() const {
-        constexpr std::size_t frame_overhead_bytes = 96;  // A peer can request responses of a few bytes.
         return queue_.bytes(wire::SendClass::bulk) + frame_overhead_bytes * queue_.frames(wire::SendClass::bulk);
     }
     [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
@@ -125,6 +124,8 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] std::string remote_host() const { return remote_.substr(0, remote_.rfind(':')); }
 
  private:
+    static constexpr std::size_t frame_overhead_bytes = 96;  // The memory of a queued frame beyond its content.
+
     Link(std::uint64_t id, Socket socket, wire::SecureChannel channel, Events events, const LinkLimits& limits,
          LinkStats& stats, Scheduler& scheduler);
     void tune_socket();

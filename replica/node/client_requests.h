@@ -133,6 +133,9 @@ class ClientRequests final : private ReadView, private WatchPort {
     void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) override {
         port_.charge_for_watches(principal, time);
     }
+    [[nodiscard]] bool post(const consensus::Principal& principal, std::function<void()> job) override {
+        return port_.post_for_watches(principal, job);
+    }
     [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override {
         return port_.is_in_debt(principal);
     }

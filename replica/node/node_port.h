@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -59,9 +60,13 @@ class NodePort : public ProposalQueues {
     virtual void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) = 0;
     // Returns the number of bytes queued for sending on this client connection.
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
-    // The next three methods are those of WatchPort.
+    // The next four methods are those of WatchPort.
     [[nodiscard]] virtual bool may_send_events(LinkId) { return true; }
     virtual void charge_for_watches(const consensus::Principal& /*principal*/, std::chrono::nanoseconds /*time*/) {}
+    [[nodiscard]] virtual bool post_for_watches(const consensus::Principal& /*principal*/,
+                                                const std::function<void()>& /*job*/) {
+        return false;
+    }
     [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& /*principal*/) { return false; }
     // Returns the principal that is charged for this client's requests. The result can change when a block changes the
     // clients, so a holder of a share must remember the principal that it charged.

@@ -18,6 +18,8 @@ constexpr std::chrono::nanoseconds time_per_cost{
     100};  // What a party is charged, including the encoding of its events.
 constexpr std::size_t read_cost = 4 * message_cost;
 constexpr std::size_t lane_turn_work = 16 * message_cost;  // A lane keeps its turn until it has done this much.
+// After this much work, the hub continues in a turn of the party that is next, so that other input is not held up.
+constexpr std::size_t feed_work_max = 8'192;
 // Each block allows some work in proportion to its own cost, so that a party with few events never waits for a tick.
 constexpr std::size_t block_work = 64 * message_cost, change_work = 2 * message_cost;
 // A party's watches in the shared index may cost this much in a block. Beyond that they fall back if the hub is busy.
@@ -553,8 +555,16 @@ void WatchHub::allow_work(std::size_t work) {
 // keeps its place.
 void WatchHub::feed() {
     std::vector<Turns::Item> in_debt;
-    while (work_left_ > 0 && !turns_[for_work].empty()) {
+    const auto resume = [this] {
+        is_feed_posted_ = false;
+        feed();
+    };
+    for (std::size_t done = 0; !is_feed_posted_ && work_left_ > 0 && !turns_[for_work].empty();) {
         Turns::Item turn = turns_[for_work].next();
+        if (done >= feed_work_max && port_.post(turn.owner, resume)) {
+            is_feed_posted_ = true;
+            break;
+        }
         const bool is_lane = turn.owner == lane_of(turn.owner.party);
         if (is_lane && port_.is_in_debt(turn.owner)) {
             turns_[for_work].remove(turn.owner, turn.id);
@@ -565,6 +575,7 @@ void WatchHub::feed() {
         turns_[for_work].serve(turn);
         port_.charge(turn.owner, turn.cost * time_per_cost);
         work_left_ -= std::min<std::size_t>(work_left_, turn.cost);
+        done += turn.cost;
     }
     for (const Turns::Item& turn : in_debt) {
         turns_[for_work].add(turn);

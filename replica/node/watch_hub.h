@@ -50,6 +50,8 @@ class WatchPort {
     virtual void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) = 0;
     // Returns true while the principal's party is above its share of CPU time.
     [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& principal) = 0;
+    // Runs `job` later, in a turn of the principal on the event loop. Returns false if there are no such turns.
+    [[nodiscard]] virtual bool post(const consensus::Principal& principal, std::function<void()> job) = 0;
     // Starts reading past changes from the stored history, for a watch that is catching up. The result goes to
     // WatchHub::changes_read(), and is Errc::permission if the client may not read the range. Results and executed
     // blocks must reach the hub in the order in which the executor produced them.
@@ -228,6 +230,7 @@ class WatchHub {
     std::uint64_t seed_;
     std::map<Handle, Watch> watches_;
     std::size_t live_ = 0;
+    bool is_feed_posted_ = false;
     consensus::Holdings<Handle> holdings_;
     WatchIndex shared_index_;
     consensus::Shares in_shared_index_;

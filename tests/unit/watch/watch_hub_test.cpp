@@ -160,6 +160,31 @@ TEST(WatchHub, a_party_pays_for_its_watches_and_in_debt_gets_only_progress_until
     EXPECT_EQ(world.changes_told(link, WatchId(watches)).size(), 20U);
 }
 
+TEST(WatchHub, a_write_to_many_watches_is_sent_in_short_turns) {
+    constexpr std::uint64_t watches = 2'000;
+    Committed log = some_writes(2);
+    HubWorld world(log);
+    world.execute_all();
+    for (std::uint64_t id = 1; id <= watches; ++id) {
+        world.hub.ask(link, watch_of(id, "a", {}, 2));
+    }
+    world.answer_reads();
+    world.tick(1'000);
+    world.jobs.emplace();
+    std::uint64_t sent = world.hub.counters().events;
+    log.change("a", "x");
+    log.block();
+    world.execute_all();
+    world.tick();
+    for (; !world.jobs->empty(); world.jobs->pop_front()) {
+        EXPECT_EQ(world.jobs->size(), 1U);
+        EXPECT_LT(world.hub.counters().events - std::exchange(sent, world.hub.counters().events), 300U);
+        world.jobs->front()();
+    }
+    EXPECT_GT(sent, watches - 300);
+    EXPECT_EQ(world.hub.counters().events, watches);
+}
+
 TEST(WatchHub, asking_again_replaces_and_an_older_asking_changes_nothing) {
     const Committed log = some_writes(6);
     HubWorld world(log);

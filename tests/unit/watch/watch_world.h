@@ -64,6 +64,12 @@ class HubWorld final : public replica::WatchPort {
         charged[principal.party] += time;
     }
     [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override { return debtor == principal.party; }
+    [[nodiscard]] bool post(const consensus::Principal& /*principal*/, std::function<void()> job) override {
+        if (jobs) {
+            jobs->push_back(std::move(job));
+        }
+        return jobs.has_value();
+    }
     void throttled(const consensus::Principal& principal) override { throttles.push_back(principal); }
 
     // Executes the next block; false: there is none.
@@ -98,6 +104,7 @@ class HubWorld final : public replica::WatchPort {
     std::set<std::uint64_t> slow, denied;
     std::optional<consensus::Party> debtor;
     std::map<consensus::Party, std::chrono::nanoseconds> charged;
+    std::optional<std::deque<std::function<void()>>> jobs;  // If set, the hub's posted jobs wait here.
     std::deque<Read> reads;
     std::vector<consensus::Principal> throttles;
     std::vector<std::pair<std::uint64_t, wire::ReplicaMessage>> told;
