@@ -651,6 +651,10 @@ void WatchHub::begin_reads() {
     while (!turns_[for_read].empty() && reads_.size() < bounds_.reads) {
         const Turns::Item turn = turns_[for_read].next();
         Queue& line = links_.at(turn.value).queues[for_read];
+        if (congested(turn.value)) {  // The connection pauses until the next tick.
+            turns_[for_read].remove(turn.owner, std::exchange(line.turn, 0));
+            continue;
+        }
         line.turn = line.watches.size() > 1 ? join_turns(for_read, turn.owner, turn.value) : 0;
         turns_[for_read].serve(turn);
         const Handle handle = line.watches.front();
@@ -680,7 +684,7 @@ void WatchHub::end_read(const consensus::Principal& owner) {
     }
     for (const auto& [link, state] : links_) {
         if (const auto& waiting = state.queues[for_read].watches;
-            state.owner.party == owner.party && !waiting.empty()) {
+            state.owner.party == owner.party && !waiting.empty() && !congested(link)) {
             const Handle handle = waiting.front();
             leave_queue(watches_.at(handle));
             return begin_read(handle, watches_.at(handle));
@@ -775,8 +779,10 @@ void WatchHub::tick(std::uint64_t now_ms) {
     check_permissions();
     std::erase_if(lanes_, [](const auto& each) { return each.second.watches.empty() && each.second.turn == 0; });
     for (auto& [link, state] : links_) {
-        if (Queue& line = state.queues[for_work]; line.turn == 0 && !line.watches.empty()) {
-            line.turn = join_turns(for_work, state.owner, link);
+        for (const Wait wait : {for_work, for_read}) {
+            if (Queue& line = state.queues[wait]; line.turn == 0 && !line.watches.empty()) {
+                line.turn = join_turns(wait, state.owner, link);
+            }
         }
     }
     feed();

@@ -185,6 +185,25 @@ TEST(WatchHub, a_write_to_many_watches_is_sent_in_short_turns) {
     EXPECT_EQ(world.hub.counters().events, watches);
 }
 
+TEST(WatchHub, no_history_is_read_for_a_connection_that_does_not_read) {
+    constexpr std::uint64_t watches = 1'000;
+    const Committed log = some_writes(2);
+    HubWorld world(log);
+    world.execute_all();
+    for (std::uint64_t id = 1; id <= watches; ++id) {
+        world.hub.ask(link, watch_of(id, "a"));
+    }
+    world.slow.insert(link);
+    world.answer_reads();
+    world.tick();
+    world.answer_reads();
+    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), limits::watch_reads_max) << "only those that had begun";
+    world.slow.clear();
+    world.tick();
+    world.answer_reads();
+    EXPECT_EQ(world.told_of<WatchEvents>(link).size(), watches);
+}
+
 TEST(WatchHub, asking_again_replaces_and_an_older_asking_changes_nothing) {
     const Committed log = some_writes(6);
     HubWorld world(log);
