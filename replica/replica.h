@@ -130,8 +130,8 @@ class Replica final : private NodePort {
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
     bool may_send_events(LinkId link) override;
-    void charge_for_watches(const consensus::Principal& principal, CpuTime time) override {
-        scheduler_.payer(principal).account->spend(time);
+    void charge_for_watches(const consensus::Principal& principal, std::uint64_t ns) override {
+        scheduler_.payer(principal).account->spend(CpuTime(ns));
     }
     bool post_for_watches(const consensus::Principal& principal, const std::function<void()>& job) override {
         scheduler_.post_result(scheduler_.payer(principal), job);

@@ -130,8 +130,8 @@ class ClientRequests final : private ReadView, private WatchPort {
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
     [[nodiscard]] bool may_send_events(std::uint64_t link) override { return port_.may_send_events(link); }
-    void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) override {
-        port_.charge_for_watches(principal, time);
+    void charge(const consensus::Principal& principal, std::uint64_t ns) override {
+        port_.charge_for_watches(principal, ns);
     }
     [[nodiscard]] bool post(const consensus::Principal& principal, std::function<void()> job) override {
         return port_.post_for_watches(principal, job);

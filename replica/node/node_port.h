@@ -3,7 +3,6 @@
 // the middle of a step, so an implementation must not call back into the node before returning.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -62,7 +61,7 @@ class NodePort : public ProposalQueues {
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
     // The next four methods are those of WatchPort.
     [[nodiscard]] virtual bool may_send_events(LinkId) { return true; }
-    virtual void charge_for_watches(const consensus::Principal& /*principal*/, std::chrono::nanoseconds /*time*/) {}
+    virtual void charge_for_watches(const consensus::Principal& /*principal*/, std::uint64_t /*ns*/) {}
     [[nodiscard]] virtual bool post_for_watches(const consensus::Principal& /*principal*/,
                                                 const std::function<void()>& /*job*/) {
         return false;

@@ -14,8 +14,7 @@ using kvstore::ChangeId;
 
 // Costs of work (WatchBounds::work_per_ms). Looking at one change or match costs 1.
 constexpr std::size_t message_cost = 40, event_cost = 8, lookup_cost = 8, bytes_per_cost = 32;
-constexpr std::chrono::nanoseconds time_per_cost{
-    100};  // What a party is charged, including the encoding of its events.
+constexpr std::uint64_t ns_per_cost = 100;  // What a party is charged, including the encoding of its events.
 constexpr std::size_t read_cost = 4 * message_cost;
 constexpr std::size_t lane_turn_work = 16 * message_cost;  // A lane keeps its turn until it has done this much.
 // After this much work, the hub continues in a turn of the party that is next, so that other input is not held up.
@@ -416,7 +415,7 @@ void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& b
         work_left_ -= is_beyond_share ? std::min(work_left_, cost) : 0;
     }
     for (const auto& [party, cost] : costs) {
-        port_.charge({party, {}}, cost * time_per_cost);
+        port_.charge({party, {}}, cost * ns_per_cost);
     }
 }
 
@@ -553,27 +552,30 @@ void WatchHub::allow_work(std::size_t work) {
 
 // A connection or lane with more work joins the turns again before its present turn is charged, so that its principal
 // keeps its place.
-void WatchHub::feed() {
+void WatchHub::feed(const std::optional<consensus::Party>& in_turn_of) {
     std::vector<Turns::Item> in_debt;
-    const auto resume = [this] {
-        is_feed_posted_ = false;
-        feed();
-    };
     for (std::size_t done = 0; !is_feed_posted_ && work_left_ > 0 && !turns_[for_work].empty();) {
         Turns::Item turn = turns_[for_work].next();
-        if (done >= feed_work_max && port_.post(turn.owner, resume)) {
-            is_feed_posted_ = true;
-            break;
-        }
-        const bool is_lane = turn.owner == lane_of(turn.owner.party);
+        const consensus::Party party = turn.owner.party;
+        const bool is_lane = turn.owner == lane_of(party);
         if (is_lane && port_.is_in_debt(turn.owner)) {
             turns_[for_work].remove(turn.owner, turn.id);
             in_debt.push_back(turn);
             continue;
         }
-        turn.cost = 1 + (is_lane ? feed_lane(turn.owner.party) : feed_link(turn.value));
+        const auto resume = [this, party] {
+            is_feed_posted_ = false;
+            feed(party);
+        };
+        if ((done >= feed_work_max || (in_turn_of && party != *in_turn_of)) && port_.post(turn.owner, resume)) {
+            is_feed_posted_ = true;
+            break;
+        }
+        turn.cost = 1 + (is_lane ? feed_lane(party) : feed_link(turn.value));
         turns_[for_work].serve(turn);
-        port_.charge(turn.owner, turn.cost * time_per_cost);
+        if (!in_turn_of) {
+            port_.charge(turn.owner, turn.cost * ns_per_cost);
+        }
         work_left_ -= std::min<std::size_t>(work_left_, turn.cost);
         done += turn.cost;
     }
@@ -783,6 +785,12 @@ void WatchHub::tick(std::uint64_t now_ms) {
             if (Queue& line = state.queues[wait]; line.turn == 0 && !line.watches.empty()) {
                 line.turn = join_turns(wait, state.owner, link);
             }
+        }
+        if (const auto& waiting = state.queues[for_read].watches;
+            !waiting.empty() && reading_.held(state.owner.party) == 0 && !congested(link)) {
+            const Handle handle = waiting.front();
+            leave_queue(watches_.at(handle));
+            begin_read(handle, watches_.at(handle));
         }
     }
     feed();

@@ -19,7 +19,6 @@
 #pragma once
 
 #include <array>
-#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -47,7 +46,7 @@ class WatchPort {
     [[nodiscard]] virtual std::size_t backlog(std::uint64_t link) = 0;
     // Returns false while the connection's party is above its share of CPU time or of unread responses.
     [[nodiscard]] virtual bool may_send_events(std::uint64_t link) = 0;
-    virtual void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) = 0;
+    virtual void charge(const consensus::Principal& principal, std::uint64_t ns) = 0;
     // Returns true while the principal's party is above its share of CPU time.
     [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& principal) = 0;
     // Runs `job` later, in a turn of the principal on the event loop. Returns false if there are no such turns.
@@ -209,7 +208,8 @@ class WatchHub {
     void leave_queue(Watch& watch);
     [[nodiscard]] std::uint64_t join_turns(Wait wait, const consensus::Principal& owner, std::uint64_t link);
     void allow_work(std::size_t work);
-    void feed();
+    // A job that was posted for a party serves only that party, which pays for the job's measured time.
+    void feed(const std::optional<consensus::Party>& in_turn_of = std::nullopt);
     [[nodiscard]] std::size_t feed_lane(const consensus::Party& party);
     [[nodiscard]] std::size_t feed_link(std::uint64_t link);
     void begin_reads();

@@ -60,8 +60,8 @@ class HubWorld final : public replica::WatchPort {
                                                      {{static_cast<std::uint8_t>(link), 1}});
     }
     [[nodiscard]] bool may_send_events(std::uint64_t link) override { return !is_in_debt(principal_of(link)); }
-    void charge(const consensus::Principal& principal, std::chrono::nanoseconds time) override {
-        charged[principal.party] += time;
+    void charge(const consensus::Principal& principal, std::uint64_t ns) override {
+        charged[principal.party] += std::chrono::nanoseconds(ns);
     }
     [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override { return debtor == principal.party; }
     [[nodiscard]] bool post(const consensus::Principal& /*principal*/, std::function<void()> job) override {
