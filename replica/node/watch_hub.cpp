@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "kvstore/operation/long_keys.h"
 
 namespace loyal::replica {
 namespace {
@@ -40,7 +39,8 @@ std::size_t bytes_of_change(const Change& change) {
 }
 
 std::size_t long_key_bytes_of(const wire::Watch& asked) {
-    return kvstore::excess_bytes(asked.begin) + (asked.end ? kvstore::excess_bytes(*asked.end) : 0);
+    const std::size_t bytes = asked.begin.size() + (asked.end ? asked.end->size() : 0);
+    return bytes - std::min(bytes, WatchBounds::short_key_bytes);
 }
 
 bool covers(const wire::Watch& asked, const Bytes& key) {

@@ -198,6 +198,20 @@ kvstore::Revision newest_revision(const Sender& sender) {
     return sender.execute(sender.envelope(puts(1, 0))).revision;
 }
 
+// Returns watches on distinct ranges with the longest bounds. They are several times as many as a replica accepts.
+Frames long_key_watches(const Sender& sender) {
+    const kvstore::ChangeId after = wire::end_of(newest_revision(sender));
+    Frames frames;
+    for (std::uint64_t id = 1; id <= limits::watches_per_link_max; ++id) {
+        Bytes begin = bytes_of("d/watch/" + std::to_string(id) + "/");
+        begin.resize(limits::tree_key_bytes_max, 'k');
+        Bytes end = begin;
+        end.back() = 'l';
+        frames.all.push_back(frame_of(wire::Watch{wire::WatchId(id), id, after, begin, end, true, true}));
+    }
+    return frames;
+}
+
 // ---- Messages of a replica
 
 Variants variants(Of<Propose> /*type*/) {
@@ -439,9 +453,11 @@ Variants variants(Of<wire::Watch> /*type*/) {
         "watch",
         [](const Sender& s) { return watches({bytes_of(small_key)}, newest_revision(s), 0); },
         [](const Sender&) { return watches(seeded_range(), kvstore::Revision(1), limits::watch_read_bytes_max / 2); },
-        {{"live", [](const Sender& s) {
+        {{"live",
+          [](const Sender& s) {
               return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0);
-          }}}};
+          }},
+         {"keys", long_key_watches}}};
 }
 
 Variants variants(Of<wire::Unwatch> /*type*/) {

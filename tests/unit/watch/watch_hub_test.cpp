@@ -331,10 +331,36 @@ TEST(WatchHub, no_watch_is_live_behind_an_earlier_progress_report) {
     EXPECT_EQ(world.changes_told(link, WatchId(2)), test::matching(log.all(), watch_of(2, "a", {}, 0)));
 }
 
+TEST(WatchHub, all_watches_fit_with_ordinary_keys_and_longer_keys_take_no_more_memory) {
+    constexpr std::size_t ordinary = 128;
+    const Committed log = some_writes(1);
+    WatchBounds bounds;  // A hundredth of a replica's limits.
+    bounds.total /= 100;
+    bounds.long_key_bytes /= 100;
+    const auto accepted = [&](std::size_t key_bytes) {
+        HubWorld world(log, bounds);
+        for (std::uint64_t id = 1; id <= bounds.total; ++id) {
+            world.hub.ask(link, watch_of(id, std::string(key_bytes, 'k'), std::string(key_bytes, 'l')));
+        }
+        const auto ends = world.told_of<WatchEnd>(link);
+        EXPECT_EQ(world.hub.size() + ends.size(), bounds.total);
+        for (const WatchEnd& end : ends) {
+            EXPECT_EQ(end.reason, WatchEndReason::too_many);
+        }
+        return world.hub.size();
+    };
+    EXPECT_EQ(accepted(ordinary), bounds.total);
+    for (const std::size_t key_bytes : {limits::key_bytes_max, limits::tree_key_bytes_max}) {
+        const std::size_t watches = accepted(key_bytes);
+        EXPECT_GT(watches, 0U);
+        EXPECT_LE(watches * key_bytes, bounds.total * ordinary) << key_bytes;
+    }
+}
+
 TEST(WatchHub, long_keys_take_bounded_memory) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
-    bounds.long_key_bytes = 8'000;
+    bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
     world.hub.ask(link, watch_of(1, key, std::string(key.size(), 'l')));
@@ -350,7 +376,7 @@ TEST(WatchHub, long_keys_take_bounded_memory) {
 TEST(WatchHub, a_party_that_holds_all_memory_for_long_keys_makes_room) {
     const Committed log = some_writes(1);
     WatchBounds bounds;
-    bounds.long_key_bytes = 8'000;
+    bounds.long_key_bytes = 9'000;
     HubWorld world(log, bounds);
     const std::string key(limits::tree_key_bytes_max, 'k');
     world.hub.ask(link, watch_of(1, key));
