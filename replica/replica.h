@@ -77,7 +77,7 @@ struct Ending {
 // Threads that are started while the signals are blocked never receive them.
 void hold_signals(bool held);
 
-class Replica final : private NodePort {
+class Replica final : private NodePort, private WatchScheduler {
  public:
     // `host`, `services` and `data` must outlive this object.
     Replica(ReplicaOptions options, Host& host, HostServices& services, OpenedData& data);
@@ -129,11 +129,12 @@ class Replica final : private NodePort {
     void read(LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
+    WatchScheduler& watch_scheduler() override { return *this; }  // The next four methods implement it.
     bool may_send_events(LinkId link) override;
-    void charge_for_watches(const consensus::Principal& principal, std::uint64_t ns) override {
+    void charge(const consensus::Principal& principal, std::uint64_t ns) override {
         scheduler_.payer(principal).account->spend(CpuTime(ns));
     }
-    bool post_for_watches(const consensus::Principal& principal, const std::function<void()>& job) override {
+    bool post(const consensus::Principal& principal, const std::function<void()>& job) override {
         scheduler_.post_result(scheduler_.payer(principal), job);
         return true;
     }

@@ -90,7 +90,7 @@ ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core&
           },
           [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::reads); }),
       receipts_(standing.membership.context, standing.self),
-      watches_(*this, crypto::random_u64()) {}
+      watches_(*this, port.watch_scheduler(), crypto::random_u64()) {}
 
 // ---- Links
 

@@ -129,16 +129,6 @@ class ClientRequests final : private ReadView, private WatchPort {
     // The next methods implement WatchPort, through which watches send messages and read the history.
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override;
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return port_.client_backlog(link); }
-    [[nodiscard]] bool may_send_events(std::uint64_t link) override { return port_.may_send_events(link); }
-    void charge(const consensus::Principal& principal, std::uint64_t ns) override {
-        port_.charge_for_watches(principal, ns);
-    }
-    [[nodiscard]] bool post(const consensus::Principal& principal, std::function<void()> job) override {
-        return port_.post_for_watches(principal, job);
-    }
-    [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override {
-        return port_.is_in_debt(principal);
-    }
     void read_changes(std::uint64_t link, std::uint64_t ticket, kvstore::ChangeQuery query) override {
         port_.read_changes(link, ticket, std::move(query));
     }

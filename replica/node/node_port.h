@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +13,7 @@
 #include "kvstore/operation/history.h"
 #include "replica/node/outgoing_frame.h"
 #include "replica/node/quorum_first.h"
+#include "replica/node/watch_scheduler.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {
@@ -59,14 +59,11 @@ class NodePort : public ProposalQueues {
     virtual void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) = 0;
     // Returns the number of bytes queued for sending on this client connection.
     [[nodiscard]] virtual std::size_t client_backlog(LinkId) { return 0; }
-    // The next four methods are those of WatchPort.
-    [[nodiscard]] virtual bool may_send_events(LinkId) { return true; }
-    virtual void charge_for_watches(const consensus::Principal& /*principal*/, std::uint64_t /*ns*/) {}
-    [[nodiscard]] virtual bool post_for_watches(const consensus::Principal& /*principal*/,
-                                                const std::function<void()>& /*job*/) {
-        return false;
+    // The node calls this once, in its constructor. The result must outlive the node.
+    [[nodiscard]] virtual WatchScheduler& watch_scheduler() {
+        static WatchScheduler unlimited;
+        return unlimited;
     }
-    [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& /*principal*/) { return false; }
     // Returns the principal that is charged for this client's requests. The result can change when a block changes the
     // clients, so a holder of a share must remember the principal that it charged.
     [[nodiscard]] virtual consensus::Principal principal_of(const consensus::ClientId& client) {

@@ -100,8 +100,9 @@ class Run {
 
 }  // namespace
 
-WatchHub::WatchHub(WatchPort& port, std::uint64_t seed, WatchBounds bounds)
+WatchHub::WatchHub(WatchPort& port, WatchScheduler& scheduler, std::uint64_t seed, WatchBounds bounds)
     : port_(port),
+      scheduler_(scheduler),
       bounds_(bounds),
       seed_(seed),
       holdings_(bounds.total, bounds.long_key_bytes),
@@ -415,7 +416,7 @@ void WatchHub::tell_shared(const std::vector<Change>& changes, const ChangeId& b
         work_left_ -= is_beyond_share ? std::min(work_left_, cost) : 0;
     }
     for (const auto& [party, cost] : costs) {
-        port_.charge({party, {}}, cost * ns_per_cost);
+        scheduler_.charge({party, {}}, cost * ns_per_cost);
     }
 }
 
@@ -558,7 +559,7 @@ void WatchHub::feed(const std::optional<consensus::Party>& in_turn_of) {
         Turns::Item turn = turns_[for_work].next();
         const consensus::Party party = turn.owner.party;
         const bool is_lane = turn.owner == lane_of(party);
-        if (is_lane && port_.is_in_debt(turn.owner)) {
+        if (is_lane && scheduler_.is_in_debt(turn.owner)) {
             turns_[for_work].remove(turn.owner, turn.id);
             in_debt.push_back(turn);
             continue;
@@ -567,14 +568,14 @@ void WatchHub::feed(const std::optional<consensus::Party>& in_turn_of) {
             is_feed_posted_ = false;
             feed(party);
         };
-        if ((done >= feed_work_max || (in_turn_of && party != *in_turn_of)) && port_.post(turn.owner, resume)) {
+        if ((done >= feed_work_max || (in_turn_of && party != *in_turn_of)) && scheduler_.post(turn.owner, resume)) {
             is_feed_posted_ = true;
             break;
         }
         turn.cost = 1 + (is_lane ? feed_lane(party) : feed_link(turn.value));
         turns_[for_work].serve(turn);
         if (!in_turn_of) {
-            port_.charge(turn.owner, turn.cost * ns_per_cost);
+            scheduler_.charge(turn.owner, turn.cost * ns_per_cost);
         }
         work_left_ -= std::min<std::size_t>(work_left_, turn.cost);
         done += turn.cost;

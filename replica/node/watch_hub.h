@@ -34,6 +34,7 @@
 #include "consensus/turns.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/node/watch_index.h"
+#include "replica/node/watch_scheduler.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {
@@ -44,13 +45,6 @@ class WatchPort {
     virtual void tell(std::uint64_t link, const wire::ReplicaMessage& message) = 0;
     // Returns the number of bytes queued for sending on this connection.
     [[nodiscard]] virtual std::size_t backlog(std::uint64_t link) = 0;
-    // Returns false while the connection's party is above its share of CPU time or of unread responses.
-    [[nodiscard]] virtual bool may_send_events(std::uint64_t link) = 0;
-    virtual void charge(const consensus::Principal& principal, std::uint64_t ns) = 0;
-    // Returns true while the principal's party is above its share of CPU time.
-    [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& principal) = 0;
-    // Runs `job` later, in a turn of the principal on the event loop. Returns false if there are no such turns.
-    [[nodiscard]] virtual bool post(const consensus::Principal& principal, std::function<void()> job) = 0;
     // Starts reading past changes from the stored history, for a watch that is catching up. The result goes to
     // WatchHub::changes_read(), and is Errc::permission if the client may not read the range. Results and executed
     // blocks must reach the hub in the order in which the executor produced them.
@@ -88,7 +82,7 @@ struct WatchCounters {         // Counters of watch activity, for metrics. They 
 
 class WatchHub {
  public:
-    WatchHub(WatchPort& port, std::uint64_t seed, WatchBounds bounds = {});
+    WatchHub(WatchPort& port, WatchScheduler& scheduler, std::uint64_t seed, WatchBounds bounds = {});
     ~WatchHub();
 
     void ask(std::uint64_t link, wire::Watch request);
@@ -225,9 +219,12 @@ class WatchHub {
     [[nodiscard]] bool is_not_reading(std::uint64_t link) {
         return links_.at(link).closed || port_.backlog(link) > bounds_.backlog_bytes;
     }
-    [[nodiscard]] bool congested(std::uint64_t link) { return is_not_reading(link) || !port_.may_send_events(link); }
+    [[nodiscard]] bool congested(std::uint64_t link) {
+        return is_not_reading(link) || !scheduler_.may_send_events(link);
+    }
 
     WatchPort& port_;
+    WatchScheduler& scheduler_;
     WatchBounds bounds_;
     std::uint64_t seed_;
     std::map<Handle, Watch> watches_;

@@ -45,9 +45,10 @@ class Committed {
 [[nodiscard]] std::vector<kvstore::Change> matching(const std::vector<kvstore::Change>& changes,
                                                     const wire::Watch& watch);
 
-class HubWorld final : public replica::WatchPort {
+class HubWorld final : public replica::WatchPort, public replica::WatchScheduler {
  public:
-    explicit HubWorld(const Committed& log, replica::WatchBounds bounds = {}) : committed(log), hub(*this, 7, bounds) {}
+    explicit HubWorld(const Committed& log, replica::WatchBounds bounds = {})
+        : committed(log), hub(*this, *this, 7, bounds) {}
 
     void tell(std::uint64_t link, const wire::ReplicaMessage& message) override { told.emplace_back(link, message); }
     [[nodiscard]] std::size_t backlog(std::uint64_t link) override { return slow.contains(link) ? 1U << 30U : 0; }
@@ -64,9 +65,9 @@ class HubWorld final : public replica::WatchPort {
         charged[principal.party] += std::chrono::nanoseconds(ns);
     }
     [[nodiscard]] bool is_in_debt(const consensus::Principal& principal) override { return debtor == principal.party; }
-    [[nodiscard]] bool post(const consensus::Principal& /*principal*/, std::function<void()> job) override {
+    [[nodiscard]] bool post(const consensus::Principal& /*principal*/, const std::function<void()>& job) override {
         if (jobs) {
-            jobs->push_back(std::move(job));
+            jobs->push_back(job);
         }
         return jobs.has_value();
     }
