@@ -40,6 +40,15 @@ Committed some_writes(int count) {
     return log;
 }
 
+// Executes the log of some_writes(), and then starts `count` watches on the key "a" at the newest revision.
+void start_live_watches(HubWorld& world, std::uint64_t count) {
+    world.execute_all();
+    for (std::uint64_t id = 1; id <= count; ++id) {
+        world.hub.ask(link, watch_of(id, "a", {}, world.committed.blocks().size()));
+    }
+    world.answer_reads();
+}
+
 TEST(WatchHub, tells_the_history_first_and_then_what_happens) {
     Committed log = some_writes(20);
     HubWorld world(log);
@@ -129,11 +138,7 @@ TEST(WatchHub, a_party_pays_for_its_watches_and_in_debt_gets_only_progress_until
     constexpr std::uint64_t watches = 200;
     Committed log = some_writes(2);
     HubWorld world(log);
-    world.execute_all();
-    for (std::uint64_t id = 1; id <= watches; ++id) {
-        world.hub.ask(link, watch_of(id, "a", {}, 2));
-    }
-    world.answer_reads();
+    start_live_watches(world, watches);
     const consensus::Party party = world.principal_of(link).party;
     const auto cost_of_ten_writes = [&] {
         world.charged.clear();
@@ -164,11 +169,7 @@ TEST(WatchHub, a_write_to_many_watches_is_sent_in_short_turns) {
     constexpr std::uint64_t watches = 2'000;
     Committed log = some_writes(2);
     HubWorld world(log);
-    world.execute_all();
-    for (std::uint64_t id = 1; id <= watches; ++id) {
-        world.hub.ask(link, watch_of(id, "a", {}, 2));
-    }
-    world.answer_reads();
+    start_live_watches(world, watches);
     world.tick(1'000);
     world.jobs.emplace();
     std::uint64_t sent = world.hub.counters().events;
