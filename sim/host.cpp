@@ -49,7 +49,7 @@ Host::Host(World& world, Identity identity, Random random)
       record{SigningLedger(membership, first_index(address, world.scenario_), world.tree_)},
       process(first_index(address, world.scenario_),
               {world.scenario_, membership, *verifier, state_options, world.scheduler_, world.trace_, *this,
-               world.traitors_keys_, world.client_names_, world.wall_off_ms_},
+               world.traitors_keys_, world.client_names_, world.wall_off_ms_, world.options_.throttles},
               key, random),
       world_(world) {}
 

@@ -89,6 +89,7 @@ int run(const Arguments& arguments) {
     RunOptions options;
     // A measurement prints its figures even if a check fails.
     options.go_on = arguments.reduction.mix.too_many_traitors || arguments.reduction.mix.kind == MixKind::load;
+    options.throttles = arguments.reduction.throttles;
     if (arguments.trace) {
         options.trace = [](const std::string& line) {
             fmt::print("{}\n", line);
@@ -133,6 +134,7 @@ int swarm(Arguments arguments) {
     SwarmOptions& options = arguments.swarm;
     options.mix = arguments.reduction.mix;
     options.go_on = options.mix.too_many_traitors;  // to see how far they get
+    options.throttles = arguments.reduction.throttles;
     const std::vector<std::string> rules_off = arguments.reduction.rules_off;
     if (!rules_off.empty()) {
         options.edit = [rules_off](Scenario& scenario) {
@@ -303,6 +305,9 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_flag("--disk-faults", mix.disk_faults,
                  "Inject disk faults in every run: I/O errors in one operation out of ten, corruption, data loss and "
                  "rollback to an old image");
+    app.add_flag("--throttle", arguments.reduction.throttles,
+                 "Make replicas refuse range operations as busy and delay watch events at random during the fault "
+                 "phase, as they do under load");
     add_geography_options(app, mix);
     add_load_options(app, mix.load);
 }

@@ -88,6 +88,7 @@ std::string Reduction::command(std::uint64_t seed) const {
     text += mix.too_many_traitors ? " --too-many-traitors" : "";
     text += mix.basic ? " --basic" : "";
     text += mix.disk_faults ? " --disk-faults" : "";
+    text += throttles ? " --throttle" : "";
     text += mix.members_every && (*mix.members_every != Mix::members_every_default || mix.kind == MixKind::mutate)
                 ? fmt::format(" --members {}", *mix.members_every)
                 : "";
@@ -133,7 +134,7 @@ class Shrinker {
             return false;
         }
         ++best_.runs;
-        const RunResult result = run_isolated(candidate.apply(seed_));
+        const RunResult result = run_isolated(candidate.apply(seed_), candidate.throttles);
         if (result.passed) {
             return false;
         }

@@ -18,6 +18,7 @@ struct Reduction {
     bool calm_network = false;
     Mix mix;
     std::vector<std::string> rules_off;
+    bool throttles = false;  // See RunOptions::throttles.
 
     [[nodiscard]] Scenario apply(std::uint64_t seed) const;
     [[nodiscard]] std::string command(std::uint64_t seed) const;

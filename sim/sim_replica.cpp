@@ -24,7 +24,8 @@ SimReplica::SimReplica(ReplicaId id, const ReplicaContext& context, const SimSig
       clock_(context.scenario.clocks.at(id.value).offset_ms, context.scenario.clocks.at(id.value).drift_ppm),
       log_store_(kvstore::ConsensusLog::log_tables().size(), Random(random.next(), 1)),
       kv_store_(std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(),
-                                           Random(random.next(), 2))) {}
+                                           Random(random.next(), 2))),
+      throttle_random_(random.next(), 3) {}
 
 SimReplica::~SimReplica() = default;
 
@@ -586,7 +587,15 @@ void SimReplica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelo
         if (!result) {
             return state_failed("admit", result.error());
         }
-        deliver([this, link, envelope, done = std::move(*result)] { node_->admitted(link, envelope, done); });
+        deliver([this, link, envelope, done = std::move(*result)]() mutable {
+            if (is_throttling() && done.scans && !replica::relayed_by(link) && node_->accepts(done) &&
+                throttle_random_.one_in(2)) {
+                done.verdict = kvstore::Admission::busy;
+                ++throttle_counts_.busy;
+                context_.trace.event("busy", id_.value, link);
+            }
+            node_->admitted(link, envelope, done);
+        });
     });
 }
 
@@ -642,6 +651,42 @@ std::size_t SimReplica::client_backlog(LinkId /*link*/) {
 consensus::Principal SimReplica::principal_of(const consensus::ClientId& client) {
     return state_.machine ? kvstore::principal_of(client, state_.machine->clients()->find(client))
                           : consensus::Principal::alone(client);
+}
+
+// ---- WatchScheduler. Random draws take the place of the CPU time that loyald measures.
+
+bool SimReplica::is_throttling() const {
+    return context_.throttles && context_.scheduler.now() < context_.scenario.faults_end_us;
+}
+
+// Periods without debts alternate at random with periods in which three parties out of four are in debt.
+bool SimReplica::is_in_debt(const consensus::Principal& principal) {
+    if (!is_throttling()) {
+        return false;
+    }
+    if (const TimeUs now = context_.scheduler.now(); now >= debts_end_) {
+        debts_end_ = now + throttle_random_.between(1, 500) * ms;
+        const std::uint64_t half = throttle_random_.next();
+        debtors_ = throttle_random_.one_in(2) ? 0 : half | throttle_random_.next();
+        context_.trace.event("debts", id_.value, debts_end_ / ms, debtors_);
+    }
+    const bool in_debt = ((debtors_ >> (principal.party.id.front() % 64U)) & 1U) != 0;
+    throttle_counts_.held += in_debt ? 1 : 0;
+    return in_debt;
+}
+
+bool SimReplica::may_send_events(LinkId link) {
+    const auto client = links_.find(link);
+    return !is_throttling() || client == links_.end() || !is_in_debt(principal_of(client->second));
+}
+
+bool SimReplica::post(const consensus::Principal& /*principal*/, const std::function<void()>& job) {
+    if (!is_throttling()) {
+        return false;
+    }
+    ++throttle_counts_.posted;
+    after(throttle_random_.below(30 * ms), [this, job] { post(job); });
+    return true;
 }
 
 // ---- NodePort: the rest

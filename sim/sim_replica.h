@@ -71,9 +71,24 @@ struct ReplicaContext {
     const std::map<std::string, consensus::ClientId>& client_names;
     // The current error of the wall clocks, in ms ahead of the true time. All machines share this error.
     const std::int64_t& wall_off_ms;
+    bool throttles = false;  // See RunOptions::throttles.
+};
+
+// Counts of how often replicas have throttled their clients (see RunOptions::throttles).
+struct ThrottleCounts {
+    std::uint64_t busy = 0;    // Envelopes with range operations that were refused as busy.
+    std::uint64_t held = 0;    // Times that watch events were held back, because their party was in debt.
+    std::uint64_t posted = 0;  // Times that the work for watches continued in a later turn.
+
+    void add(const ThrottleCounts& other) {
+        busy += other.busy;
+        held += other.held;
+        posted += other.posted;
+    }
 };
 
 class SimReplica final : private replica::NodePort,
+                         private replica::WatchScheduler,
                          private replica::StateStorage,
                          private replica::RecoveryListener,
                          private replica::ExecutionWitness {
@@ -148,6 +163,7 @@ class SimReplica final : private replica::NodePort,
     // ---- Counts of expensive operations that the replica has performed, summed over all its restarts
     [[nodiscard]] std::uint64_t signatures() const;
     [[nodiscard]] std::uint64_t syncs() const { return syncs_; }
+    [[nodiscard]] const ThrottleCounts& throttle_counts() const { return throttle_counts_; }
 
     // ---- Accessors for the replica's state, which may be called only while its process is running
     [[nodiscard]] const replica::Node& node() const { return *node_; }
@@ -181,6 +197,10 @@ class SimReplica final : private replica::NodePort,
     void read(replica::LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(replica::LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(replica::LinkId link) override;
+    replica::WatchScheduler& watch_scheduler() override { return *this; }  // The next three methods implement it.
+    bool may_send_events(replica::LinkId link) override;
+    bool post(const consensus::Principal& principal, const std::function<void()>& job) override;
+    bool is_in_debt(const consensus::Principal& principal) override;
     consensus::Principal principal_of(const consensus::ClientId& client) override;
     void serve_committed(const consensus::ServeCommitted& request) override;
     // These four NodePort methods handle stable checkpoints and state transfer. They are implemented in
@@ -239,6 +259,7 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] bool freeze_if_due();
     void write_frozen();
     void set_full(bool full);
+    [[nodiscard]] bool is_throttling() const;
     [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault() const;
     void sent(const consensus::PeerMessage& message, std::uint64_t to);
 
@@ -356,6 +377,12 @@ class SimReplica final : private replica::NodePort,
     // Counter that is incremented to cancel scheduled crashes. Each scheduled crash remembers the counter's value, and
     // is skipped if the value has changed by the time it is due.
     std::uint64_t armed_ = 0;
+
+    Random throttle_random_;  // A separate stream, so that a run without throttling does not depend on these draws.
+    ThrottleCounts throttle_counts_;
+    // The parties that are in debt until `debts_end_`, as a bit mask that is indexed by the first byte of their IDs.
+    std::uint64_t debtors_ = 0;
+    TimeUs debts_end_ = 0;
 
     // Identifies the replica's state at its last comparison with the reference model, so that an unchanged state is not
     // compared again. The four numbers are the store revision, the executed height, the database's modification count,

@@ -48,7 +48,7 @@ class Worker {
  public:
     using Next = std::function<std::optional<Scenario>()>;  // runs in the child
 
-    explicit Worker(const Next& next, bool go_on = false) {
+    Worker(const Next& next, bool go_on, bool throttles) {
         int ends[2] = {-1, -1};
         error_.reset(std::tmpfile());
         LOYAL_ASSERT(error_ && ::pipe(ends) == 0, "cannot create a pipe and a temporary file for a worker process");
@@ -58,7 +58,7 @@ class Worker {
         if (pid_ == 0) {
             ::close(ends[0]);
             ::dup2(::fileno(error_.get()), STDERR_FILENO);
-            work(next, go_on, ends[1]);
+            work(next, go_on, throttles, ends[1]);
         }
         ::close(ends[1]);
         input_ = ends[0];
@@ -129,10 +129,11 @@ class Worker {
     };
 
     // noexcept: an exception must end the child, not unwind into the caller's copy of the parent's stack.
-    [[noreturn]] static void work(const Next& next, bool go_on, int output) noexcept {
+    [[noreturn]] static void work(const Next& next, bool go_on, bool throttles, int output) noexcept {
         while (const auto scenario = next()) {
             RunOptions options;
             options.go_on = go_on;
+            options.throttles = throttles;
             RunResult result = run_scenario(*scenario, options);
             result.failure.resize(std::min(result.failure.size(), reason_bytes_max));
             const Record record{scenario->seed, result.passed ? 1U : 0U, result.failure.size(), result.numbers};
@@ -194,6 +195,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.unsafe += one.unsafe;
     total.delay_max_us = std::max(total.delay_max_us, one.delay_max_us);
     total.lost += one.lost;
+    total.throttled.add(one.throttled);
     total.trace_hash ^= one.trace_hash;
 }
 
@@ -245,7 +247,7 @@ class Swarm {
                 seed += step;
                 return scenario;
             },
-            options_.go_on);
+            options_.go_on, options_.throttles);
     }
     [[nodiscard]] std::uint64_t lanes_step() const { return std::max<std::size_t>(1, options_.jobs); }
 
@@ -319,11 +321,12 @@ SwarmReport run_swarm(const SwarmOptions& options, const std::function<void(cons
     return Swarm(options, progress).run();
 }
 
-RunResult run_isolated(const Scenario& scenario, std::uint64_t time_max_s) {
+RunResult run_isolated(const Scenario& scenario, bool throttles, std::uint64_t time_max_s) {
     bool given = false;
-    Worker worker([&]() -> std::optional<Scenario> {
+    const Worker::Next next = [&]() -> std::optional<Scenario> {
         return std::exchange(given, true) ? std::nullopt : std::optional<Scenario>(scenario);
-    });
+    };
+    Worker worker(next, false, throttles);
     while (true) {
         pollfd poll{worker.input(), POLLIN, 0};
         ::poll(&poll, 1, 500);

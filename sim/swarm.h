@@ -23,7 +23,8 @@ struct SwarmOptions {
     std::size_t failures_max = 0;  // Number of failed seeds after which no more are run. If 0, all seeds are run.
     Mix mix;
     EditScenario edit;
-    bool go_on = false;  // If true, a run continues after a failed check (see RunOptions::go_on).
+    bool go_on = false;      // If true, a run continues after a failed check (see RunOptions::go_on).
+    bool throttles = false;  // See RunOptions::throttles.
     // Called with the result of each run, not necessarily in seed order.
     std::function<void(std::uint64_t seed, const RunResult&)> on_run;
 };
@@ -46,6 +47,6 @@ struct SwarmReport {
                                     const std::function<void(const SwarmReport&)>& progress = {});
 
 // Runs one scenario in a child process, so that an abort is returned as an ordinary failure.
-[[nodiscard]] RunResult run_isolated(const Scenario& scenario, std::uint64_t time_max_s = 120);
+[[nodiscard]] RunResult run_isolated(const Scenario& scenario, bool throttles = false, std::uint64_t time_max_s = 120);
 
 }  // namespace loyal::sim

@@ -101,8 +101,8 @@ World::World(Scenario scenario, const RunOptions& options)
       wall_off_ms_(scenario_.wall_off_ms),
       tree_(membership_.first_block()),
       chain_(membership_.first_block(), is_off(scenario_.state_rules_off, "H5-margin") ? 0 : limits::lease_margin_ms),
-      traffic_(scenario_.n,
-               scenario_.judges_traffic && ViewChangeChecker::is_healthy(scenario_) && !scenario_.is_reconfigurable()),
+      traffic_(scenario_.n, scenario_.judges_traffic && ViewChangeChecker::is_healthy(scenario_) &&
+                                !scenario_.is_reconfigurable() && !options.throttles),
       endurance_(scenario_),
       greedy_key_(greedy_key_seed) {
     state_options_.rules_off = scenario_.state_rules_off;
@@ -318,6 +318,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.traffic = traffic_.numbers();
     numbers.catch_up_us = catch_up_us_;
     for (const Host& host : hosts_) {
+        numbers.throttled.add(host.process.throttle_counts());
         numbers.fetched_bytes = std::max(numbers.fetched_bytes, host.record.fetched_bytes);
         if (host.up() && host.record.behind_since) {
             numbers.catch_up_us = std::max(numbers.catch_up_us, now() - *host.record.behind_since);

@@ -71,6 +71,7 @@ struct RunNumbers {
     // client load after fault injection.
     Endurance::Longest steady;
     ViewEnds view_ends;
+    ThrottleCounts throttled;
     // The remaining fields are set only in runs with a geography. `performance` covers the fault phase.
     Performance performance;
     TrafficNumbers traffic;
@@ -91,6 +92,8 @@ struct RunOptions {
     Observer* observer = nullptr;  // Receives the events of the run, if not null. It must outlive the run.
     TimeUs sample_us = 200 * ms;   // Interval at which replica states are reported to the observer.
     bool go_on = false;  // If true, the run continues after a failed check, so that the consequences can be observed.
+    // If true, replicas throttle their clients at random during the fault phase, as loyald does under load.
+    bool throttles = false;
 };
 
 [[nodiscard]] RunResult run_scenario(const Scenario& scenario, const RunOptions& options = {});

@@ -52,6 +52,22 @@ TEST_F(SwarmTest, clients_take_large_results_from_one_replica_in_some_runs) {
     }
 }
 
+TEST_F(SwarmTest, throttled_clients_get_correct_results_and_all_their_events) {
+    SwarmOptions options;
+    options.seeds = 16;
+    options.throttles = true;
+    options.mix.timing = Timing::partial;  // Every run then checks liveness.
+    options.mix.watches = 64;              // Enough for lanes, and for work that needs several turns.
+    const SwarmReport report = run_swarm(options);
+    for (const SwarmFailure& failure : report.failures) {
+        ADD_FAILURE() << "seed " << failure.seed << ": " << failure.reason;
+    }
+    EXPECT_GT(report.totals.throttled.busy, 0U);
+    EXPECT_GT(report.totals.throttled.held, 0U);
+    EXPECT_GT(report.totals.throttled.posted, 0U);
+    EXPECT_GT(report.totals.changes_told, 0U);
+}
+
 TEST_F(SwarmTest, reports_the_seeds_that_fail_with_the_reason) {
     SwarmOptions options;
     options.seeds = 10;
