@@ -56,5 +56,37 @@ TEST_F(PeerBansTest, each_ban_is_twice_as_long_up_to_a_minute) {
     EXPECT_EQ(last, 60s);
 }
 
+// A key's record exists as long as banned() is true for the time at which that key was banned.
+TEST_F(PeerBansTest, among_many_records_the_old_ones_are_erased_and_the_recent_ones_stay) {
+    constexpr unsigned many = 300;
+    const auto key = [](unsigned number) {
+        crypto::PublicKey made{};
+        made.bytes[0] = static_cast<std::uint8_t>(number);
+        made.bytes[1] = static_cast<std::uint8_t>(number >> 8U);
+        return made;
+    };
+    const auto ban = [&](unsigned number, PeerBans::Clock::time_point when) {
+        for (int i = 0; i < PeerBans::strikes_max; ++i) {
+            (void)bans_.strike(key(number), when);
+        }
+    };
+    const auto first_records_left = [&] {
+        unsigned count = 0;
+        for (unsigned number = 0; number < many; ++number) {
+            count += bans_.banned(key(number), now_) ? 1U : 0U;
+        }
+        return count;
+    };
+    for (unsigned number = 0; number < many; ++number) {
+        ban(number, now_);
+    }
+    const PeerBans::Clock::time_point later = now_ + PeerBans::first_ban + PeerBans::forgotten_after;
+    ban(many, later);
+    EXPECT_EQ(first_records_left(), many);
+    ban(many + 1, later + 1ms);
+    EXPECT_EQ(first_records_left(), 0U);
+    EXPECT_TRUE(bans_.banned(key(many), later));
+}
+
 }  // namespace
 }  // namespace loyal::replica
