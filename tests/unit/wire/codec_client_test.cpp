@@ -38,7 +38,7 @@ RC_GTEST_PROP(CodecClient, cut_or_changed_frames_never_crash, ()) {
 }
 
 TEST(CodecClient, a_truncated_envelope_is_refused_by_name) {
-    rc::check([] {
+    EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(ClientMessage(Submit{any_envelope()}));
         v1::ClientFrame frame;
         RC_ASSERT(frame.ParseFromArray(good.data(), static_cast<int>(good.size())));
@@ -46,7 +46,7 @@ TEST(CodecClient, a_truncated_envelope_is_refused_by_name) {
         const auto decoded = decode(frame);
         RC_ASSERT(!decoded.has_value());
         RC_ASSERT(decoded.error().message.rfind("SUBMIT", 0) == 0);
-    });
+    }));
 }
 
 TEST(CodecClient, bounds_are_checked) {
@@ -74,7 +74,7 @@ RC_GTEST_PROP(CodecClient, submits_and_nothing_else_begin_as_one, ()) {
 
 TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
     const Bytes query = kvstore::encode_query(kvstore::Range{{'k'}, {}, 0, false, false, false});
-    rc::check([&query] {
+    EXPECT_TRUE(rc::check([&query] {
         Bytes both = encode(ClientMessage(Read{1, *kvstore::decode_query(query), {}, true, false}));
         const Bytes envelope = encode(ClientMessage(Submit{any_envelope()}));
         both.insert(both.end(), envelope.begin(), envelope.end());
@@ -82,7 +82,7 @@ TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
         const auto decoded = decode_client(both);
         RC_ASSERT(!decoded.has_value());
         RC_ASSERT(decoded.error().message.find("more than one message") != std::string::npos);
-    });
+    }));
 }
 
 TEST(CodecClient, a_frame_over_the_limit_is_refused) {

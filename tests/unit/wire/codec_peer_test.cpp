@@ -58,7 +58,7 @@ RC_GTEST_PROP(CodecPeer, garbage_never_crashes, (const std::vector<std::uint8_t>
 }
 
 TEST(CodecPeer, a_block_body_is_copied_once_and_shared_by_its_envelopes) {
-    rc::check([] {
+    EXPECT_TRUE(rc::check([] {
         const BlockPtr block = any_block();
         const auto decoded = decode_peer(context(), encode(PeerMessage(Propose{block, Height(0)})));
         RC_ASSERT(decoded.has_value());
@@ -68,7 +68,7 @@ TEST(CodecPeer, a_block_body_is_copied_once_and_shared_by_its_envelopes) {
                                 envelope.bytes.data() + envelope.bytes.size() <= got->body->data() + got->body->size();
             RC_ASSERT(inside);
         }
-    });
+    }));
 }
 
 TEST(CodecPeer, unknown_fields_are_ignored) {
@@ -158,7 +158,7 @@ TEST(CodecPeer, fetch_asks_for_a_bounded_number_of_whole_ids) {
 }
 
 TEST(CodecPeer, a_block_whose_body_is_not_the_headers_is_refused) {
-    rc::check([] {
+    EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(Propose{any_block(), Height(0)}));
         v1::PeerFrame frame;
         RC_ASSERT(frame.ParseFromArray(good.data(), static_cast<int>(good.size())));
@@ -170,7 +170,7 @@ TEST(CodecPeer, a_block_whose_body_is_not_the_headers_is_refused) {
         RC_ASSERT(frame.ParseFromArray(good.data(), static_cast<int>(good.size())));
         frame.mutable_propose()->mutable_block()->mutable_header()->push_back('\0');
         RC_ASSERT(!decode(frame).has_value());
-    });
+    }));
 }
 
 TEST(CodecPeer, an_oversized_relay_is_refused_before_it_is_parsed) {
@@ -182,13 +182,13 @@ TEST(CodecPeer, an_oversized_relay_is_refused_before_it_is_parsed) {
 }
 
 TEST(CodecPeer, canonical_parts_with_bytes_left_over_are_refused) {
-    rc::check([] {
+    EXPECT_TRUE(rc::check([] {
         const Bytes good = encode(PeerMessage(any_vote()));
         v1::PeerFrame frame;
         RC_ASSERT(frame.ParseFromArray(good.data(), static_cast<int>(good.size())));
         frame.mutable_vote()->push_back('\0');
         RC_ASSERT(!decode(frame).has_value());
-    });
+    }));
 }
 
 TEST(CodecPeer, errors_name_the_field_and_its_limit) {

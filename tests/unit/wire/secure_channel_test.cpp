@@ -126,7 +126,7 @@ TEST_F(SecureChannelTest, keys_are_replaced_without_a_gap_unless_the_other_side_
 }
 
 TEST_F(SecureChannelTest, the_stream_may_be_split_anywhere_and_the_first_frames_may_come_with_the_proof) {
-    rc::check([this] {
+    EXPECT_TRUE(rc::check([this] {
         SecureChannel client = caller();
         SecureChannel replica = answerer();
         const auto texts =
@@ -152,7 +152,7 @@ TEST_F(SecureChannelTest, the_stream_may_be_split_anywhere_and_the_first_frames_
             at += size;
         }
         RC_ASSERT(got == texts);
-    });
+    }));
 }
 
 TEST_F(SecureChannelTest, an_unknown_key_is_told_so) {
