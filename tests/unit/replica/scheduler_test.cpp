@@ -150,7 +150,7 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
     const RecentUse correct{Kind::member, 0.3, 2'000}, quiet{Kind::member, 0, 100}, flood{Kind::member, 1, 100};
     EXPECT_GT(cpu_limits({correct, correct, quiet, {Kind::client, 0, 100}})[0], correct.cores);
     EXPECT_GT(cpu_limits({correct, correct, correct, correct, quiet, quiet})[0], correct.cores);
-    EXPECT_LT(cpu_limits({flood, flood, correct, correct, correct, correct})[0], flood.cores);
+    EXPECT_LT(cpu_limits({flood, flood, correct, correct, correct, correct})[0].value_or(flood.cores), flood.cores);
     EXPECT_GT(cpu_limits({flood, flood, flood, correct, correct, correct})[0], flood.cores) << "f+1 are not all faulty";
 }
 
