@@ -258,10 +258,13 @@ TEST(ExecutorTest, what_the_loop_executed_is_written_in_time) {
     ExecutorRig rig(options);
     ExecutorTask task = ExecuteTask{blocks(1).front()};
     const int writes = rig.disk.writes;
+    const auto deadline = std::chrono::steady_clock::now() + 20s;
     while (!rig.executor.run_here(task)) {
+        ASSERT_TRUE(std::chrono::steady_clock::now() < deadline) << "the block was never executed inline";
         std::this_thread::yield();
     }
     while (rig.disk.writes == writes) {
+        ASSERT_TRUE(std::chrono::steady_clock::now() < deadline) << "the block was never written";
         std::this_thread::yield();
     }
 }
