@@ -3,6 +3,7 @@ import base64
 import collections
 import contextlib
 import json
+import math
 import os
 import random
 import re
@@ -46,6 +47,7 @@ def test_flood(clusters, name):
         assert outcome.arrived and not outcome.invalid and not outcome.crashed
         assert outcome.view_changes <= outcome.planned_view_changes
         assert outcome.failures == 0
+        assert math.isfinite(outcome.p99_ms), "the honest client completed no operation"
         assert outcome.grown_mib < 128
         if name != "submit.scans":  # An ordered scan is charged only after it has run, which can take seconds.
             assert outcome.charged_share >= CHARGED_SHARE_MIN
