@@ -152,7 +152,7 @@ def test_a_governed_cluster_removes_an_organization_that_floods_it(tmp_path, at_
                        ("submit.batch", "one")):
         words = [TOOL, name, d.folder, mode, 5, d.folder / "org-d.key", *keys]
         running.append(Flood(words, FLOODS[name], ports, at_end))
-        assert running[-1].arrives()
+        assert running[-1].arrives()  # For the last two floods, the frames of an earlier one can satisfy this.
 
     a.loyal(f"members replace 0 {e.description} --no-wait", 4)
     b.loyal("members approve --yes --no-wait", 4)
