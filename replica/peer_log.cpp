@@ -11,33 +11,14 @@ const char* PeerLog::guest_field(consensus::ReplicaId peer) const {
                                                       : "";
 }
 
-// A faulty peer could otherwise fill the disk by reconnecting.
-bool PeerLog::may_log_connection(consensus::ReplicaId peer) {
-    constexpr int lines_per_minute = 120;
-    const auto now = RefusalLogLimiter::Clock::now();
-    Logged& logged = logged_[peer];
-    if (now - logged.since >= std::chrono::minutes(1)) {
-        logged = {now, 0};
-    }
-    if (++logged.lines == lines_per_minute) {
-        spdlog::warn("event=peer_flapping peer={} why=\"its reconnections are not logged for up to a minute\"",
-                     transition_.number_of(peer));
-    }
-    return logged.lines < lines_per_minute;
-}
-
 void PeerLog::up(consensus::ReplicaId peer, const std::string& address) {
-    if (may_log_connection(peer)) {
-        spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), address, guest_field(peer));
-    }
+    spdlog::info("event=peer_up peer={} address={}{}", transition_.number_of(peer), address, guest_field(peer));
     unreachable_.well(std::to_string(peer.value));
     callers_refused_.well(address.substr(0, address.rfind(':')));
 }
 
 void PeerLog::down(consensus::ReplicaId peer, const std::string& why) {
-    if (may_log_connection(peer)) {
-        spdlog::info("event=peer_down peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
-    }
+    spdlog::info("event=peer_down peer={} why={:?}{}", transition_.number_of(peer), why, guest_field(peer));
 }
 
 void PeerLog::unreachable(consensus::ReplicaId peer, const std::string& why) {

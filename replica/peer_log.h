@@ -1,9 +1,8 @@
-// PeerLog writes the log and audit entries about peer connections. Connects and disconnects are logged, up to a limit
-// per peer. Each reason for a failure is logged only once, so that retries and unauthenticated callers cannot flood the
-// log. Runs on the event loop.
+// PeerLog writes the log and audit entries about peer connections. Every connect and disconnect is logged. Each reason
+// for a failure is logged only once, so that retries and unauthenticated callers cannot flood the log. Runs on the
+// event loop.
 #pragma once
 
-#include <map>
 #include <string>
 
 #include "base/refusal_log_limiter.h"
@@ -31,13 +30,7 @@ class PeerLog {
 
  private:
     [[nodiscard]] const char* guest_field(consensus::ReplicaId peer) const;
-    [[nodiscard]] bool may_log_connection(consensus::ReplicaId peer);
 
-    struct Logged {
-        RefusalLogLimiter::Clock::time_point since;
-        int lines = 0;
-    };
-    std::map<consensus::ReplicaId, Logged> logged_;
     const Node& node_;
     const EpochTransition& transition_;
     AuditLog& audit_;
