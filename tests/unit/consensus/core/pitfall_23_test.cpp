@@ -167,7 +167,7 @@ TEST(Pitfall23, a_client_whose_envelopes_become_inadmissible_after_they_were_rel
 }
 
 // Dropping them takes longer than the progress timeout, so none of them may start the timer on its way out.
-TEST(Pitfall23, a_client_that_fills_the_backups_with_envelopes_that_become_inadmissible) {
+TEST(Pitfall23, a_client_that_gives_the_backups_a_backlog_that_becomes_inadmissible) {
     EXPECT_FALSE(deposed_by_inadmissible({}, backlog, 0));
 }
 
