@@ -26,9 +26,8 @@ std::vector<double> sorted_rivals(const std::vector<RecentUse>& parties, PartyKi
     return cores;
 }
 
-// A member is compared with the f-th busiest of the others. Quiet members therefore cannot get a correct one limited,
-// and clients that write through backup replicas can get at most f limited. A client is compared
-// with the lower median, so that two floods do not excuse each other.
+// A member is compared with the f-th busiest of the others. Quiet members therefore cannot get a correct one limited.
+// A client is compared with the lower median, so that two floods do not excuse each other.
 std::optional<double> limit_among(const std::vector<double>& rivals, const RecentUse& party) {
     const std::size_t others = rivals.size() - (is_rival(party) ? 1 : 0);
     if (others == 0) {

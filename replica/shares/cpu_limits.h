@@ -15,7 +15,8 @@ namespace loyal::replica {
 // No party is limited to less than this fraction of a core.
 inline constexpr double cpu_limit_min = 0.1;
 // A party with fewer requests than this is no rival, so that a status poll or a lease does not slow a bulk load down.
-inline constexpr double rival_requests_per_s = 50;
+// A single caller must stay above it while a flood delays each of its requests.
+inline constexpr double rival_requests_per_s = 15;
 
 struct RecentUse {
     consensus::Party::Kind kind = consensus::Party::Kind::client;

@@ -14,20 +14,27 @@ namespace {
 
 using consensus::Party;
 using consensus::Resource;
+using Seconds = std::chrono::duration<double>;
 using namespace std::chrono_literals;
 
 constexpr auto turn_length = 500us, slice_length = 1000us;
 constexpr auto short_turn = 100us, cpu_reading_lasts = 2000us;
 constexpr auto resume_interval = 2ms;
-constexpr auto review_interval = 100ms;
+constexpr auto review_interval = 25ms;
 // A party under a CPU limit may save up its allowance for this long.
 constexpr auto saved_allowance_max = 20ms;
-// The estimated work that a party may have queued, without and with a CPU limit. One input may exceed it.
-constexpr CpuTime queued_work_max = 50ms, limited_queued_work_max = 5ms;
-// A shortage of CPU counts for this long, because the limits themselves end it.
-constexpr auto shortage_lasts = 350ms;
+// The estimated work that a party may have queued, normally and while it competes for CPU time with others. One input
+// may exceed it.
+constexpr CpuTime queued_work_max = 50ms, contended_queued_work_max = 5ms;
+// The limits themselves end a shortage of CPU. Each review therefore only raises or lowers them by a factor, and they
+// are removed at `slack_max`. A flood then gets the idle time, but cannot build up a backlog all at once.
+constexpr double slack_growth = 1.05, slack_drop = 1.4, slack_max = 16;
+// A backup replica whose relays were delayed may suspect the primary for this long (T7).
+constexpr auto relay_delay_remembered = 10s;
 // The weight of the last review in the averages. A rival must not be forgotten while it waits for a response.
-constexpr double review_weight = 0.3;
+constexpr double review_weight = 0.075;
+// The same for the averages that show a shortage. A single preemption must not look like one.
+constexpr double shortage_weight = 0.3;
 // The limit on all clients together does not stop a party that has less than this queued.
 constexpr std::size_t little_inputs = 64, little_bytes = std::size_t{64} << 10U;
 
@@ -147,7 +154,9 @@ std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked
          is_over(*account.of_kind, limits::client_inputs_max, limits::client_input_bytes_max))) {
         return Resource::queue;
     }
-    const CpuTime work_max = account.cpu_limit ? limited_queued_work_max : queued_work_max;
+    const bool is_contended =
+        account.cpu_limit || (clients_contend_ && payer.principal.party.kind == Party::Kind::client);
+    const CpuTime work_max = is_contended ? contended_queued_work_max : queued_work_max;
     if (account.own.estimated_ns > work_max.count() && !hooks_.is_needed(payer.principal.party)) {
         return Resource::queue;
     }
@@ -167,7 +176,11 @@ bool Scheduler::is_in_debt(const Payer& payer, Clock::time_point now) const {
 
 void Scheduler::block(Task task, Resource resource) {
     const Flow flow{task.payer.principal, input_lane};
-    throttles_.add(flow.principal, resource);
+    if (const auto peer = relaying_peer(flow.principal.party)) {
+        throttles_.add(consensus::Principal::member(*peer), Resource::writes);
+    } else {
+        throttles_.add(flow.principal, resource);
+    }
     ++task.payer.account->times_blocked;
     blocked_.emplace(flow.principal.party, task.payer);
     queue_.push(flow, std::move(task));
@@ -208,14 +221,15 @@ void Scheduler::resume_later() {
 // ---- CPU limits
 
 void Scheduler::review(Clock::time_point now) {
-    const double elapsed_s = std::chrono::duration<double>(now - std::exchange(reviewed_at_, now)).count();
+    const Clock::duration elapsed = now - std::exchange(reviewed_at_, now);
+    const double elapsed_s = Seconds(elapsed).count();
     std::erase_if(accounts_, [now](const auto& entry) {
         const Account& account = *entry.second;
         return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now &&
                account.requests_per_s < rival_requests_per_s && account.costliest_write < turn_length;
     });
-    const double weight =
-        std::min(1.0, review_weight * elapsed_s / std::chrono::duration<double>(review_interval).count());
+    const double reviews = elapsed_s / Seconds(review_interval).count();
+    const double weight = std::min(1.0, review_weight * reviews);
     std::vector<RecentUse> uses;
     bool is_any_busy = !blocked_.empty();
     for (const auto& [party, account] : accounts_) {
@@ -226,38 +240,73 @@ void Scheduler::review(Clock::time_point now) {
         account->requests_per_s = std::lerp(account->requests_per_s, requests / elapsed_s, weight);
         account->costliest_write =
             std::chrono::duration_cast<CpuTime>(account->costliest_write * std::exp2(-elapsed_s));
-        uses.push_back({party.kind, account->cores, account->requests_per_s});
+        // Relays are no rival of the members.
+        uses.push_back({party.kind, account->cores, relaying_peer(party) ? 0 : account->requests_per_s});
         is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
     }
     if (!is_any_busy) {
         thread_times_.reset();
-    } else if (is_short_of_cpu()) {
-        short_of_cpu_until_ = now + shortage_lasts;
+        loop_runs_ = loop_waits_ = 0;
     }
-    const bool is_short = now < short_of_cpu_until_;
-    const auto limits = is_short ? cpu_limits(uses) : std::vector<std::optional<double>>(uses.size());
+    adjust_slack(is_any_busy && is_short_of_cpu(elapsed), reviews);
+    const auto is_active_client = [](const RecentUse& use) {
+        return use.kind == Party::Kind::client && use.requests_per_s >= 1;
+    };
+    clients_contend_ = slack_ && std::ranges::count_if(uses, is_active_client) > 1;
+    const auto limits = slack_ ? cpu_limits(uses) : std::vector<std::optional<double>>(uses.size());
     auto limit = limits.begin();
     for (const auto& [party, account] : accounts_) {
         if (!account->cpu_limit || hooks_.is_needed(party)) {
             account->paid_ns = account->reviewed_ns;  // Time that was used without a limit is not owed.
             account->paid_at = {};
         }
-        // A limit that the party is far from changes nothing, not even the work that it may queue.
-        const bool is_near = *limit && (account->cores > **limit / 2 || account->paid_at > now);
-        account->cpu_limit = is_near ? *limit : std::nullopt;
+        const bool is_relays = relaying_peer(party).has_value();
+        const std::optional<double> base = is_relays ? cpu_limit_min : *limit;
         ++limit;
-        const std::chrono::duration<double> cost(is_short ? account->cores / std::max(account->requests_per_s, 1.0)
-                                                          : 0);
+        account->cpu_limit = std::nullopt;
+        if (slack_ && base) {
+            const double allowed = *base * *slack_;
+            // A limit that the party is far from changes nothing, not even the work that it may queue.
+            const bool is_near = account->cores > allowed / 2 || account->paid_at > now;
+            if (is_near && (!is_relays || may_limit_relays(party, account->cores > allowed, now))) {
+                account->cpu_limit = allowed;
+            }
+        }
+        const Seconds cost(slack_ ? account->cores / std::max(account->requests_per_s, 1.0) : 0);
         account->request_cost = std::min(std::chrono::duration_cast<CpuTime>(cost), queued_work_max);
     }
 }
 
-// The host is short of CPU if the event loop has waited for a core at least half as long as it has run.
-bool Scheduler::is_short_of_cpu() {
+bool Scheduler::may_limit_relays(const Party& relays, bool is_above_limit, Clock::time_point now) {
+    std::erase_if(limited_relays_, [now](const auto& entry) { return now - entry.second > relay_delay_remembered; });
+    if (!limited_relays_.contains(relays) && (!is_above_limit || limited_relays_.size() >= hooks_.limited_relays_max)) {
+        return false;
+    }
+    limited_relays_[relays] = now;
+    return true;
+}
+
+void Scheduler::adjust_slack(bool is_short, double reviews) {
+    if (is_short) {
+        slack_ = std::max(1.0, slack_.value_or(1) / slack_drop);
+    } else if (slack_) {
+        const double raised = *slack_ * std::pow(slack_growth, reviews);
+        slack_ = raised < slack_max ? std::optional(raised) : std::nullopt;
+    }
+}
+
+// The host is short of CPU if the event loop has waited for a core half as long as it has run, or for an eighth of the
+// time. A flood can defeat the first test, because a loop that never sleeps seldom has to wait.
+bool Scheduler::is_short_of_cpu(Clock::duration elapsed) {
     const LoopTimes now = hooks_.thread_times();
     const auto before = std::exchange(thread_times_, now);
-    return before && now.ran_ns > before->ran_ns &&
-           2 * (now.waited_ns - before->waited_ns) > now.ran_ns - before->ran_ns;
+    if (!before || now.ran_ns <= before->ran_ns) {
+        return false;
+    }
+    const double weight = std::min(1.0, shortage_weight * elapsed / review_interval);
+    loop_runs_ = std::lerp(loop_runs_, Seconds(CpuTime(now.ran_ns - before->ran_ns)) / elapsed, weight);
+    loop_waits_ = std::lerp(loop_waits_, Seconds(CpuTime(now.waited_ns - before->waited_ns)) / elapsed, weight);
+    return 2 * loop_waits_ > loop_runs_ || 8 * loop_waits_ > 1;
 }
 
 }  // namespace loyal::replica

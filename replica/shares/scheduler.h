@@ -32,6 +32,8 @@ struct SchedulerHooks {
     // Returns true if the replica depends on this party's messages at the moment, so that it gets no CPU limit.
     std::function<bool(const consensus::Party&)> is_needed = [](const consensus::Party&) { return false; };
     std::function<LoopTimes()> thread_times = [] { return LoopTimes(); };
+    // The number of peers whose relays may be limited. Their timeouts must not be enough to replace the primary.
+    std::size_t limited_relays_max = 0;
 };
 
 class Scheduler {
@@ -93,22 +95,28 @@ class Scheduler {
     [[nodiscard]] std::optional<consensus::Resource> excess_of(const Payer& payer, bool is_blocked,
                                                                Clock::time_point now) const;
     void review(Clock::time_point now);
-    [[nodiscard]] bool is_short_of_cpu();
+    [[nodiscard]] bool may_limit_relays(const consensus::Party& relays, bool is_above_limit, Clock::time_point now);
+    void adjust_slack(bool is_short, double reviews);
+    [[nodiscard]] bool is_short_of_cpu(Clock::duration elapsed);
 
     boost::asio::io_context& loop_;
     SchedulerHooks hooks_;
     std::array<std::shared_ptr<Usage>, kinds> usage_;
     std::map<consensus::Party, std::shared_ptr<Account>> accounts_;
     FairQueue<Task> queue_;
+    std::map<consensus::Party, Clock::time_point> limited_relays_;  // When each was last under a CPU limit.
     std::map<consensus::Party, Payer> blocked_;
     ThrottleLog throttles_;
     boost::asio::steady_timer timer_;
-    Clock::time_point turn_ends_, busy_until_, reviewed_at_ = Clock::now(), short_of_cpu_until_;
+    Clock::time_point turn_ends_, busy_until_, reviewed_at_ = Clock::now();
     Clock::time_point cpu_read_at_;
     CpuTime cpu_charged_until_{};  // The thread's CPU time at `cpu_read_at_`, plus the short turns since then.
+    std::optional<double> slack_;  // The factor by which the CPU limits are raised, or nullopt if none apply.
     std::optional<LoopTimes> thread_times_;  // At the last review, if it needed them.
+    double loop_runs_ = 0, loop_waits_ = 0;  // The recent averages of those times, as fractions of all time.
     // Expires with this object, because the loop may still hold its handlers then.
     const std::shared_ptr<bool> lifetime_ = std::make_shared<bool>();
+    bool clients_contend_ = false;  // True while limits apply and several client parties send requests.
     bool is_scheduled_ = false, is_timer_set_ = false, stopped_ = false;
 };
 
