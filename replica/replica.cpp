@@ -136,7 +136,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                                 const Link* link = peers_.entry_of(peer) == nullptr ? nullptr : peers_.link_of(peer);
                                 return link == nullptr ? 0 : link->outbound_bulk_bytes();
                             },
-                            [this](consensus::ReplicaId peer) { return charge(relay_from(peer), 0, {}); }}),
+                            [this](consensus::ReplicaId peer) { return charge_peer(peer, {}); }}),
       clock_monitor_(clock_, node_, workers_.background.clock_record(), alarms_),
       admin_(own_.id, node_, clients_, sockets_, workers_.background, services_.audit(), evidence_,
              experiments_.get()) {
@@ -172,6 +172,7 @@ SchedulerHooks Replica::scheduler_hooks() {
         const SlownessMonitor::ThreadTimes times = SlownessMonitor::this_thread();
         return LoopTimes{times.ran_ns, times.waited_ns};
     };
+    hooks.limited_relays_max = membership_.quorum().fb;
     return hooks;
 }
 

@@ -40,6 +40,7 @@
 #include "replica/peer_log.h"
 #include "replica/report.h"
 #include "replica/shares/pending_writes.h"
+#include "replica/shares/relay_queues.h"
 #include "replica/shares/scheduler.h"
 #include "replica/slowness_monitor.h"
 #include "replica/stage_times.h"
@@ -170,6 +171,7 @@ class Replica final : private NodePort, private WatchScheduler {
     // nullopt if the connection is closed, or stands for this replica itself.
     [[nodiscard]] std::optional<Payer> payer_of(LinkId link);
     [[nodiscard]] ChargePtr charge(LinkId link, std::size_t bytes, CpuTime estimate);
+    [[nodiscard]] ChargePtr charge_peer(consensus::ReplicaId peer, CpuTime estimate);
     // Counts an admitted envelope against its sender. Returns false if it must be dropped instead.
     [[nodiscard]] bool count_pending(LinkId link, const consensus::Envelope& envelope, bool scans);
     [[nodiscard]] static CpuTime usual_cost_of(const wire::Read& request);
@@ -234,6 +236,7 @@ class Replica final : private NodePort, private WatchScheduler {
 
     Scheduler scheduler_{loop_, scheduler_hooks()};
     PendingWrites pending_writes_;
+    RelayQueues relays_{scheduler_};
     // The estimates of the reads that have begun to wait for a block since the last one was executed, or since
     // the last slow check.
     std::vector<ChargePtr> waiting_reads_;

@@ -22,6 +22,8 @@ constexpr std::size_t check_here_bytes_max = 1024;
 constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
 // A longer result of a read is hashed and sent in a turn of its client.
 constexpr std::size_t short_result_bytes = std::size_t{8} << 10U;
+// The core verifies a vote only when it needs it, outside the sender's turn, so every vote is charged this on arrival.
+constexpr CpuTime vote_cost{10'000};
 
 bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
     return answer && !answer->result.empty() &&
@@ -103,12 +105,22 @@ void Replica::on_peer_transfer(const consensus::Transfer& transfer) {
     peers_.flush();  // The node may have sent padded probes.
 }
 
+// Only the primary gets many relays from a correct peer, so only the primary keeps them apart from the peer's votes.
 void Replica::on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame) {
-    if (wire::kind_of(frame) == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
-        rejected_.add("peer: blocks that nobody asked for");
-        return;
+    const wire::PeerFrameKind kind = wire::kind_of(frame);
+    const auto handle = [this, from, id = link.id()](Bytes bytes, const Payer& payer) {
+        verify({id, PeerFrame{from}, std::move(bytes)}, payer);
+    };
+    if (kind == wire::PeerFrameKind::vote) {
+        link.payer().account->spend(vote_cost);
     }
-    verify({link.id(), PeerFrame{from}, std::move(frame)}, link.payer());
+    if (kind == wire::PeerFrameKind::blocks && !node_.expects_blocks(from)) {
+        rejected_.add("peer: blocks that nobody asked for");
+    } else if (kind != wire::PeerFrameKind::relay || node_.standing().primary != self_) {
+        handle(std::move(frame), link.payer());
+    } else if (!relays_.post(from, std::move(frame), handle)) {
+        rejected_.add("peer: too many relays");
+    }
 }
 
 // ---- From the other threads

@@ -95,7 +95,7 @@ void Replica::hand_over_writes() {
 
 std::optional<Payer> Replica::payer_of(LinkId link) {
     if (const auto peer = relayed_by(link)) {
-        return scheduler_.payer(consensus::Principal::member(*peer));
+        return scheduler_.payer(relays_of(*peer));
     }
     const Link* from = clients_.find(link);
     return from == nullptr ? std::nullopt : std::optional(from->payer());
@@ -106,8 +106,12 @@ ChargePtr Replica::charge(LinkId link, std::size_t bytes, CpuTime estimate) {
     return payer ? std::make_shared<const Charge>(*payer, bytes, payer->account->estimate(estimate)) : nullptr;
 }
 
-// A peer pays for what it has relayed, unless the client has sent it too. Relays take no space in the peer's
-// queue, where they could hold up its votes; the pool bounds them.
+ChargePtr Replica::charge_peer(consensus::ReplicaId peer, CpuTime estimate) {
+    const Payer payer = scheduler_.payer(consensus::Principal::member(peer));
+    return std::make_shared<const Charge>(payer, 0, payer.account->estimate(estimate));
+}
+
+// A relayed envelope is charged in advance, unless its client has sent it too. The pool bounds how many are pending.
 bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope, bool scans) {
     const std::optional<Payer> payer = payer_of(link);
     if (!payer || pending_writes_.contains(envelope)) {
@@ -177,10 +181,7 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
     }
     const std::size_t bytes = envelope->bytes.size();
     if (ExecutorTask task = AdmitTask{link, std::move(envelope)}; !execute_here(task)) {
-        // The node bounds the relayed envelopes. If they filled a peer's queue, clients could hold up its votes.
-        std::get<AdmitTask>(task).charge = relayed_by(link)
-                                               ? std::make_shared<const Charge>(payer_of(link).value(), 0, CpuTime(), 0)
-                                               : charge(link, bytes, lookup_cost);
+        std::get<AdmitTask>(task).charge = charge(link, bytes, lookup_cost);
         workers_.executor->submit(std::move(task));
     }
 }
@@ -239,7 +240,7 @@ bool Replica::may_send_events(LinkId link) {
 
 void Replica::serve_committed(const consensus::ServeCommitted& request) {
     if (answers_.begin(request)) {
-        workers_.background.submit(request, charge(relay_from(request.to), 0, scan_cost));
+        workers_.background.submit(request, charge_peer(request.to, scan_cost));
     }
 }
 
@@ -256,7 +257,7 @@ void Replica::serve_state(consensus::ReplicaId to, consensus::StateRequest reque
 }
 
 void Replica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk) {
-    workers_.background.submit(TakeChunk{from, std::move(chunk)}, charge(relay_from(from), 0, lookup_cost));
+    workers_.background.submit(TakeChunk{from, std::move(chunk)}, charge_peer(from, lookup_cost));
 }
 
 std::uint64_t Replica::wall_us() {

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "replica/shares/cpu_limits.h"
 #include "replica/shares/pending_writes.h"
+#include "replica/shares/relay_queues.h"
 #include "tests/unit/replica/loop_fixture.h"
 
 namespace loyal::replica::scheduler_test {
@@ -154,6 +155,10 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
     EXPECT_GT(cpu_limits({flood, flood, flood, correct, correct, correct})[0], flood.cores) << "f+1 are not all faulty";
 }
 
+TEST(CpuLimitsTest, a_single_caller_whose_requests_a_flood_delays_is_still_a_rival) {
+    EXPECT_EQ(cpu_limits({{Kind::client, 0.9, 5'000}, {Kind::client, 0.001, 20}})[0], cpu_limit_min);
+}
+
 consensus::Envelope envelope_number(std::uint64_t seq) {
     consensus::Envelope envelope;
     envelope.seq0 = consensus::Seq(seq);
@@ -208,6 +213,7 @@ class SchedulerTest : public test::LoopTest {
             times_.waited_ns += is_short_of_cpu_ ? 100 : 0;
             return times_;
         };
+        result.limited_relays_max = 1;
         return result;
     }
 
@@ -272,6 +278,90 @@ TEST_F(SchedulerTest, a_flood_is_limited_only_while_the_host_is_short_of_cpu) {
     EXPECT_EQ(turns, before);
     is_short_of_cpu_ = false;
     EXPECT_TRUE(until([&] { return turns > before; }));
+}
+
+TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_short_of_cpu) {
+    const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    std::function<void()> run = [&] {
+        flooder.account->spend(1s);
+        rival.account->requests += 1'000;
+        times_.ran_ns += 4'000'000'000;
+        times_.waited_ns += 1'000'000'000;
+        scheduler_.post_input(peer, run);
+    };
+    run();
+    EXPECT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
+}
+
+TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
+    const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
+    std::set<double> limits;
+    std::function<void()> compete = [&] {
+        flooder.account->spend(1s);
+        rival.account->requests += 1'000;
+        limits.insert(flooder.account->cpu_limit.value_or(cpu_limit_min));
+        scheduler_.post_input(scheduler_.payer(Principal::member(consensus::ReplicaId(1))), compete);
+    };
+    compete();
+    is_short_of_cpu_ = true;
+    ASSERT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
+    EXPECT_EQ(flooder.account->cpu_limit, cpu_limit_min);
+    is_short_of_cpu_ = false;
+    ASSERT_TRUE(until([&] { return !flooder.account->cpu_limit; }));
+    EXPECT_GE(limits.size(), 3U);
+}
+
+TEST_F(SchedulerTest, a_client_that_moves_from_one_backup_replica_to_the_next_gets_only_the_first_ones_relays_limited) {
+    const consensus::ReplicaId index(1);
+    const Payer peer = scheduler_.payer(Principal::member(index));
+    const Payer first = scheduler_.payer(relays_of(index)), second = scheduler_.payer(relays_of(index.next()));
+    const Payer* relaying = &first;
+    std::function<void()> vote = [&] {
+        relaying->account->spend(10ms);
+        relaying->account->requests += 1'000;
+        scheduler_.post_input(peer, vote);
+    };
+    vote();
+    is_short_of_cpu_ = true;
+    ASSERT_TRUE(until([&] { return first.account->cpu_limit.has_value(); }));
+    relaying = &second;
+    ASSERT_TRUE(until([&] { return second.account->cores > std::max(1.0, 2 * first.account->cores); }));
+    EXPECT_EQ(second.account->cpu_limit, std::nullopt);
+    EXPECT_EQ(peer.account->cpu_limit, std::nullopt) << "relays are no rival of a member";
+}
+
+TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_are_bounded) {
+    const consensus::ReplicaId index(1);
+    const Payer peer = scheduler_.payer(Principal::member(index));
+    auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
+    RelayQueues relays(scheduler_);
+    std::size_t handled = 0;
+    const auto post = [&](consensus::ReplicaId from, std::size_t bytes) {
+        return relays.post(from, Bytes(bytes), [&, from](const Bytes&, const Payer& payer) {
+            EXPECT_EQ(relaying_peer(payer.principal.party), from);
+            ++handled;
+        });
+    };
+    EXPECT_TRUE(post(index, RelayQueues::bytes_max - RelayQueues::frames_max));
+    for (std::size_t frames = 1; frames < RelayQueues::frames_max; ++frames) {
+        EXPECT_TRUE(post(index, 1));
+    }
+    EXPECT_FALSE(post(index, 1));
+    EXPECT_EQ(peer.account->own.spent_ns, 0) << "a client can make a correct peer send this much";
+
+    bool has_voted = false;
+    scheduler_.post_input(peer, [&] { has_voted = true; });
+    EXPECT_TRUE(post(index.next(), RelayQueues::bytes_max));
+    EXPECT_FALSE(post(index.next(), 1));
+    ASSERT_TRUE(until([&] { return has_voted && handled > 0 && !scheduler_.throttles().recent().empty(); }));
+    EXPECT_EQ(handled, 1U);
+    EXPECT_EQ(scheduler_.throttles().recent()[0].principal, peer.principal);
+    EXPECT_EQ(scheduler_.throttles().recent()[0].resource, Resource::writes);
+
+    queued.reset();
+    ASSERT_TRUE(until([&] { return handled == 1 + RelayQueues::frames_max; }));
+    EXPECT_TRUE(post(index, RelayQueues::bytes_max));
 }
 
 }  // namespace
