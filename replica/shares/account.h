@@ -51,6 +51,7 @@ struct Account {
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.
     std::int64_t reviewed_ns = 0;  // The value of `own.spent_ns` at that review.
+    std::chrono::steady_clock::time_point active_at;  // The last review at which it had new or unfinished requests.
     // Averages over the last few reviews.
     double cores = 0, requests_per_s = 0;
     // The party's recent CPU time per request while the host is short of CPU, and otherwise zero.

@@ -31,7 +31,9 @@ constexpr CpuTime queued_work_max = 50ms, contended_queued_work_max = 5ms;
 constexpr double slack_growth = 1.05, slack_drop = 1.4, slack_max = 16;
 // A backup replica whose relays were delayed may suspect the primary for this long (T7).
 constexpr auto relay_delay_remembered = 10s;
-// The weight of the last review in the averages. A rival must not be forgotten while it waits for a response.
+// A party is no rival once it has had no new or unfinished request for this long, however busy it was before.
+constexpr auto rival_lasts = 150ms;
+// The weight of the last review in the averages.
 constexpr double review_weight = 0.075;
 // The same for the averages that show a shortage. A single preemption must not look like one.
 constexpr double shortage_weight = 0.3;
@@ -240,8 +242,11 @@ void Scheduler::review(Clock::time_point now) {
         account->requests_per_s = std::lerp(account->requests_per_s, requests / elapsed_s, weight);
         account->costliest_write =
             std::chrono::duration_cast<CpuTime>(account->costliest_write * std::exp2(-elapsed_s));
-        // Relays are no rival of the members.
-        uses.push_back({party.kind, account->cores, relaying_peer(party) ? 0 : account->requests_per_s});
+        if (requests > 0 || account->own.estimated_ns > 0) {
+            account->active_at = now;
+        }
+        const bool competes = now - account->active_at < rival_lasts && !relaying_peer(party);
+        uses.push_back({party.kind, account->cores, competes ? account->requests_per_s : 0});
         is_any_busy = is_any_busy || account->cores > cpu_limit_min / 2;
     }
     if (!is_any_busy) {

@@ -294,6 +294,26 @@ TEST_F(SchedulerTest, a_loop_that_runs_far_longer_than_it_waits_can_still_be_sho
     EXPECT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
 }
 
+TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
+    const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    std::uint64_t requests = 1'000'000'000'000;
+    std::function<void()> run = [&] {
+        loader.account->spend(1s);
+        rival.account->requests += requests;
+        scheduler_.post_input(peer, run);
+    };
+    run();
+    is_short_of_cpu_ = true;
+    ASSERT_TRUE(until([&] { return loader.account->cpu_limit.has_value(); }));
+    requests = 0;
+    int limited_reviews = 0;
+    for (int seen = samples_; loader.account->cpu_limit; seen = samples_, ++limited_reviews) {
+        ASSERT_TRUE(until([&] { return samples_ > seen; }));
+    }
+    EXPECT_LE(limited_reviews, 8);
+}
+
 TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
     const Payer flooder = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
     std::set<double> limits;
