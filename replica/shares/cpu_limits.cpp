@@ -10,9 +10,11 @@ using PartyKind = consensus::Party::Kind;
 // How much more than its typical rival a party may use. The margins keep equal parties from limiting each other, and a
 // member's is wider because its votes are on the path of every write.
 constexpr double client_margin = 1.25, member_margin = 1.5;
+// The threshold for a member, which the heartbeats and clock probes of an idle one must not reach.
+constexpr double rival_messages_per_s = 50;
 
 bool is_rival(const RecentUse& party) {
-    return party.requests_per_s >= rival_requests_per_s;
+    return party.requests_per_s >= (party.kind == PartyKind::member ? rival_messages_per_s : rival_requests_per_s);
 }
 
 std::vector<double> sorted_rivals(const std::vector<RecentUse>& parties, PartyKind kind) {

@@ -157,6 +157,7 @@ TEST(CpuLimitsTest, faulty_members_and_clients_cannot_get_a_correct_member_limit
 
 TEST(CpuLimitsTest, a_single_caller_whose_requests_a_flood_delays_is_still_a_rival) {
     EXPECT_EQ(cpu_limits({{Kind::client, 0.9, 5'000}, {Kind::client, 0.001, 20}})[0], cpu_limit_min);
+    EXPECT_EQ(cpu_limits({{Kind::member, 0.9, 5'000}, {Kind::member, 0.001, 20}})[0], std::nullopt) << "an idle member";
 }
 
 consensus::Envelope envelope_number(std::uint64_t seq) {
