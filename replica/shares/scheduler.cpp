@@ -158,7 +158,8 @@ std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked
     }
     const bool is_contended =
         account.cpu_limit || (clients_contend_ && payer.principal.party.kind == Party::Kind::client);
-    const CpuTime work_max = is_contended ? contended_queued_work_max : queued_work_max;
+    const auto contended_max = std::chrono::duration_cast<CpuTime>(contended_queued_work_max * slack_.value_or(1));
+    const CpuTime work_max = is_contended ? std::min(contended_max, queued_work_max) : queued_work_max;
     if (account.own.estimated_ns > work_max.count() && !hooks_.is_needed(payer.principal.party)) {
         return Resource::queue;
     }
@@ -291,11 +292,12 @@ bool Scheduler::may_limit_relays(const Party& relays, bool is_above_limit, Clock
     return true;
 }
 
+// A long pause of this process is no evidence that the shortage is over, so it counts as a few reviews only.
 void Scheduler::adjust_slack(bool is_short, double reviews) {
     if (is_short) {
         slack_ = std::max(1.0, slack_.value_or(1) / slack_drop);
     } else if (slack_) {
-        const double raised = *slack_ * std::pow(slack_growth, reviews);
+        const double raised = *slack_ * std::pow(slack_growth, std::min(reviews, 8.0));
         slack_ = raised < slack_max ? std::optional(raised) : std::nullopt;
     }
 }
