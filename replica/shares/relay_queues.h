@@ -3,6 +3,7 @@
 // therefore wait for turns of their own, while the peer's connection is still read. Runs on the event loop.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <utility>
@@ -32,6 +33,9 @@ class RelayQueues {
         ++waiting.frames;
         waiting.bytes += frame.size();
         const Payer payer = scheduler_.payer(relays_of(peer));
+        const CpuTime receiving = received_byte_cost * static_cast<std::int64_t>(frame.size());
+        payer.account->spend(receiving);
+        scheduler_.payer(consensus::Principal::member(peer)).account->spend(-receiving);
         scheduler_.post_input(payer, [&waiting, payer, frame = std::move(frame), handle = std::move(handle)]() mutable {
             --waiting.frames;
             waiting.bytes -= frame.size();
@@ -42,6 +46,9 @@ class RelayQueues {
     }
 
  private:
+    // About what the peer has paid to have a relay read and decrypted. That charge moves to its relays.
+    static constexpr CpuTime received_byte_cost{2};
+
     struct Waiting {
         std::size_t frames = 0, bytes = 0;
     };

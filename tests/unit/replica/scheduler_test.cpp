@@ -369,7 +369,8 @@ TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_ar
         EXPECT_TRUE(post(index, 1));
     }
     EXPECT_FALSE(post(index, 1));
-    EXPECT_EQ(peer.account->own.spent_ns, 0) << "a client can make a correct peer send this much";
+    EXPECT_LT(peer.account->own.spent_ns, 0) << "the peer gets back what it paid for receiving them";
+    EXPECT_EQ(scheduler_.usage(static_cast<std::size_t>(Kind::member)).spent_ns, 0);
 
     bool has_voted = false;
     scheduler_.post_input(peer, [&] { has_voted = true; });
