@@ -39,6 +39,12 @@ class FairQueue {
         path.back()->items.push_back({flow, std::move(value)});
         count_ready(path, leaf_level, 1);
     }
+    // Returns a value that pop() has just removed to the front of its flow.
+    void put_back(const Flow& flow, Value value) {
+        const Path path = path_to(flow);
+        path.back()->items.push_front({flow, std::move(value)});
+        count_ready(path, leaf_level, 1);
+    }
     // Removes the next value of the flow that has been charged least. Requires has_ready().
     [[nodiscard]] Item pop() {
         Path path{&root_};

@@ -186,7 +186,7 @@ void Scheduler::block(Task task, Resource resource) {
     }
     ++task.payer.account->times_blocked;
     blocked_.emplace(flow.principal.party, task.payer);
-    queue_.push(flow, std::move(task));
+    queue_.put_back(flow, std::move(task));
     queue_.block(flow, true);
 }
 

@@ -238,6 +238,26 @@ TEST_F(SchedulerTest, a_party_above_its_share_gets_its_results_but_brings_no_inp
     EXPECT_TRUE(until([&] { return ran.back() == 'i'; }));
 }
 
+TEST_F(SchedulerTest, connections_of_one_key_take_turns_even_if_each_input_uses_up_the_share) {
+    const Payer payer = scheduler_.payer(key_in("d", 1));
+    ChargePtr queued;
+    std::string ran;
+    std::function<void(char)> read = [&](char connection) {
+        scheduler_.post_input(payer, [&, connection] {
+            ran += connection;
+            queued = std::make_shared<Charge>(payer, limits::party_input_bytes_max, CpuTime());
+            read(connection);
+        });
+    };
+    read('a');
+    read('b');
+    for (std::uint64_t inputs = 1; inputs <= 4; ++inputs) {
+        queued.reset();
+        ASSERT_TRUE(until([&] { return payer.account->times_blocked == inputs; }));
+    }
+    EXPECT_EQ(ran, "abab");
+}
+
 TEST_F(SchedulerTest, full_client_queues_stop_neither_a_peer_nor_a_client_that_has_nothing_queued) {
     std::vector<ChargePtr> queued;
     for (std::uint8_t key = 0; key < 8; ++key) {
