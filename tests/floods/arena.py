@@ -39,6 +39,12 @@ def total(metrics: Metrics, *prefixes: str) -> float:
     return sum(value for name, value in metrics.items() if name.startswith(prefixes))
 
 
+def activity(port: int) -> Metrics:
+    """Returns the metrics that show why a replica does not respond to a client. They are empty if it is down."""
+    words = ("client", "queue", "throttled", "reads", "rejected", "paused")
+    return {name: value for name, value in scrape(port).items() if value and any(word in name for word in words)}
+
+
 class Flood:
     """A running loyal-flood. `ports` are the HTTP ports of the replicas that it floods."""
 
@@ -50,7 +56,7 @@ class Flood:
         at_end.callback(self.process.kill)
         assert self.process.stdout is not None
         prepared = self.process.stdout.readline()
-        assert prepared, "loyal-flood could not prepare its messages"
+        assert prepared, f"loyal-flood could not prepare its messages; the replicas report {list(map(activity, ports))}"
         self.frame_bytes = int(json.loads(prepared)["frame_bytes"])
         self.before = [scrape(port) for port in ports]
         print(file=self.process.stdin, flush=True)  # starts the flood

@@ -93,7 +93,9 @@ kvstore::Outcome Sender::execute(const consensus::Envelope& envelope) const {
     std::optional<kvstore::Outcome> outcome;
     exchange(client_key, wire::encode(wire::Submit{envelope}), [&](const Bytes& frame) {
         const wire::ReplicaMessage message = must(wire::decode_replica(frame));
-        if (const auto* reply = std::get_if<wire::Reply>(&message)) {
+        // A slow replica sends its reply to an earlier envelope on whichever connection the client has by then.
+        if (const auto* reply = std::get_if<wire::Reply>(&message);
+            reply != nullptr && reply->session == envelope.session) {
             outcome = reply->outcomes.back().outcome;
         }
         return outcome.has_value();
