@@ -159,8 +159,8 @@ void Core::Conductor::accept_held() {
         }
         accept(next->block);
         if (times_primary()) {
-            turnaround_.accepted(*next->block, {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()},
-                                 instant());
+            turnaround_.accepted(*next->block, proposals_.pool(),
+                                 {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()}, instant());
         }
     }
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));

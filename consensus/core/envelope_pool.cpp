@@ -188,6 +188,7 @@ void EnvelopePool::grant_priority() {
 
 void EnvelopePool::remove(Place place) {
     const Envelope& envelope = place->envelope;
+    wasted_relays_ += place->at_leader_tick && !place->in_chain ? 1U : 0U;
     dequeue(place);
     by_digest_.erase(envelope.digest);
     const auto session = by_session_.find({envelope.client, envelope.session});

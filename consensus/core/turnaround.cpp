@@ -38,6 +38,7 @@ void Turnaround::begin_turn(ReplicaId primary) {
 
 // An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
 void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
+    excuse_wasted_relays(pool);
     std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
     const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
     if (open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
@@ -45,7 +46,15 @@ void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Ins
     }
 }
 
-void Turnaround::accepted(const Block& block, Reputation reputation, Instant now) {
+// The primary may have verified such a relay without proposing it. It divides its time fairly, so meanwhile it may have
+// verified one from every other backup replica, and as many from clients.
+void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
+    const std::uint64_t wasted = pool.wasted_relays() - std::exchange(wasted_relays_, pool.wasted_relays());
+    excused_us_ += wasted * 2 * (setup_.quorum.n - 1) * envelope_cost_us;
+}
+
+void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, Instant now) {
+    excuse_wasted_relays(pool);
     if (!voting_) {
         voting_ = {block.header.height, now};
     }

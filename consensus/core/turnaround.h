@@ -6,7 +6,7 @@
 // from the current round trips and voting times, which grow with the distance and the load, and not from a setting.
 //
 // Clients cannot inflate the measurement, because it starts at the relay, and because the time to transfer, verify and
-// execute the blocks ahead of the request is deducted.
+// execute the blocks ahead of the request is deducted. So is the time to verify relays that a client made obsolete.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +39,7 @@ class Turnaround {
         bool low_throughput = false;  // It orders less than half of what other primaries did.
     };
     // Judges the samples that a newly accepted proposal contains.
-    void accepted(const Block& block, Reputation reputation, Instant now);
+    void accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, Instant now);
     void committed(Height height, Instant now);
 
     // Returns true if the primary has recently been found too slow.
@@ -55,6 +55,7 @@ class Turnaround {
         std::uint64_t excused_us = 0, bytes = 0;
     };
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
+    void excuse_wasted_relays(const EnvelopePool& pool);
     void judge(const Sample& sample, Reputation reputation, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
@@ -64,6 +65,7 @@ class Turnaround {
     std::deque<Sample> open_;  // The relayed envelopes that are not proposed yet, oldest first.
     // Running totals: the time that no primary could have saved, and the size of the accepted blocks.
     std::uint64_t excused_us_ = 0, bytes_ = 0;
+    std::uint64_t wasted_relays_ = 0;  // The pool's count that `excused_us_` includes.
     // The block whose voting time is being measured, with the time at which it was accepted.
     std::optional<std::pair<Height, Instant>> voting_;
     std::uint64_t last_voting_ms_ = 0;

@@ -79,6 +79,32 @@ TEST(Turnaround, occasional_pauses_do_not_replace_a_primary) {
     EXPECT_EQ(timed.highest_view(), View(0));
 }
 
+// The delay of the relays stands for the primary's time to verify those that the client made obsolete.
+TEST(Turnaround, relays_that_a_client_makes_obsolete_are_not_blamed_on_the_primary) {
+    const auto is_replaced = [](std::uint64_t rivals_per_tick) {
+        TimedCluster timed(shape_of({}, {}));
+        timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Relay>(packet) ? 30 : 0); };
+        const auto submit_to_backups = [&](std::uint64_t seq) {
+            for (const std::size_t backup : {1UL, 2UL, 3UL}) {
+                timed.cluster.submit(backup, "B", seq);
+            }
+        };
+        for (std::uint64_t tick = 0, seq = 0; tick < 300 && timed.highest_view() == View(0); ++tick) {
+            const std::uint64_t first = seq + 1;
+            for (std::uint64_t i = 0; i <= rivals_per_tick; ++i) {
+                submit_to_backups(++seq);
+            }
+            timed.run(timed.cluster.tick_ms);
+            for (std::uint64_t rival = first; rival < seq; ++rival) {
+                timed.cluster.submit(0, "A", rival);
+            }
+        }
+        return timed.highest_view() > View(0);
+    };
+    EXPECT_TRUE(is_replaced(0));
+    EXPECT_FALSE(is_replaced(15));
+}
+
 // No round trip has been measured here, so only the voting time shows that the whole network is slow.
 TEST(Turnaround, a_slow_network_is_not_blamed_on_the_primary) {
     TimedCluster timed(shape_of({}, {}));
