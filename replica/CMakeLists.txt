@@ -19,7 +19,7 @@ loyal_library(loyal_replica
         disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_folder.cpp
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp
-        shares/cpu_limits.cpp shares/scheduler.cpp
+        shares/cpu_limits.cpp shares/relay_queues.cpp shares/scheduler.cpp
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
         workers/defragment_requests.cpp
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp

@@ -236,7 +236,11 @@ class Replica final : private NodePort, private WatchScheduler {
 
     Scheduler scheduler_{loop_, scheduler_hooks()};
     PendingWrites pending_writes_;
-    RelayQueues relays_{scheduler_};
+    RelayQueues relays_{scheduler_, membership_.context, [this](ScreenTask task) {
+                            if (workers_.executor) {
+                                workers_.executor->submit(std::move(task));
+                            }
+                        }};
     // The estimates of the reads that have begun to wait for a block since the last one was executed, or since
     // the last slow check.
     std::vector<ChargePtr> waiting_reads_;

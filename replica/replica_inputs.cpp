@@ -120,6 +120,7 @@ void Replica::on_peer_frame(consensus::ReplicaId from, Link& link, Bytes&& frame
         handle(std::move(frame), link.payer());
     } else if (!relays_.post(from, std::move(frame), handle)) {
         rejected_.add("peer: too many relays");
+        throttled(consensus::Principal::member(from), consensus::Resource::writes);
     }
 }
 

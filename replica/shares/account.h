@@ -47,6 +47,8 @@ struct Account {
 
     Usage own;
     const std::shared_ptr<Usage> of_kind;  // The sum over all parties of the same kind.
+    // The fraction of a core to which a worker thread slows down the party's long tasks. It is 1 without a CPU limit.
+    std::atomic<double> worker_pace{1};
 
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.

@@ -1,16 +1,24 @@
 // RelayQueues separates a peer's relays from its other messages (docs/internals/shares.md). A correct peer relays what
 // clients send to it. If it paid for that, a client could make the primary stop reading that peer's votes. The relays
-// therefore wait for turns of their own, while the peer's connection is still read. Runs on the event loop.
+// therefore wait for turns of their own, while the peer's connection is still read.
+//
+// A client can also make relays obsolete faster than the primary verifies them, for example by sending it the same
+// envelopes directly. The peer would blame the primary for the delay of the relays behind them (rule T7). The executor
+// therefore screens a backlog, and the relays that would not be admitted are dropped without verification.
+//
+// Runs on the event loop.
 #pragma once
 
-#include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <utility>
 
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "replica/shares/scheduler.h"
+#include "replica/workers/executor.h"
 
 namespace loyal::replica {
 
@@ -18,43 +26,40 @@ class RelayQueues {
  public:
     // Twice the relay quota (rule C2), because a correct peer repeats its relays.
     static constexpr std::size_t frames_max = 128, bytes_max = 4 * limits::envelope_bytes_max;
+    static constexpr std::size_t screened_frames_min = 4;
     using Handler = std::function<void(Bytes frame, const Payer& payer)>;
 
-    // `scheduler` must run no jobs once this object is destroyed.
-    explicit RelayQueues(Scheduler& scheduler) : scheduler_(scheduler) {}
+    // `scheduler` must run no jobs once this object is destroyed. `screen` passes a task to the executor.
+    RelayQueues(Scheduler& scheduler, const consensus::ClusterContext& context, std::function<void(ScreenTask)> screen)
+        : scheduler_(scheduler), context_(context), screen_(std::move(screen)) {}
 
     // Queues a RELAY for `handle`. Returns false if the peer's queue is full. The frame is then dropped, and a correct
     // peer sends it again unless the envelope is proposed anyway.
-    [[nodiscard]] bool post(consensus::ReplicaId peer, Bytes frame, Handler handle) {
-        Waiting& waiting = waiting_[peer];
-        if (waiting.frames == frames_max || waiting.bytes + frame.size() > bytes_max) {
-            return false;
-        }
-        ++waiting.frames;
-        waiting.bytes += frame.size();
-        const Payer payer = scheduler_.payer(relays_of(peer));
-        const CpuTime receiving = received_byte_cost * static_cast<std::int64_t>(frame.size());
-        payer.account->spend(receiving);
-        scheduler_.payer(consensus::Principal::member(peer)).account->spend(-receiving);
-        scheduler_.post_input(payer, [&waiting, payer, frame = std::move(frame), handle = std::move(handle)]() mutable {
-            --waiting.frames;
-            waiting.bytes -= frame.size();
-            ++payer.account->requests;
-            handle(std::move(frame), payer);
-        });
-        return true;
-    }
+    [[nodiscard]] bool post(consensus::ReplicaId peer, Bytes frame, Handler handle);
 
  private:
-    // About what the peer has paid to have a relay read and decrypted. That charge moves to its relays.
-    static constexpr CpuTime received_byte_cost{2};
-
-    struct Waiting {
-        std::size_t frames = 0, bytes = 0;
+    struct Relay {
+        Bytes frame;
+        Handler handle;
+        bool is_decoded = false;
+        std::shared_ptr<ScreenedEnvelope> screened = nullptr;  // Null unless the frame was decoded successfully.
     };
+    struct Queue {
+        std::deque<Relay> relays;
+        std::size_t bytes = 0;
+        bool has_turn = false;
+        std::weak_ptr<const Charge> screening;  // Expires when the executor has finished the last ScreenTask.
+        Scheduler::Clock::time_point next_screening;
+    };
+    void request_turn(Queue& queue, const Payer& payer);
+    void take_turn(Queue& queue, const Payer& payer);
+    void screen_backlog(Queue& queue, const Payer& payer);
+    static void drop_obsolete(Queue& queue);
 
     Scheduler& scheduler_;
-    std::map<consensus::ReplicaId, Waiting> waiting_;
+    const consensus::ClusterContext& context_;
+    std::function<void(ScreenTask)> screen_;
+    std::map<consensus::ReplicaId, Queue> queues_;
 };
 
 }  // namespace loyal::replica

@@ -26,6 +26,8 @@ constexpr auto saved_allowance_max = 20ms;
 // The estimated work that a party may have queued, normally and while it competes for CPU time with others. One input
 // may exceed it.
 constexpr CpuTime queued_work_max = 50ms, contended_queued_work_max = 5ms;
+// A backlog of relays stays in RelayQueues, where the obsolete ones can still be dropped.
+constexpr CpuTime queued_relay_work_max = 1ms;
 // The limits themselves end a shortage of CPU. Each review therefore only raises or lowers them by a factor, and they
 // are removed at `slack_max`. A flood then gets the idle time, but cannot build up a backlog all at once.
 constexpr double slack_growth = 1.05, slack_drop = 1.4, slack_max = 16;
@@ -159,7 +161,9 @@ std::optional<Resource> Scheduler::excess_of(const Payer& payer, bool is_blocked
     const bool is_contended =
         account.cpu_limit || (clients_contend_ && payer.principal.party.kind == Party::Kind::client);
     const auto contended_max = std::chrono::duration_cast<CpuTime>(contended_queued_work_max * slack_.value_or(1));
-    const CpuTime work_max = is_contended ? std::min(contended_max, queued_work_max) : queued_work_max;
+    const CpuTime work_max = relaying_peer(payer.principal.party) ? queued_relay_work_max
+                             : is_contended                       ? std::min(contended_max, queued_work_max)
+                                                                  : queued_work_max;
     if (account.own.estimated_ns > work_max.count() && !hooks_.is_needed(payer.principal.party)) {
         return Resource::queue;
     }
@@ -179,10 +183,10 @@ bool Scheduler::is_in_debt(const Payer& payer, Clock::time_point now) const {
 
 void Scheduler::block(Task task, Resource resource) {
     const Flow flow{task.payer.principal, input_lane};
-    if (const auto peer = relaying_peer(flow.principal.party)) {
-        throttles_.add(consensus::Principal::member(*peer), Resource::writes);
-    } else {
+    if (const auto peer = relaying_peer(flow.principal.party); !peer) {
         throttles_.add(flow.principal, resource);
+    } else if (resource == Resource::cpu) {  // Any burst of relays fills their short queue.
+        throttles_.add(consensus::Principal::member(*peer), Resource::writes);
     }
     ++task.payer.account->times_blocked;
     blocked_.emplace(flow.principal.party, task.payer);
@@ -278,6 +282,7 @@ void Scheduler::review(Clock::time_point now) {
                 account->cpu_limit = allowed;
             }
         }
+        account->worker_pace = hooks_.is_needed(party) ? 1 : std::min(1.0, account->cpu_limit.value_or(1));
         const Seconds cost(slack_ ? account->cores / std::max(account->requests_per_s, 1.0) : 0);
         account->request_cost = std::min(std::chrono::duration_cast<CpuTime>(cost), queued_work_max);
     }

@@ -180,7 +180,7 @@ void Executor::run() {
 // A read may be answered from a later state than the one it waited for, so blocks can overtake it.
 void Executor::take_task(ExecutorTask& task) {
     const consensus::Principal principal = principal_of(charge_of(task));
-    if (std::holds_alternative<AdmitTask>(task)) {
+    if (std::holds_alternative<AdmitTask>(task) || std::holds_alternative<ScreenTask>(task)) {
         return admissions_.push({principal}, std::move(task));
     }
     if (const auto* read = std::get_if<ReadTask>(&task)) {
@@ -235,8 +235,8 @@ void Executor::refuse_waiting_tasks() {
                 finish(ReadDone{read->link, std::move(read->request), read->lock, fail(Errc::unavailable, why)});
             } else if (auto* admission = std::get_if<AdmitTask>(&task)) {
                 finish(AdmitDone{admission->link, std::move(admission->envelope), fail(Errc::unavailable, why)});
-            } else {
-                finish(ChangesDone{std::get<ChangesTask>(task).ticket, fail(Errc::unavailable, why), {}});
+            } else if (const auto* changes = std::get_if<ChangesTask>(&task)) {
+                finish(ChangesDone{changes->ticket, fail(Errc::unavailable, why), {}});
             }
         }
     }
@@ -371,6 +371,16 @@ void Executor::handle(AdmitTask& task) {
         state_failed("cannot read the state", result.error());
     }
     finish(AdmitDone{task.link, std::move(task.envelope), std::move(result)});
+}
+
+// An error marks nothing, so the envelope's real admission check reports it.
+void Executor::handle(ScreenTask& task) {
+    for (const std::shared_ptr<ScreenedEnvelope>& each : task.envelopes) {
+        if (!failed_) {
+            const Result<kvstore::AdmissionResult> result = machine_.admit(each->envelope);
+            each->is_obsolete = result && result->verdict != kvstore::Admission::admit;
+        }
+    }
 }
 
 void Executor::handle(ReadTask& task) {

@@ -40,6 +40,17 @@ struct AdmitTask {
     crypto::Verified<consensus::Envelope> envelope;
     ChargePtr charge = nullptr;
 };
+// A relayed envelope whose signature is not verified yet.
+struct ScreenedEnvelope {
+    explicit ScreenedEnvelope(consensus::Envelope unverified) : envelope(std::move(unverified)) {}
+    const consensus::Envelope envelope;
+    std::atomic<bool> is_obsolete{false};
+};
+// Marks the envelopes that fail the admission check as obsolete. It has no other result.
+struct ScreenTask {
+    std::vector<std::shared_ptr<ScreenedEnvelope>> envelopes;
+    ChargePtr charge = nullptr;
+};
 struct ReadTask {
     std::uint64_t link = 0;
     consensus::ClientId client;
@@ -55,7 +66,7 @@ struct ChangesTask {
 };
 // An empty task that wakes the executor thread, for example when a flush of the state has finished.
 struct WrittenTask {};
-using ExecutorTask = std::variant<ExecuteTask, AdmitTask, ReadTask, ChangesTask, WrittenTask>;
+using ExecutorTask = std::variant<ExecuteTask, AdmitTask, ScreenTask, ReadTask, ChangesTask, WrittenTask>;
 
 struct AdmitDone {
     std::uint64_t link = 0;
@@ -182,12 +193,14 @@ class Executor {
     void state_failed(const char* what, const Error& error);
     void handle(ExecuteTask& task);
     void handle(AdmitTask& task);
+    void handle(ScreenTask& task);
     void handle(ReadTask& task);
     void handle(ChangesTask& task);
     void handle(WrittenTask&) {}
     void finish(ExecutorResult result);
     [[nodiscard]] bool is_short(const ExecuteTask& task) const;
     [[nodiscard]] bool is_short(const AdmitTask& task) const;
+    [[nodiscard]] bool is_short(const ScreenTask&) const { return false; }
     [[nodiscard]] bool is_short(const ReadTask& task) const;
     [[nodiscard]] bool is_short(const ChangesTask&) const { return false; }
     [[nodiscard]] bool is_short(const WrittenTask&) const { return false; }

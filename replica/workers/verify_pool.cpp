@@ -88,8 +88,14 @@ void VerifyPool::run() {
     CpuTime cpu = thread_cpu_time();
     std::unique_lock lock(mutex_);
     while (!stopped_) {
+        end_rests();
         if (!turns_.has_ready()) {
-            wait_at_rest(ready_, lock, [this] { return stopped_ || turns_.has_ready(); });
+            if (resting_.empty()) {
+                wait_at_rest(ready_, lock, [this] { return stopped_ || turns_.has_ready(); });
+            } else {
+                const auto first_end = resting_.begin()->first;  // Another worker may erase the entry meanwhile.
+                ready_.wait_until(lock, first_end);
+            }
             continue;
         }
         const auto [flow, id] = turns_.pop();
@@ -102,11 +108,22 @@ void VerifyPool::run() {
         if (account) {
             account->spend(cpu - before);
         }
-        if (lane.tasks.empty() && !lane.begun) {
+        if (const double pace = account && lane.begun ? account->worker_pace.load() : 1; pace < 1) {
+            const auto rest = std::chrono::duration_cast<CpuTime>((cpu - before) * (1 / pace - 1));
+            resting_.emplace(std::chrono::steady_clock::now() + rest, id);
+        } else if (lane.tasks.empty() && !lane.begun) {
             lanes_.erase(id);
         } else {
             turns_.push({lane.principal, flow.lane}, id);
         }
+    }
+}
+
+// Precondition: the mutex is held.
+void VerifyPool::end_rests() {
+    while (!resting_.empty() && resting_.begin()->first <= std::chrono::steady_clock::now()) {
+        const LaneId id = resting_.extract(resting_.begin()).mapped();
+        turns_.push({lanes_.at(id).principal, static_cast<std::uint8_t>(id.second)}, id);
     }
 }
 
@@ -143,7 +160,7 @@ std::shared_ptr<Account> VerifyPool::take_turn(Kind kind, Lane& lane, std::uniqu
 std::size_t VerifyPool::begin(Lane& lane, VerifyTask task) {
     const std::size_t work = 1 + task.frame.size() / bytes_per_work;
     const auto* peer = std::get_if<PeerFrame>(&task.author);
-    if (peer == nullptr) {
+    if (peer == nullptr || wire::kind_of(task.frame) == wire::PeerFrameKind::relay) {
         hand_over(verify(std::move(task)));
         return work;
     }
@@ -201,16 +218,31 @@ VerifyResult VerifyPool::result_of(VerifyTask task, Result<VerifyOutcome> outcom
 Result<VerifyOutcome> VerifyPool::check(const VerifyTask& task) const {
     if (const auto* peer = std::get_if<PeerFrame>(&task.author)) {
         auto message = TRY(wire::decode_peer(verifier_.membership().context, task.frame));
+        if (auto* relay = std::get_if<consensus::Relay>(&message);
+            relay != nullptr && peer->from.value < verifier_.membership().quorum().n) {
+            const EnvelopeVerified envelope = TRY(check_envelope(std::move(relay->envelope), std::nullopt));
+            return verifier_.own(consensus::Relay{*envelope});  // A voter's RELAY needs no other check.
+        }
         VerifyOutcome verified = TRY(verifier_.verify(std::move(message), peer->from));
         return verified;
     }
     auto message = TRY(wire::decode_client(task.frame));
     if (auto* submit = std::get_if<wire::Submit>(&message)) {
         const consensus::ClientId client = std::get<ClientFrame>(task.author).client;
-        VerifyOutcome verified = TRY(verifier_.verify_envelope(std::move(submit->envelope), client));
+        VerifyOutcome verified = TRY(check_envelope(std::move(submit->envelope), client));
         return verified;
     }
     return message;
+}
+
+Result<EnvelopeVerified> VerifyPool::check_envelope(consensus::Envelope envelope,
+                                                    std::optional<consensus::ClientId> link_client) const {
+    if (auto known = envelopes_.find(envelope.digest); known && (!link_client || *link_client == (*known)->client)) {
+        return std::move(*known);
+    }
+    EnvelopeVerified verified = TRY(verifier_.verify_envelope(std::move(envelope), link_client));
+    envelopes_.add(verified);
+    return verified;
 }
 
 }  // namespace loyal::replica

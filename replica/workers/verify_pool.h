@@ -6,7 +6,8 @@
 //
 // The lanes take turns in a FairQueue, so no party's flood can delay the frames of another. A turn does a bounded
 // amount of work and may end in the middle of a message, so a message with thousands of signatures is verified over
-// several turns. The Scheduler limits how much each party submits.
+// several turns, with rests between them while its sender has a CPU limit. The Scheduler limits how much each party
+// submits.
 #pragma once
 
 #include <atomic>
@@ -26,6 +27,7 @@
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"
 #include "replica/workers/inbox.h"
+#include "replica/workers/verified_envelopes.h"
 #include "wire/client_messages.h"
 
 namespace loyal::replica {
@@ -102,6 +104,7 @@ class VerifyPool {
         bool taken = false;
     };
     void run();
+    void end_rests();
     // Returns the account of the frames that it verified, or null if no party pays for them.
     std::shared_ptr<Account> take_turn(Kind kind, Lane& lane, std::unique_lock<std::mutex>& lock);
     [[nodiscard]] std::size_t begin(Lane& lane, VerifyTask task);
@@ -109,17 +112,21 @@ class VerifyPool {
     void hand_over(VerifyResult result);
     [[nodiscard]] VerifyResult result_of(VerifyTask task, Result<VerifyOutcome> outcome) const;
     [[nodiscard]] Result<VerifyOutcome> check(const VerifyTask& task) const;
+    [[nodiscard]] Result<EnvelopeVerified> check_envelope(consensus::Envelope envelope,
+                                                          std::optional<consensus::ClientId> link_client) const;
     [[nodiscard]] static Kind kind_of(const VerifyTask& task);
     [[nodiscard]] bool enqueue(Kind kind, VerifyTask task);
 
     const consensus::MessageVerifier& verifier_;
     Inbox<VerifyResult>& results_;
     const std::size_t work_;
+    mutable VerifiedEnvelopes envelopes_;
     std::mutex mutex_;
     std::condition_variable ready_;
     // The per-connection queues of frames (lanes) that currently have work. Empty ones are removed.
     std::map<LaneId, Lane> lanes_;
     FairQueue<LaneId> turns_;
+    std::multimap<std::chrono::steady_clock::time_point, LaneId> resting_;  // By the end of the rest.
     bool stopped_ = false;
     std::atomic<std::size_t> waiting_{0};
     std::vector<std::thread> threads_;

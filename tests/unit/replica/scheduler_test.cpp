@@ -12,6 +12,7 @@
 #include "replica/shares/pending_writes.h"
 #include "replica/shares/relay_queues.h"
 #include "tests/unit/replica/loop_fixture.h"
+#include "wire/codec.h"
 
 namespace loyal::replica::scheduler_test {
 namespace {
@@ -348,8 +349,10 @@ TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {
     is_short_of_cpu_ = true;
     ASSERT_TRUE(until([&] { return flooder.account->cpu_limit.has_value(); }));
     EXPECT_EQ(flooder.account->cpu_limit, cpu_limit_min);
+    EXPECT_EQ(flooder.account->worker_pace, cpu_limit_min);
     is_short_of_cpu_ = false;
     ASSERT_TRUE(until([&] { return !flooder.account->cpu_limit; }));
+    EXPECT_EQ(flooder.account->worker_pace, 1);
     EXPECT_GE(limits.size(), 3U);
 }
 
@@ -376,7 +379,8 @@ TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_ar
     const consensus::ReplicaId index(1);
     const Payer peer = scheduler_.payer(Principal::member(index));
     auto queued = std::make_shared<Charge>(scheduler_.payer(relays_of(index)), limits::party_input_bytes_max, 0ns);
-    RelayQueues relays(scheduler_);
+    const consensus::ClusterContext context;
+    RelayQueues relays(scheduler_, context, [](const ScreenTask&) { ADD_FAILURE() << "no frame is a RELAY"; });
     std::size_t handled = 0;
     const auto post = [&](consensus::ReplicaId from, std::size_t bytes) {
         return relays.post(from, Bytes(bytes), [&, from](const Bytes&, const Payer& payer) {
@@ -396,14 +400,30 @@ TEST_F(SchedulerTest, relays_that_are_held_back_do_not_hold_up_their_peer_and_ar
     scheduler_.post_input(peer, [&] { has_voted = true; });
     EXPECT_TRUE(post(index.next(), RelayQueues::bytes_max));
     EXPECT_FALSE(post(index.next(), 1));
-    ASSERT_TRUE(until([&] { return has_voted && handled > 0 && !scheduler_.throttles().recent().empty(); }));
+    ASSERT_TRUE(until([&] { return has_voted && handled > 0 && queued->payer().account->times_blocked > 0; }));
     EXPECT_EQ(handled, 1U);
-    EXPECT_EQ(scheduler_.throttles().recent()[0].principal, peer.principal);
-    EXPECT_EQ(scheduler_.throttles().recent()[0].resource, Resource::writes);
 
     queued.reset();
     ASSERT_TRUE(until([&] { return handled == 1 + RelayQueues::frames_max; }));
     EXPECT_TRUE(post(index, RelayQueues::bytes_max));
+}
+
+TEST_F(SchedulerTest, relays_that_the_executor_finds_obsolete_are_dropped_before_they_are_verified) {
+    const consensus::ClusterContext context;
+    RelayQueues relays(scheduler_, context, [](const ScreenTask& task) {
+        for (const auto& each : task.envelopes) {
+            each->is_obsolete = each->envelope.seq0.value % 10 != 0;
+        }
+    });
+    std::vector<std::uint64_t> handled;
+    for (std::uint64_t seq = 1; seq <= 40; ++seq) {
+        const consensus::EnvelopeContent content{{}, {}, consensus::Seq(seq), 1, {}, {}, {}};
+        const consensus::Relay relay{*consensus::make_parsed_envelope(content, {}, {}, nullptr)};
+        ASSERT_TRUE(relays.post(consensus::ReplicaId(1), wire::encode(consensus::PeerMessage(relay)),
+                                [&, seq](const Bytes&, const Payer&) { handled.push_back(seq); }));
+    }
+    ASSERT_TRUE(until([&] { return !handled.empty() && handled.back() == 40; }));
+    EXPECT_EQ(handled, (std::vector<std::uint64_t>{1, 10, 20, 30, 40}));
 }
 
 }  // namespace

@@ -386,6 +386,62 @@ TEST_F(VerifyPoolTest, a_party_gains_no_turns_by_opening_connections) {
     EXPECT_GT(account->own.spent_ns, 0);
 }
 
+TEST_F(VerifyPoolTest, a_long_message_of_a_party_with_a_cpu_limit_rests_between_its_turns) {
+    CountedVerifier counted;
+    const consensus::MessageVerifier verifier(membership_, counted);
+    const Bytes proposal = long_proposal(membership_.context, ReplicaId(3), 4 * VerifyPool::turn_work);
+    VerifyPool pool(verifier, results_, 1);
+    const auto submit = [&](std::uint16_t link, double pace) {
+        const Payer party{consensus::Principal::member(ReplicaId(link)),
+                          std::make_shared<Account>(std::make_shared<Usage>())};
+        party.account->worker_pace = pace;
+        pool.submit({link, PeerFrame{ReplicaId(3)}, proposal, {}, {}, std::make_shared<Charge>(party, 1, CpuTime())});
+    };
+    submit(1, 1e-9);
+    for (std::uint16_t link = 2; link <= 4; ++link) {
+        submit(link, 0.5);
+        EXPECT_EQ(waiter_.collect(results_, 1).at(0).link, link);
+    }
+}
+
+TEST_F(VerifyPoolTest, an_envelope_is_verified_once_however_many_copies_arrive) {
+    CountedVerifier counted;
+    const consensus::MessageVerifier verifier(membership_, counted);
+    const VerifyPool pool(verifier, results_, 0);
+    const crypto::Identity client = key_pair_of(99);
+    const auto envelope_of = [&](std::uint64_t seq, const crypto::Signer* signer) {
+        const consensus::EnvelopeContent content{client.public_key(), {}, consensus::Seq(seq), 1, {}, {}, {}};
+        return *consensus::make_parsed_envelope(content, membership_.context.cluster_id, membership_.context.epoch,
+                                                signer);
+    };
+    const auto submit = [&](const consensus::Envelope& envelope, const consensus::ClientId& from) {
+        const Bytes frame = wire::encode(wire::ClientMessage(wire::Submit{envelope}));
+        return std::holds_alternative<EnvelopeVerified>(pool.verify({1, ClientFrame{from}, frame}).outcome);
+    };
+    const auto relay = [&](const consensus::Envelope& envelope, std::uint16_t from) {
+        const Bytes frame = wire::encode(consensus::PeerMessage(consensus::Relay{envelope}));
+        const VerifyResult result = pool.verify({2, PeerFrame{ReplicaId(from)}, frame});
+        const auto* message = std::get_if<PeerVerified>(&result.outcome);
+        return message != nullptr ? std::optional(std::get<consensus::Relay>(**message).envelope.signature)
+                                  : std::nullopt;
+    };
+    const consensus::Envelope real = envelope_of(1, &client), forged = envelope_of(1, nullptr);
+    EXPECT_EQ(relay(forged, 1), std::nullopt);
+    EXPECT_FALSE(submit(forged, real.client));
+    const std::uint64_t before = counted.count();
+    EXPECT_TRUE(submit(real, real.client));
+    EXPECT_EQ(relay(real, 1), real.signature);
+    EXPECT_EQ(relay(forged, 2), real.signature) << "only the verified signature may get into a block";
+    EXPECT_EQ(counted.count(), before + 1);
+    EXPECT_FALSE(submit(real, consensus::ClientId{})) << "another client's connection";
+    EXPECT_EQ(relay(real, 200), std::nullopt) << "not a member";
+
+    for (std::uint64_t seq = 2; seq <= 1 + VerifiedEnvelopes::entries_max; ++seq) {
+        ASSERT_TRUE(submit(envelope_of(seq, &client), real.client));
+    }
+    EXPECT_EQ(relay(forged, 2), std::nullopt) << "the oldest entry is evicted";
+}
+
 TEST_F(VerifyPoolTest, a_flood_of_client_frames_does_not_hold_up_peers) {
     VerifyPool pool(*verifier_, results_, 1);
     wire::StatusRequest request;
