@@ -388,11 +388,33 @@ Variants variants(Of<StateChunk> /*type*/) {
 Variants variants(Of<wire::Submit> /*type*/) {
     using wire::Submit;
     constexpr std::size_t most = limits::envelope_ops_max;
+    // A backup replica that had to relay a request relays all small ones while it has few (C2). The primary then gets
+    // each envelope from the client and from every backup replica.
+    const Prepare copies = [](const Sender& s) {
+        Frames frames = envelopes<Submit>(s, puts(1, 0), 4000);
+        frames.window = 56;
+        return frames;
+    };
+    // Each replica gets another envelope for the same operation, so executing one makes the relays of the others
+    // obsolete.
+    const Prepare rivals = [](const Sender& s) {
+        Frames frames{.all = {}, .window = 56, .rivals = std::vector<std::vector<Bytes>>(s.cluster.replicas.size())};
+        while (static_cast<double>(frames.all.size()) < 2000 * s.seconds) {
+            const Envelope first = s.envelope(puts(1, 0));
+            frames.all.push_back(frame_of(Submit{first}));
+            for (std::size_t i = 0; i < frames.rivals.size(); ++i) {
+                frames.rivals[i].push_back(frame_of(Submit{s.rival_of(first, i)}));
+            }
+        }
+        return frames;
+    };
     return {"submit",
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
             {{"batch", [](const Sender& s) { return envelopes<Submit>(s, puts(most, 0), 500); }},
-             {"scans", [](const Sender& s) { return envelopes<Submit>(s, Operations(most, sorted_range()), 500); }}}};
+             {"scans", [](const Sender& s) { return envelopes<Submit>(s, Operations(most, sorted_range()), 500); }},
+             {"copies", copies},
+             {"rivals", rivals}}};
 }
 
 Variants variants(Of<wire::Read> /*type*/) {

@@ -13,6 +13,11 @@ struct Frames {
     // If not 0, the first message must get a response of at least this size that is not a refusal. This proves that it
     // requests data that exists.
     std::size_t response_bytes = 0;
+    // If not 0, the messages are SUBMITs, and at most this many are unanswered at a time. Every eighth one skips a
+    // replica, so that the backup replicas have to relay some of them.
+    std::size_t window = 0;
+    // If not empty, replica i gets the messages of `rivals[i]` instead.
+    std::vector<std::vector<Bytes>> rivals = {};
 };
 
 struct Flood {

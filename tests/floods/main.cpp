@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <iostream>
+#include <map>
 #include <memory>
+#include <set>
 #include <thread>
 
 #include "base/descriptor_limit.h"
@@ -105,7 +107,7 @@ class Flooder {
             return {-1, 0, 0};
         }
         const bool reads = mode_.reads || !connection->established();
-        const bool writes = connection->established() || connection->unsent_bytes() > 0;
+        const bool writes = (connection->established() && may_send(*slot.stream)) || connection->unsent_bytes() > 0;
         return {connection->descriptor(), static_cast<short>((reads ? POLLIN : 0) | (writes ? POLLOUT : 0)), 0};
     }
 
@@ -113,7 +115,7 @@ class Flooder {
     bool serve(Slot& slot, short events) {
         Connection& connection = *slot.connection;
         const bool was_established = connection.established();
-        if ((events & (POLLERR | POLLHUP)) != 0 || ((events & POLLIN) != 0 && !connection.receive(nullptr))) {
+        if ((events & (POLLERR | POLLHUP)) != 0 || ((events & POLLIN) != 0 && !receive(slot))) {
             return false;
         }
         if (connection.established() && !was_established) {
@@ -122,16 +124,55 @@ class Flooder {
         }
         if (connection.established() && (events & POLLOUT) != 0 && connection.unsent_bytes() == 0) {
             Stream& stream = *slot.stream;
-            while (connection.unsent_bytes() < static_cast<std::size_t>(mode_.buffer_bytes)) {
-                connection.queue(stream.frames->all[stream.sent++ % stream.frames->all.size()]);
+            for (; connection.unsent_bytes() < static_cast<std::size_t>(mode_.buffer_bytes) && may_send(stream);
+                 ++stream.sent) {
+                if (!skips_next(stream)) {
+                    connection.queue(next_frame(stream));
+                }
             }
             bytes_ += connection.unsent_bytes();
         }
         return connection.flush();
     }
 
+    bool receive(Slot& slot) {
+        const Stream& stream = *slot.stream;
+        std::vector<Bytes> frames;
+        const bool is_open = slot.connection->receive(stream.frames->window > 0 ? &frames : nullptr);
+        for (const Bytes& frame : frames) {
+            const wire::ReplicaMessage message = must(wire::decode_replica(frame));
+            if (const auto* reply = std::get_if<wire::Reply>(&message)) {
+                answered_[stream.key].insert(reply->session);
+            } else if (const auto* refusal = std::get_if<wire::Refusal>(&message)) {
+                answered_[stream.key].insert(refusal->session);
+            }
+        }
+        return is_open;
+    }
+
+    // A sender that does not read its responses cannot keep a window.
+    bool may_send(const Stream& stream) {
+        const std::size_t window = stream.frames->window;
+        return window == 0 || !mode_.reads || stream.sent < answered_[stream.key].size() + window;
+    }
+
+    [[nodiscard]] std::size_t index_of(const Stream& stream) const {
+        return static_cast<std::size_t>(stream.replica - cluster_.replicas.data());
+    }
+
+    [[nodiscard]] const Bytes& next_frame(const Stream& stream) const {
+        const Frames& frames = *stream.frames;
+        return (frames.rivals.empty() ? frames.all : frames.rivals[index_of(stream)])[stream.sent % frames.all.size()];
+    }
+
+    [[nodiscard]] bool skips_next(const Stream& stream) const {
+        return stream.frames->window > 0 && stream.sent % 8 == 0 &&
+               index_of(stream) == stream.sent / 8 % cluster_.replicas.size();
+    }
+
     const config::Cluster& cluster_;
     Mode mode_;
+    std::map<const crypto::KeyFile*, std::set<consensus::SessionId>> answered_;
     std::vector<Slot> slots_;
     std::size_t handshakes_ = 0, bytes_ = 0;
 };

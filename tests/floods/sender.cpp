@@ -55,6 +55,18 @@ consensus::Envelope Sender::envelope(const std::vector<kvstore::Operation>& oper
     return must(consensus::make_parsed_envelope(content, cluster.cluster_id, membership.context.epoch, &signer));
 }
 
+consensus::Envelope Sender::rival_of(const consensus::Envelope& first, std::uint64_t number) const {
+    const consensus::EnvelopeContent content{first.key,
+                                             first.session,
+                                             first.seq0,
+                                             first.count,
+                                             consensus::Hlc(first.not_after.packed + number),
+                                             first.ack_low,
+                                             Bytes(first.operations.begin(), first.operations.end())};
+    return must(
+        consensus::make_parsed_envelope(content, cluster.cluster_id, membership.context.epoch, &client_key.identity));
+}
+
 void Sender::exchange(const crypto::KeyFile& key, const Bytes& request,
                       const std::function<bool(const Bytes&)>& is_wanted) const {
     const auto replicas = targets();

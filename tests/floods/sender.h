@@ -37,6 +37,8 @@ struct Sender {
     // Returns an envelope in a new session. It is signed with `key`, or with the client key if that is null.
     [[nodiscard]] consensus::Envelope envelope(const std::vector<kvstore::Operation>& operations,
                                                const crypto::KeyFile* key = nullptr) const;
+    // Returns an envelope with the same session and operations as `first`, but another digest for each `number`.
+    [[nodiscard]] consensus::Envelope rival_of(const consensus::Envelope& first, std::uint64_t number) const;
 
     // Sends `request` to all targets, repeatedly, until `is_wanted` accepts a frame from one of them.
     void exchange(const crypto::KeyFile& key, const Bytes& request,

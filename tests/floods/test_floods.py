@@ -56,6 +56,15 @@ def test_flood(clusters, name):
         assert outcome.queued_bytes <= 8 * MIB + frames * outcome.frame_bytes + MIB
 
 
+@pytest.mark.parametrize("name", ["submit.copies", "submit.rivals"])
+def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_end, name):
+    """The flood runs alone, because a client has a CPU limit only beside another one."""
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    flood = Flood([TOOL, name, arena.cluster.folder, "one", 5, *arena.keys], "client", arena.ports, at_end)
+    rig.soon(lambda: min(flood.growth("loyal_envelopes_admitted_total")) >= 5000, "the flood")
+    assert max(flood.growth("loyal_view_changes_total")) <= arena.age_s() // TENURE_S
+
+
 def hello(cluster, role, caller):
     """Returns the first frame of a handshake (crypto/link.cpp). It needs only the public cluster file, and makes a
     replica compute a shared secret and a signature."""
