@@ -1,6 +1,8 @@
 #include "client/recipes/lease_keeper.h"
 
 #include <algorithm>
+#include <future>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -9,6 +11,14 @@
 namespace loyal::client {
 
 using std::chrono::milliseconds;
+
+namespace {
+
+constexpr int renewals_per_ttl_max = 10;
+constexpr std::size_t pending_renewals_max = 8;
+constexpr milliseconds renewal_poll_interval{20};
+
+}  // namespace
 
 LeaseKeeper::LeaseKeeper(Client& client, kvstore::LeaseId lease, std::uint64_t ttl_ms, Clock::time_point granted)
     : client_(client),
@@ -54,27 +64,52 @@ Answer<void> LeaseKeeper::revoke(const CallOptions& call) {
     return answer_to(client_.write_sync(kvstore::LeaseRevoke{lease_}, call));
 }
 
-// Even a response that arrives too late to extend the lease shows whether the lease still exists.
+// Sends a renewal, and further ones for as long as a response is overdue. A renewal counts from when it was sent, so on
+// a slow cluster the lease could run out if each one waited for the previous response. Returns true if the last
+// response extended the lease.
 bool LeaseKeeper::renew() {
-    const Clock::time_point sent = Clock::now();
-    const WriteResult result = client_.write_sync(kvstore::LeaseKeepAlive{lease_}, {.stop = stopping_.get_token()});
-    const bool done = result.certainty == Certainty::done;
-    if (done && result.outcome.status == kvstore::Status::ok) {
-        good_until_ = (sent + ttl_).time_since_epoch().count();
-        return true;
-    }
-    ended_ = done && result.outcome.status == kvstore::Status::no_lease;
-    const std::lock_guard lock(mutex_);
-    last_error_ = result.why;
-    return false;
+    struct Pending {
+        Clock::time_point sent;
+        std::future<WriteResult> result;
+    };
+    bool renewed = false;
+    // Even a response that arrives too late to extend the lease shows whether the lease still exists.
+    const auto finish = [&](Pending& renewal) {
+        const WriteResult result = renewal.result.get();
+        const bool done = result.certainty == Certainty::done;
+        renewed = done && result.outcome.status == kvstore::Status::ok;
+        if (renewed) {
+            good_until_ = std::max(good_until_.load(), (renewal.sent + ttl_).time_since_epoch().count());
+            return;
+        }
+        ended_ = ended_ || (done && result.outcome.status == kvstore::Status::no_lease);
+        const std::lock_guard lock(mutex_);
+        last_error_ = result.why;
+    };
+    std::vector<Pending> pending;
+    Clock::time_point next = Clock::now();
+    do {
+        if (const auto now = Clock::now(); now >= next && pending.size() < pending_renewals_max) {
+            pending.push_back({now, client_.write(kvstore::LeaseKeepAlive{lease_}, {.stop = stopping_.get_token()})});
+            next = now + ttl_ / renewals_per_ttl_max;
+        }
+        pending.front().result.wait_for(renewal_poll_interval);
+        for (Pending& each : pending) {
+            if (each.result.wait_for(milliseconds(0)) == std::future_status::ready) {
+                finish(each);
+            }
+        }
+        std::erase_if(pending, [](const Pending& each) { return !each.result.valid(); });
+    } while (!pending.empty() && !ended_ && !stopping_.stop_requested());
+    return renewed;
 }
 
 void LeaseKeeper::run() {
-    const milliseconds often = ttl_ / 3;
     const milliseconds soon = std::clamp(ttl_ / 20, milliseconds(50), milliseconds(1'000));
-    // The TTL runs from when a renewal was sent, so the time that its response took must not delay the next one.
+    // The TTL runs from when a renewal was sent. The slower its response was, the sooner the next one is due.
     const auto until_due = [&] {
-        return Clock::time_point(Clock::duration(good_until_)) - ttl_ + often - Clock::now();
+        const Clock::duration age = Clock::now() - (Clock::time_point(Clock::duration(good_until_)) - ttl_);
+        return std::max<Clock::duration>(ttl_ / 3 - 2 * age, ttl_ / renewals_per_ttl_max) - age;
     };
     Clock::duration next = until_due();
     while (pause_for(next, stopping_.get_token()) && !ended_) {

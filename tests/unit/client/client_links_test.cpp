@@ -107,6 +107,19 @@ TEST(ClientLinks, a_lease_is_renewed_a_third_of_its_ttl_after_the_grant_was_sent
     EXPECT_EQ(cluster.executed(), 1U);
 }
 
+TEST(ClientLinks, a_lease_is_renewed_again_while_a_response_is_overdue) {
+    LoopbackCluster cluster;
+    const auto client = open(without_timeout(cluster.options()));
+    ASSERT_EQ(client->write_sync(put("k")).certainty, Certainty::done);
+    cluster.set_delay(std::chrono::hours(1));
+    const LeaseKeeper keeper(*client, kvstore::LeaseId(1), 300, Clock::now());
+    const auto deadline = Clock::now() + std::chrono::seconds(30);
+    while (cluster.executed() < 3 && Clock::now() < deadline) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+    EXPECT_GE(cluster.executed(), 3U) << "the put and two renewals";
+}
+
 TEST(ClientLinks, a_stale_read_comes_from_whoever_is_there_or_from_the_one_that_was_named) {
     LoopbackCluster cluster;
     cluster.stop(0);
