@@ -14,11 +14,11 @@ const std::vector<std::string>& rule_switches() {
         "N5-lock", "N5-settle", "N5-wait", "N6", "N6-fast", "N6-locked", "N6-second", "N8", "N9", "N9-late", "R2",
         "R2-vote", "S1-lean", "S3-wait", "S4-root", "S6-forward", "S6-others", "S6-own", "T1", "T1-behind",
         "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T2", "T2-bytes", "T2-others", "T2-seen", "T3",
-        "T3-backlog", "T3-latency", "T3-rate", "T4-backoff", "T4-phi", "T5", "T6", "T7", "V1", "V1-complaint",
-        "V1-end", "V2", "V2-after-commit", "V2-frozen", "V2-headers", "V4", "V4-body", "V4-fast", "V4-time",
-        "V5-distinct", "V5-lock-view", "V5-lower-base", "V5-revote", "V5-view", "V6-forks", "V6-log", "W1",
-        "W2-quorum", "base-durable", "cert-base", "cert-path", "guard", "horizon", "quorum-available",
-        "quorum-overlap"};
+        "T3-backlog", "T3-latency", "T3-rate", "T4-backoff", "T4-phi", "T5", "T6", "T6-keep", "T7", "T8-disk",
+        "T8-votes", "V1", "V1-complaint", "V1-end", "V2", "V2-after-commit", "V2-frozen", "V2-headers", "V4",
+        "V4-body", "V4-fast", "V4-time", "V5-distinct", "V5-lock-view", "V5-lower-base", "V5-revote", "V5-view",
+        "V6-forks", "V6-log", "W1", "W2-quorum", "base-durable", "cert-base", "cert-path", "guard", "horizon",
+        "quorum-available", "quorum-overlap"};
     // clang-format on
     return names;
 }

@@ -68,6 +68,11 @@ Proposals::Place Core::Conductor::next_place() const {
 // - It raises the cluster feature version (N2).
 // - An amnesiac needs a lock to recover and the epoch has no block yet, so the primary ends its view with one (A5).
 void Core::Conductor::propose() {
+    // A proposal cannot leave before the NEW-VIEW is durable. On a slow disk its timestamp would be too old by then
+    // (H2).
+    if (journal_.durable_id() < proposals_.leading_persist() && pacemaker_.slow_disk_ms() > 0) {
+        return;
+    }
     while (may_propose()) {
         const Proposals::Place place = next_place();
         const bool needs_lock =
@@ -160,7 +165,8 @@ void Core::Conductor::accept_held() {
         accept(next->block);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(),
-                                 {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()}, instant());
+                                 {ranking_.on_trial(voter_.leader()), pacemaker_.has_low_throughput()},
+                                 pacemaker_.allowance_ms(), instant());
         }
     }
     proposals_.drop_held(voter_.head_in_view() ? voter_.head().height : Height(0));
@@ -273,8 +279,7 @@ bool Core::Conductor::lock_is_due() const {
         return false;
     }
     const std::uint64_t behind = voter_.prepared().value - lock.block.height.value;
-    const bool idle = voter_.prepared() <= chain_.committed().height &&
-                      tick_ - pacemaker_.last_commit() >= setup_.ticks_of(setup_.options.heartbeat_ms);
+    const bool idle = voter_.prepared() <= chain_.committed().height && pacemaker_.is_idle(tick_);
     return idle || voter_.others_locked_more() || behind >= setup_.window ||
            (2 * behind >= setup_.window && journal_.has_to_write());
 }
@@ -308,7 +313,8 @@ void Core::Conductor::learn_unanimous_commit() {
     }
     const Height committed = chain_.committed().height;
     const Height prepared = std::max(voter_.prepared(), committed);
-    unanimity_.look(voter_.head().height.minus(prepared.value).value, prepared.minus(committed.value).value, tick_);
+    unanimity_.look(voter_.head().height.minus(prepared.value).value, prepared.minus(committed.value).value,
+                    pacemaker_.slow_disk_ms() / 2, tick_);
 }
 
 void Core::Conductor::learn_commit() {
@@ -396,6 +402,9 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
         write_block(node.block->id);  // Needed if this replica never voted for the block.
         fetch_budget_.committed(header, checkpoints_.stable());
         pacemaker_.ordered(*node.block, voter_.entered(), proposals_.pool().given_ticks(*node.block), tick_);
+        if (of_view) {
+            pacemaker_.voted(node.appended_tick, tick_);
+        }
         if (setup_.crash_mode && of_view) {
             pacemaker_.prepared(node.appended_tick, tick_);
         }

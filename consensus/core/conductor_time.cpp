@@ -15,6 +15,7 @@ void Core::Conductor::on_tick() {
     ++tick_;
     exposed_checks_ = 0;
     distances_.expire(tick_);
+    pacemaker_.watch_disk(tick_);
     if (chain_.halted()) {
         return;
     }
@@ -34,10 +35,10 @@ void Core::Conductor::on_tick() {
         out_.send(question.to, std::move(question.what));
     }
     checkpoints_.remind(tick_);
-    // Commit certificates normally wait for the next log write. Force one after a heartbeat interval without commits,
+    // Commit certificates normally wait for the next log write. Force one when the cluster is idle,
     // because peers need the certificates to catch up.
-    journal_.stop_waiting(tick_ - pacemaker_.last_commit() >= setup_.ticks_of(setup_.options.heartbeat_ms));
-    pacemaker_.decay_backoff(tick_);
+    journal_.stop_waiting(pacemaker_.is_idle(tick_));
+    pacemaker_.decay_backoff(voter_.entered(), tick_);
 }
 
 // A backup replica relays a client's envelope to the primary if it is not proposed within order_latency_ms (C2). Only

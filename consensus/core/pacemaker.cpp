@@ -30,6 +30,16 @@ constexpr std::uint64_t retransmission_round_trips = 4;
 constexpr std::uint64_t in_transit_bytes_max = limits::body_bytes_max + EnvelopePool::relayed_bytes_max;
 // A "slow" verdict lasts until the next measurement window has been evaluated (T3).
 constexpr std::uint64_t slow_lasts_ms = LeaderStats::window_ms * 11 / 10;
+// The progress timeout is at least this many voting times. A request may wait for the previous block, and then needs
+// its own votes (T8).
+constexpr std::uint64_t progress_voting_times = 3;
+constexpr std::uint64_t fast_voting_ms = 100;  // The configured timeouts cover voting times up to this (T8).
+// A slow disk postpones deferred log records by at most this time, because receipts and lagging peers wait for them.
+constexpr std::uint64_t slow_idle_ms_max = 2'000;
+
+std::uint64_t unless_fast(std::uint64_t voting_ms) {
+    return voting_ms > fast_voting_ms ? voting_ms : 0;
+}
 
 }  // namespace
 
@@ -39,7 +49,8 @@ Pacemaker::Pacemaker(const Setup& setup, const Distances& distances)
       heartbeats_(setup.quorum.n),
       leaders_({setup.quorum.n, setup.quorum.f, setup.options.order_latency_ms, setup.options.progress_max_ms,
                 !setup.rules.has("T2-others")}),
-      suspects_(setup.quorum.n, setup.quorum.f) {}
+      suspects_(setup.quorum.n, setup.quorum.f),
+      voting_times_(setup.quorum.n, setup.quorum.f) {}
 
 // ---- Timeouts
 
@@ -47,9 +58,24 @@ std::uint64_t Pacemaker::doubled(std::uint64_t ms) const {
     return ms << backoff_;
 }
 
+std::uint64_t Pacemaker::slow_disk_ms() const {
+    return setup_.options.adaptive && setup_.rules.has("T8-disk") ? unless_fast(2 * sync_ms_.value()) : 0;
+}
+
+// The local disk needs no confirmation, because no peer controls it. Any other cause of delay must have shown under f+1
+// primaries.
+std::uint64_t Pacemaker::allowance_ms() const {
+    const bool confirms = setup_.options.adaptive && setup_.rules.has("T8-votes");
+    return std::max(slow_disk_ms(), confirms ? voting_times_.confirmed_ms() : 0);
+}
+
+std::uint64_t Pacemaker::least_progress_ms() const {
+    return std::min(progress_voting_times * allowance_ms(), setup_.options.progress_max_ms);
+}
+
 // Returns the progress timeout Tp: 8 times the expected ordering latency or 6 round trips, clamped to [Tmin, Tmax],
-// then doubled for each backoff step and capped at Tmax again (T1, T2, T6).
-std::uint64_t Pacemaker::progress_ms(View view) const {
+// then doubled for each backoff step and capped at Tmax again (T1, T2, T6). It always covers slow votes (T8).
+std::uint64_t Pacemaker::progress_ms(View view, std::uint64_t backoff) const {
     const Options& options = setup_.options;
     const std::uint64_t latency = options.adaptive && setup_.rules.has("T2")
                                       ? leaders_.expected_latency_ms(setup_.leader_of(view))
@@ -57,7 +83,8 @@ std::uint64_t Pacemaker::progress_ms(View view) const {
     const std::uint64_t reach_ms = options.adaptive ? distances_.reach_ms(setup_.leader_of(view)) : 0;
     const std::uint64_t needed_ms = std::max(order_latencies * latency, progress_round_trips * reach_ms);
     const std::uint64_t first = std::clamp(needed_ms, options.progress_min_ms, options.progress_max_ms);
-    return setup_.rules.has("T6") ? std::min(doubled(first), options.progress_max_ms) : doubled(first);
+    const std::uint64_t grown = std::max(first << backoff, least_progress_ms());
+    return setup_.rules.has("T6") ? std::min(grown, options.progress_max_ms) : grown;
 }
 
 std::uint64_t Pacemaker::progress_ticks(View view) const {
@@ -79,7 +106,8 @@ std::uint64_t Pacemaker::first_progress_ticks(View view) const {
     const std::uint64_t least_ms = shortest_ms() + 3 * distances_.reach_ms(setup_.leader_of(view));
     const std::uint64_t needed_ms = std::clamp(suspects_.first_timeout_ms(options.order_latency_ms), least_ms,
                                                std::max(least_ms, options.progress_max_ms));
-    return std::max<std::uint64_t>(1, setup_.ticks_of(std::min(doubled(needed_ms), progress_ms(view))));
+    const std::uint64_t grown_ms = std::max(doubled(needed_ms), least_progress_ms());
+    return std::max<std::uint64_t>(1, setup_.ticks_of(std::min(grown_ms, progress_ms(view))));
 }
 
 std::uint64_t Pacemaker::transfer_ticks(std::uint64_t bytes) const {
@@ -108,11 +136,17 @@ std::uint64_t Pacemaker::message_delay_ms() const {
 }
 
 // Each second with commits undoes one backoff step, so that a network attack cannot leave the timeouts inflated after
-// it stops (T6, pitfall 15).
-void Pacemaker::decay_backoff(std::uint64_t tick) {
+// it stops (T6, pitfall 15). A step stays while the votes need it. A primary that merely delays its proposals does not
+// lengthen the votes, and so cannot keep the step.
+void Pacemaker::decay_backoff(View view, std::uint64_t tick) {
     const std::uint64_t second = setup_.ticks_of(1'000);
-    if (backoff_ > 0 && tick - last_backoff_decay_ >= second && tick - last_commit_ < second &&
-        setup_.rules.has("T6")) {
+    if (backoff_ == 0 || tick - last_backoff_decay_ < second || tick - last_commit_ >= second ||
+        !setup_.rules.has("T6")) {
+        return;
+    }
+    const std::uint64_t needed_ms =
+        std::min(progress_voting_times * voting_times_.latest_ms(), setup_.options.progress_max_ms);
+    if (progress_ms(view, backoff_ - 1) >= needed_ms || !setup_.rules.has("T6-keep")) {
         --backoff_;
         last_backoff_decay_ = tick;
     }
@@ -270,7 +304,7 @@ std::uint64_t Pacemaker::ticks_waited(std::uint64_t since, std::uint64_t tick) c
 }
 
 // Ordering latency runs from when the primary was given the envelope (C2) until the commit. It excludes execution,
-// which the primary does not control (T2).
+// which the primary does not control (T2), and slow votes on the envelope's block and on the previous one (T8).
 void Pacemaker::ordered(const Block& block, View view, const std::vector<std::uint64_t>& given, std::uint64_t tick) {
     std::uint64_t done = 0;
     for (const Envelope& envelope : block.envelopes) {
@@ -282,7 +316,7 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
     }
     for (const std::uint64_t since : given) {
         const std::uint64_t latency_ms = setup_.ms_of(ticks_waited(since, tick));
-        leaders_.ordered(latency_ms - transfer_ms(since, latency_ms));
+        leaders_.ordered(latency_ms - std::min(latency_ms, transfer_ms(since, latency_ms) + 2 * allowance_ms()));
     }
     leaders_.committed(done);
     suspects_.cleared(setup_.leader_of(view));
@@ -294,7 +328,26 @@ void Pacemaker::prepared(std::uint64_t appended_tick, std::uint64_t tick) {
     }
 }
 
+// The time that the distance and the size of the blocks explain is left out, because the timeouts already allow for
+// both.
+void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
+    if (appended_tick == 0) {
+        return;
+    }
+    const std::uint64_t voting_ms = setup_.ms_of(tick - appended_tick);
+    const std::uint64_t network_ms = progress_round_trips / 2 * distances_.reach_ms(primary_) +
+                                     setup_.ms_of(transfer_ticks(committed_bytes_.since(appended_tick)));
+    voting_times_.add(primary_, unless_fast(voting_ms - std::min(voting_ms, network_ms)), setup_.ms_of(tick));
+}
+
+void Pacemaker::watch_disk(std::uint64_t tick) {
+    if (!syncing_.empty()) {
+        sync_ms_.add(setup_.ms_of(tick - syncing_.front().second), setup_.ms_of(tick));
+    }
+}
+
 void Pacemaker::persisted(PersistId id, std::uint64_t tick) {
+    watch_disk(tick);
     while (!syncing_.empty() && syncing_.front().first <= id) {
         suspects_.synced(setup_.ms_of(tick - syncing_.front().second));
         syncing_.pop_front();
@@ -367,7 +420,8 @@ bool Pacemaker::has_backlog(const ViewFacts& facts, std::uint64_t tick) const {
     }
     const std::uint64_t normal_ms = leaders_.normal_latency_ms(setup_.leader_of(facts.view));
     const std::uint64_t waited_ms = setup_.ms_of(ticks_waited(*facts.left_out_since, tick));
-    return waited_ms - transfer_ms(*facts.left_out_since, waited_ms) > normal_ms || !setup_.rules.has("T3-backlog");
+    return waited_ms - transfer_ms(*facts.left_out_since, waited_ms) > normal_ms + allowance_ms() ||
+           !setup_.rules.has("T3-backlog");
 }
 
 const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
@@ -402,6 +456,7 @@ void Pacemaker::start_progress(View view, std::uint64_t tick) {
     const std::uint64_t patience = committed_in_view_ ? progress_ticks(view) : first_progress_ticks(view);
     const bool leads = setup_.leads(view) && !setup_.crash_mode && setup_.rules.has("T1-leader");
     progress_patience_ = setup_.rules.has("L2-transfer") ? patience : progress_ticks(view);
+    progress_began_ = tick;
     progress_latest_ = tick + fairness_progress * progress_patience_;
     progress_deadline_ = leads ? progress_latest_ : tick + patience;
 }
@@ -420,6 +475,8 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         start_progress(facts.view, tick);
     }
+    // A disk may have stalled since the timer started (T8).
+    progress_deadline_ = std::max(*progress_deadline_, progress_began_ + setup_.ticks_of(least_progress_ms()));
     // The primary cannot measure its own connections, so it assumes the lowest rate.
     const std::uint64_t bytes =
         std::min(std::max(facts.block_bytes, received_bytes_) + facts.relayed_bytes, in_transit_bytes_max);
@@ -487,12 +544,19 @@ bool Pacemaker::tenure_over(std::uint64_t blocks, std::uint64_t grace_percent, s
     // The grace period is at least twice the minimum progress timeout, so that with short turns a primary is not
     // replaced while its END block is in transit.
     // That block may also be queued behind large ones.
-    const std::uint64_t in_transit_ms = 2 * options.progress_min_ms + 3 * distances_.reach_ms(primary_);
+    const std::uint64_t in_transit_ms =
+        2 * options.progress_min_ms + 3 * distances_.reach_ms(primary_) + least_progress_ms();
     const std::uint64_t queued_ms = is_receiving(tick) ? setup_.ms_of(transfer_ticks(limits::body_bytes_max)) : 0;
     const std::uint64_t grace_ms =
         grace_percent == 0 ? 0 : std::max(options.tenure_ms * grace_percent / 100, in_transit_ms) + queued_ms;
     const bool too_many = options.tenure_blocks != 0 && blocks * 100 >= options.tenure_blocks * (100 + grace_percent);
     return too_many || setup_.ms_of(tick - *tenure_began_) >= options.tenure_ms + grace_ms;
+}
+
+// On a slow disk, a write that starts just before the next block arrives would delay that block by a whole sync.
+bool Pacemaker::is_idle(std::uint64_t tick) const {
+    const std::uint64_t idle_ms = setup_.options.heartbeat_ms + std::min(slow_disk_ms(), slow_idle_ms_max);
+    return tick - last_commit_ >= setup_.ticks_of(idle_ms);
 }
 
 bool Pacemaker::misses_leader(std::uint64_t tick) const {

@@ -1,6 +1,7 @@
-// Pacemaker decides when to replace the primary (protocol.md §11, rules T1 to T6, L1, L2 and H3). It implements:
+// Pacemaker decides when to replace the primary (protocol.md §11, rules T1 to T6, T8, L1, L2 and H3). It implements:
 // - timeouts for a primary that commits nothing, is slow, sends no messages, or omits a client request
 // - the timeout for a stalled view change, and the exponential backoff of timeouts
+// - longer timeouts while the disks, or anything else that votes depend on, are slow
 // - planned rotation of the primary
 // - a shorter timeout for a primary that was recently replaced, when its turn comes again
 // - the assumed upper bound on network delay, which is used to check block timestamps and grows with the backoff
@@ -98,6 +99,8 @@ class Pacemaker {
     // Records that a quorum has prepared a block. `appended_tick` is when this replica accepted the proposal, or 0 if
     // the block did not arrive as a proposal.
     void prepared(std::uint64_t appended_tick, std::uint64_t tick);
+    // Records that a block of the current view was committed, after ordered(). `appended_tick` is as for prepared().
+    void voted(std::uint64_t appended_tick, std::uint64_t tick);
     void executed(std::uint64_t tick) { executed_blocks_.add(tick, 1); }
     void persisting(PersistId id, std::uint64_t tick) { syncing_.emplace_back(id, tick); }
     void persisted(PersistId id, std::uint64_t tick);
@@ -115,7 +118,9 @@ class Pacemaker {
     // order to collect VIEW-CHANGE messages beyond the quorum.
     [[nodiscard]] bool new_view_may_wait(std::uint64_t tick) const;
     [[nodiscard]] bool heartbeat_due(bool leading, Height committed, std::uint64_t tick) const;
-    void decay_backoff(std::uint64_t tick);
+    void decay_backoff(View view, std::uint64_t tick);
+    // Measures a log write that is still pending, so that a stalled disk counts before the write completes (T8).
+    void watch_disk(std::uint64_t tick);
     void timed_out(std::string why) { last_time_out_ = std::move(why); }
 
     // ---- Queries from other components
@@ -131,6 +136,12 @@ class Pacemaker {
     // Returns the progress timeout in ticks: how long the primary of `view` may go without a commit while work is
     // pending.
     [[nodiscard]] std::uint64_t progress_ticks(View view) const;
+    // Returns the time that the timeouts allow for the votes on one block, or 0 if the cluster is fast (T8).
+    [[nodiscard]] std::uint64_t allowance_ms() const;
+    // Returns the time that this replica's disk needs for both voting rounds, or 0 if the disk is fast (T8).
+    [[nodiscard]] std::uint64_t slow_disk_ms() const;
+    // Returns true if no block has been committed for so long that deferred log records should be written.
+    [[nodiscard]] bool is_idle(std::uint64_t tick) const;
     // Returns the currently assumed upper bound on network delay. It is used to decide whether a proposal's timestamp
     // is too old.
     [[nodiscard]] std::uint64_t message_delay_ms() const;
@@ -157,7 +168,9 @@ class Pacemaker {
     void begin_tenure(ReplicaId former, ReplicaId leader, std::uint64_t tick);
     [[nodiscard]] std::vector<ReplicaId> remember_deposed(const NewView& message, View former);
     [[nodiscard]] std::uint64_t doubled(std::uint64_t ms) const;
-    [[nodiscard]] std::uint64_t progress_ms(View view) const;
+    [[nodiscard]] std::uint64_t progress_ms(View view) const { return progress_ms(view, backoff_); }
+    [[nodiscard]] std::uint64_t progress_ms(View view, std::uint64_t backoff) const;
+    [[nodiscard]] std::uint64_t least_progress_ms() const;
     [[nodiscard]] std::uint64_t first_progress_ticks(View view) const;
     // A primary that was recently replaced after a timeout gets a shorter timeout on its next turn. Returns the lower
     // limit of that timeout.
@@ -186,6 +199,7 @@ class Pacemaker {
     // (protocol rule L1).
     std::optional<std::uint64_t> tenure_began_;
     std::optional<std::uint64_t> progress_deadline_;  // Tick at which the progress timeout expires (protocol rule T1).
+    std::uint64_t progress_began_ = 0;                // Tick at which the progress timer was last started.
     std::optional<std::uint64_t> stalled_since_;
     // While a large message from the primary is arriving, each chunk postpones the timeout for lack of progress. This
     // is the number of ticks from the arrival of a chunk to the new deadline.
@@ -227,6 +241,8 @@ class Pacemaker {
     std::optional<std::uint64_t> led_until_;
     // Pending log writes, with the tick at which each started.
     std::deque<std::pair<PersistId, std::uint64_t>> syncing_;
+    RecentPeak sync_ms_;
+    VotingTimes voting_times_;
     std::string last_time_out_;
 };
 

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
+
+#include "base/connection_estimate.h"
 
 namespace loyal::consensus {
 namespace {
@@ -270,6 +273,27 @@ std::optional<std::uint64_t> LatelyAdded::reached(std::uint64_t tick, std::uint6
     const auto after =
         std::partition_point(before_.begin(), before_.end(), [goal](const auto& entry) { return entry.second < goal; });
     return std::prev(after)->first;
+}
+
+// ---- Voting times
+
+void RecentPeak::add(std::uint64_t value, std::uint64_t now_ms) {
+    if (now_ms - period_began_ms_ >= period_ms) {
+        previous_ = std::exchange(current_, 0);
+        period_began_ms_ = now_ms;
+    }
+    current_ = std::max(current_, value);
+}
+
+// Two periods of fast commits under any primary lower all entries, because they show what the cluster can do now.
+void VotingTimes::add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms) {
+    latest_ms_ = ms;
+    recent_.add(ms, now_ms);
+    longest_ms_.at(primary.value) = std::max(longest_ms_.at(primary.value), ms);
+    for (std::uint64_t& each : longest_ms_) {
+        each = std::min(each, recent_.value());
+    }
+    confirmed_ms_ = recent_.value() == 0 ? 0 : nth_smallest(longest_ms_, longest_ms_.size() - faults_);
 }
 
 // ---- Suspects

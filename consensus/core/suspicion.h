@@ -1,6 +1,7 @@
-// Statistics for failure detection (protocol.md §11, T2 to T4 and L2). They record:
+// Statistics for failure detection (protocol.md §11, T2 to T4, T8 and L2). They record:
 // - how regular a peer's heartbeats are (phi accrual: Hayashibara, Défago, Yared, Katayama, SRDS'04)
 // - how fast each primary orders requests
+// - how long the cluster needs to vote on a block
 // - which primaries failed recently
 //
 // These are estimates and can be wrong, so they are used only to decide when to replace the primary (Chandra and Toueg,
@@ -10,6 +11,7 @@
 // supplies.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -203,6 +205,36 @@ class LatelyAdded {
     // The counter's history. Each entry holds a tick and the counter's total just before that tick.
     std::deque<std::pair<std::uint64_t, std::uint64_t>> before_;
     std::uint64_t total_ = 0;
+};
+
+// The largest sample of the current and the previous period. Only a new sample starts a period, so an idle cluster
+// keeps its value.
+class RecentPeak {
+ public:
+    void add(std::uint64_t value, std::uint64_t now_ms);
+    [[nodiscard]] std::uint64_t value() const { return std::max(current_, previous_); }
+
+    static constexpr std::uint64_t period_ms = 10'000;
+
+ private:
+    std::uint64_t current_ = 0, previous_ = 0;
+    std::uint64_t period_began_ms_ = 0;
+};
+
+// VotingTimes records how long blocks took from their proposal to their commit under each primary (protocol rule T8).
+class VotingTimes {
+ public:
+    VotingTimes(std::size_t replicas, std::size_t faults) : longest_ms_(replicas, 0), faults_(faults) {}
+    void add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms);
+    // Returns the longest time that f+1 primaries needed. One of them is correct, so Byzantine ones cannot raise it.
+    [[nodiscard]] std::uint64_t confirmed_ms() const { return confirmed_ms_; }
+    [[nodiscard]] std::uint64_t latest_ms() const { return latest_ms_; }
+
+ private:
+    std::vector<std::uint64_t> longest_ms_;  // For each primary. No entry exceeds `recent_`.
+    std::size_t faults_;
+    RecentPeak recent_;
+    std::uint64_t confirmed_ms_ = 0, latest_ms_ = 0;
 };
 
 // Suspects lists the last f primaries that were replaced after a timeout. When such a replica becomes primary again, it

@@ -53,7 +53,8 @@ void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     excused_us_ += wasted * 2 * (setup_.quorum.n - 1) * envelope_cost_us;
 }
 
-void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, Instant now) {
+void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputation reputation,
+                          std::uint64_t allowance_ms, Instant now) {
     excuse_wasted_relays(pool);
     if (!voting_) {
         voting_ = {block.header.height, now};
@@ -72,7 +73,7 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputati
         const bool proposed = std::any_of(block.envelopes.begin(), block.envelopes.end(),
                                           [&](const Envelope& each) { return each.digest == sample.envelope; });
         if (proposed && voting_ms_.size() > 0) {
-            judge(sample, reputation, now);
+            judge(sample, reputation, allowance_ms, now);
         }
         return proposed;
     });
@@ -98,7 +99,7 @@ std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
     return values.size() >= setup_.quorum.w ? std::optional(nth_smallest(values, setup_.quorum.w)) : std::nullopt;
 }
 
-void Turnaround::judge(const Sample& sample, Reputation reputation, Instant now) {
+void Turnaround::judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now) {
     const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };
     const std::uint64_t waited_ms = setup_.elapsed_ms(sample.relayed, now);
     const std::uint64_t with_transfer_ms = less(waited_ms, (excused_us_ - sample.excused_us) / 1'000);
@@ -110,15 +111,16 @@ void Turnaround::judge(const Sample& sample, Reputation reputation, Instant now)
     // When the whole network suddenly becomes slow, the mean follows too late.
     const auto rounds_ms = static_cast<std::uint64_t>(voting_rounds_allowed * voting_ms_.mean());
     const std::uint64_t limit_ms =
-        std::max(rounds_ms, voting_rounds_allowed * last_voting_ms_) + 2 * distances_.quorum_ms();
+        std::max({rounds_ms, voting_rounds_allowed * last_voting_ms_, allowance_ms}) + 2 * distances_.quorum_ms();
     needs_rates_ = needs_rates_ || (with_transfer_ms > limit_ms + noise_ms && bytes_ - sample.bytes >= 1'024);
     // A primary can also delay the votes, by sending its proposals to some replicas late. That shows only in comparison
     // with other primaries. More load raises the latency too, but then the throughput is not low. Byzantine backup
     // replicas can make a quorum depend on distant members in this turn only, so the limit allows for that.
     const auto usual_ms = usual_of_others_ms();
-    const bool is_worse = usual_ms &&
-                          turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_)) + noise_ms &&
-                          (reputation.on_trial || reputation.low_throughput);
+    const bool is_worse =
+        usual_ms &&
+        turnaround_ms + voting_ms > 2 * (*usual_ms + distances_.reach_ms(primary_) + allowance_ms) + noise_ms &&
+        (reputation.on_trial || reputation.low_throughput);
     if (turnaround_ms > limit_ms + clearly_slow_ms) {
         charge(waited_ms, 100, reputation.on_trial, now.tick);
     } else if (turnaround_ms > limit_ms + noise_ms || is_worse) {

@@ -38,8 +38,10 @@ class Turnaround {
         bool on_trial = false;        // Its last turn ended in a timeout (protocol rule L3).
         bool low_throughput = false;  // It orders less than half of what other primaries did.
     };
-    // Judges the samples that a newly accepted proposal contains.
-    void accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, Instant now);
+    // Judges the samples that a newly accepted proposal contains. `allowance_ms` is the time allowed for slow votes
+    // (T8).
+    void accepted(const Block& block, const EnvelopePool& pool, Reputation reputation, std::uint64_t allowance_ms,
+                  Instant now);
     void committed(Height height, Instant now);
 
     // Returns true if the primary has recently been found too slow.
@@ -56,7 +58,7 @@ class Turnaround {
     };
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
     void excuse_wasted_relays(const EnvelopePool& pool);
-    void judge(const Sample& sample, Reputation reputation, Instant now);
+    void judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
     const Setup& setup_;

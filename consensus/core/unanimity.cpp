@@ -22,8 +22,8 @@ constexpr std::uint64_t others_begin_max = 32;  // Cap on the estimate of needed
 //
 // Both durations are much shorter than a tick, so they are sampled: on each tick, count the blocks in each waiting
 // state. In addition, no single block may wait longer than half of order_latency_ms, which exceeds the normal variation
-// between disks and connections.
-void Unanimity::look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint64_t tick) {
+// between disks and connections. On a slow disk both limits grow by the sync that a lock would cost.
+void Unanimity::look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint64_t sync_ms, std::uint64_t tick) {
     if (std::exchange(last_tick_, tick) != tick) {
         lost_ = lost_ + for_all - std::min(lost_ + for_all, 2 * for_quorum);
     }
@@ -32,7 +32,8 @@ void Unanimity::look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint6
         return;
     }
     waiting_since_ = waiting_since_.value_or(tick);
-    if (tick - *waiting_since_ > setup_.ticks_of(setup_.options.order_latency_ms / 2) || lost_ > lost_max) {
+    if (tick - *waiting_since_ > setup_.ticks_of(setup_.options.order_latency_ms / 2 + sync_ms) ||
+        lost_ > lost_max + setup_.ticks_of(sync_ms)) {
         stop_expecting();
     }
 }

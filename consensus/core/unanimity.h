@@ -26,8 +26,9 @@ class Unanimity {
     // A one-round commit needs the prepare votes of all replicas. This function checks whether the slowest replica's
     // votes take too long, and if so makes expected() false. `for_quorum` is the number of blocks that are waiting for
     // a quorum of prepare votes. `for_all` is the number of blocks that have a quorum and are waiting for the remaining
-    // votes. Called each time the consensus core has processed a batch of inputs.
-    void look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint64_t tick);
+    // votes. Called each time the consensus core has processed a batch of inputs. `sync_ms` is the duration of a log
+    // sync if the disk is slow, and otherwise 0.
+    void look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint64_t sync_ms, std::uint64_t tick);
     // Records a fast commit: a block was committed in one round, by the prepare votes of all replicas.
     void committed();
     void missed();  // Records a block that was committed before all replicas had voted for it.

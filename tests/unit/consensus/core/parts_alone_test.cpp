@@ -219,7 +219,7 @@ TEST_F(PacemakerAlone, time_outs_double_with_views_that_commit_nothing_and_heal_
     pacemaker.left_view(ViewChangeReason::tenure_ended, View(3), View(3), false);
     EXPECT_EQ(pacemaker.progress_ticks(View(2)), 2 * first);
     pacemaker.progressed(200);
-    pacemaker.decay_backoff(201);
+    pacemaker.decay_backoff(View(2), 201);
     EXPECT_EQ(pacemaker.progress_ticks(View(2)), first);
 }
 

@@ -1,0 +1,120 @@
+// The timeouts follow the time that votes take (protocol rules T6 and T8), and a Byzantine primary cannot train them.
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "tests/unit/consensus/timed_cluster.h"
+
+namespace loyal::consensus::test::slow_votes {
+namespace {
+
+const Members everybody{0, 1, 2, 3};
+
+Shape with_turns_of(std::uint64_t tenure_ms, const std::vector<std::string>& rules_off = {}) {
+    Shape shape = shape_of(rules_off, {});
+    shape.tune = [=](Options& options) { options.tenure_ms = tenure_ms; };
+    return shape;
+}
+
+// Runs the cluster for `ms`. Each sync of a replica in `slow` takes `sync_ms`, and covers the writes that preceded it.
+void run_with_disks(TimedCluster& timed, const Members& slow, std::uint64_t sync_ms, std::uint64_t ms) {
+    struct Sync {
+        std::uint64_t ends_ms = 0;
+        std::size_t writes = 0;
+    };
+    std::map<std::size_t, Sync> syncs;
+    for (const std::size_t replica : slow) {
+        timed.cluster.replicas[replica].auto_persist = false;
+    }
+    const auto advance_disks = [&] {
+        for (const std::size_t replica : slow) {
+            Sync& sync = syncs[replica];
+            if (timed.now_ms() < sync.ends_ms) {
+                continue;
+            }
+            for (; sync.writes > 0; --sync.writes) {
+                timed.cluster.persist_one(replica);
+            }
+            sync.writes = timed.cluster.replicas[replica].unsynced.size();
+            sync.ends_ms = sync.writes > 0 ? timed.now_ms() + sync_ms : 0;
+        }
+        return false;
+    };
+    (void)timed.run_until(advance_disks, ms);
+}
+
+std::uint64_t primaries_deposed(const TimedCluster& timed) {
+    std::uint64_t count = 0;
+    for (const std::size_t replica : everybody) {
+        for (const PeerSuspicion& peer : timed.cluster.status(replica).suspicion) {
+            count += peer.deposed;
+        }
+    }
+    return count;
+}
+
+TEST(SlowVotes, disks_that_all_become_slow_cause_no_timeout) {
+    for (const std::uint64_t sync_ms : {300UL, 1'000UL}) {
+        const auto times_out = [&](const std::vector<std::string>& off) {
+            TimedCluster timed(with_turns_of(8'000, off));
+            timed.load = {100, 0, everybody};
+            timed.run(2'000);
+            run_with_disks(timed, everybody, sync_ms, 40'000);
+            EXPECT_GE(timed.highest_view(), View(2));
+            return primaries_deposed(timed) > 0;
+        };
+        expect_rule_matters(times_out, {"T8-disk"});
+    }
+}
+
+// Every quorum needs a slow disk, but the two replicas with fast ones are enough to replace a primary.
+TEST(SlowVotes, replicas_with_fast_disks_learn_what_a_quorum_needs) {
+    const auto keeps_timing_out = [](const std::vector<std::string>& off) {
+        TimedCluster timed(with_turns_of(15'000, off));
+        timed.load = {100, 0, everybody};
+        run_with_disks(timed, {2, 3}, 1'000, 60'000);
+        const std::uint64_t before = primaries_deposed(timed);
+        run_with_disks(timed, {2, 3}, 1'000, 60'000);
+        return primaries_deposed(timed) > before;
+    };
+    expect_rule_matters(keeps_timing_out, {"T8-votes"});
+}
+
+// The delay is not in any disk, and no other primary confirms it.
+TEST(SlowVotes, a_commit_does_not_undo_the_doubling_that_it_needed) {
+    const auto keeps_timing_out = [](std::vector<std::string> off) {
+        off.insert(off.end(), {"T8-votes", "T3"});
+        TimedCluster timed(with_turns_of(0, off));
+        timed.load = {0, 1, everybody};
+        timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };
+        timed.run(15'000);
+        const View view = timed.highest_view();
+        timed.run(15'000);
+        return timed.highest_view() > view;
+    };
+    expect_rule_matters(keeps_timing_out, {"T6-keep"});
+}
+
+TEST(SlowVotes, slow_votes_under_one_primary_lengthen_no_timeout) {
+    TimedCluster timed(with_turns_of(3'000));
+    timed.load = {0, 1, everybody};
+    timed.network = [](const Packet& packet) {
+        const auto* vote = std::get_if<Vote>(&packet.message);
+        return std::optional<std::uint64_t>(vote != nullptr && leader_of(vote->view, 4).value == 0 ? 250 : 0);
+    };
+    const auto is_longer = [&] { return timed.cluster.status(1).progress_timeout_ms > 400; };
+    EXPECT_FALSE(timed.run_until(is_longer, 16'000));
+    EXPECT_GE(timed.highest_view(), View(4));
+}
+
+TEST(SlowVotes, the_timeouts_return_when_the_disks_are_fast_again) {
+    TimedCluster timed(with_turns_of(8'000));
+    timed.load = {100, 0, everybody};
+    run_with_disks(timed, everybody, 300, 20'000);
+    EXPECT_GE(timed.cluster.status(1).progress_timeout_ms, 1'800U);
+    run_with_disks(timed, everybody, 0, 25'000);
+    EXPECT_EQ(timed.cluster.status(1).progress_timeout_ms, 400U);
+}
+
+}  // namespace
+}  // namespace loyal::consensus::test::slow_votes
