@@ -273,7 +273,7 @@ void add_mix(CLI::App& app, Arguments& arguments) {
            fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
                        "steady load after the faults; hostile-client adds a client that breaks the protocol; mutate "
                        "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
-                       "erasure adds frequent erasures and snapshots",
+                       "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall",
                        fmt::join(names, ", ")))
         ->check(CLI::IsMember(names).description(""));
     app.add_option(

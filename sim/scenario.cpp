@@ -434,6 +434,34 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     return scenario;
 }
 
+// The disks are slow from the start, and never fast for as long as the replicas remember that (T8). The first stall of
+// fast disks may cost a view change, because it can begin when only some replicas have a write pending.
+Scenario make_slow_disks_scenario(std::uint64_t seed, Mix mix) {
+    Random random(seed, shape_stream);
+    const Failures failures = random.pick(failure_models);
+    mix.failures = mix.failures.value_or(failures);
+    const std::size_t faults = random.one_in(4) ? 2 : 1;
+    mix.load.replicas = (mix.failures == Failures::byzantine ? 3 : 2) * faults + 1;
+    mix.load.seconds = 40;
+    mix.load.callers = random.one_in(3) ? 1 : random.between(2, 16);
+    mix.load.pause_ms = random.between(20, 100) * mix.load.callers;
+    Scenario s = make_load_scenario(seed, mix);
+    s.core.tenure_ms = random.between(4'000, 15'000);
+    const std::uint64_t longest_ms = random.between(100, 1'500);
+    const auto set_delay = [&](TimeUs at, std::uint64_t delay_ms) {
+        s.plan.push_back({at, faults::Order{{}, faults::Fault(faults::Disk{faults::Disk::Kind::slow, delay_ms})}});
+    };
+    const bool stalls = random.one_in(2);
+    for (TimeUs at = 0; at < s.faults_end_us; at += random.between(500, 4'000) * ms) {
+        set_delay(at, random.between(longest_ms / 2, longest_ms));
+        at += 2 * second;  // Longer than a client's pause, so that a write meets the delay.
+        if (stalls && at < s.faults_end_us) {
+            set_delay(at, 0);
+        }
+    }
+    return s;
+}
+
 }  // namespace
 
 const char* conflicting_option(const Mix& mix) {
@@ -453,13 +481,14 @@ const char* conflicting_option(const Mix& mix) {
         const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
         return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
     }
-    if (mix.kind == MixKind::load) {
+    const std::string geography = mix.geography.value_or(Mix::geography_none);
+    const bool names_geography = geography != Mix::geography_none && geography != Mix::geography_some;
+    if (names_geography && (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks)) {
+        return "--geography";
+    }
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
         const bool changes_members = mix.members_every.value_or(0) != 0;
         return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
-    }
-    const std::string geography = mix.geography.value_or(Mix::geography_none);
-    if (mix.kind == MixKind::steady && geography != Mix::geography_none && geography != Mix::geography_some) {
-        return "--geography";
     }
     if (mix.kind == MixKind::steady && (mix.disk_faults || mix.timing == Timing::asynchronous)) {
         return mix.disk_faults ? "--disk-faults" : "--timing asynchronous";
@@ -468,8 +497,9 @@ const char* conflicting_option(const Mix& mix) {
 }
 
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
-    if (mix.kind == MixKind::load) {
-        Scenario scenario = make_load_scenario(seed, mix);
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
+        Scenario scenario =
+            mix.kind == MixKind::load ? make_load_scenario(seed, mix) : make_slow_disks_scenario(seed, mix);
         choose_state_format(scenario, mix);
         return scenario;
     }

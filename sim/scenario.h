@@ -335,6 +335,9 @@ enum class MixKind : std::uint8_t {
     load,    // A measurement: closed-loop callers load a cluster that has the default configuration (see LoadShape).
     // Runs with faults of all kinds, a long checkpoint interval and frequent erasures, which take extra checkpoints.
     erasure,
+    // Runs in which all disks are slow, or stall repeatedly, under a steady load. Only planned rotations may end a
+    // view.
+    slow_disks,
 };
 struct MixName {
     MixKind kind;
@@ -347,6 +350,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::mutate, "mutate"},
     MixName{MixKind::load, "load"},
     MixName{MixKind::erasure, "erasure"},
+    MixName{MixKind::slow_disks, "slow-disks"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 

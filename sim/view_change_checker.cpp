@@ -9,7 +9,8 @@ namespace {
 
 constexpr TimeUs quick_us = 2 * ms;  // a tenth of the smallest expected order latency that a seed draws
 
-// True for faults whose only effects are a crash, Byzantine behaviour or a client's requests.
+// True for faults whose only effects are a crash, Byzantine behaviour, a client's requests, or the same delay on
+// all disks.
 bool keeps_timing_assumptions(const PlannedFault& planned) {
     if (const auto* own = std::get_if<SimFault>(&planned.what)) {
         using Kind = SimFault::Kind;
@@ -24,6 +25,9 @@ bool keeps_timing_assumptions(const PlannedFault& planned) {
     }
     const auto& fault = std::get<faults::Fault>(order.what);
     const auto* disk = std::get_if<faults::Disk>(&fault);
+    if (disk != nullptr && disk->kind == faults::Disk::Kind::slow) {
+        return order.who.everybody();
+    }
     return std::holds_alternative<faults::Lies>(fault) || std::holds_alternative<faults::Mend>(fault) ||
            (disk != nullptr && disk->kind == faults::Disk::Kind::fail_sync);
 }

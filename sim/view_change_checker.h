@@ -6,7 +6,7 @@
 // any later timeout may be legitimate, so only the looser bounds of the Endurance checker apply.
 //
 // The delays and rates of a geography are within the assumptions. A primary that is clearly more distant than the
-// others may be replaced or skipped.
+// others may be replaced or skipped. A fault that delays all disks equally is within the assumptions too (T8).
 #pragma once
 
 #include <set>

@@ -65,6 +65,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
         Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 710, false, MixKind::steady},
         Mutant{"backups_repeat_admission", {"C2-readmit"}, "VIEW CHANGE", 1, false, MixKind::hostile_client},
+        Mutant{"timeouts_follow_the_disks", {"T8-disk"}, "VIEW CHANGE", 1, false, MixKind::slow_disks},
         Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 1911}, Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
         Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
