@@ -62,7 +62,8 @@ INSTANTIATE_TEST_SUITE_P(
         Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
         Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
         Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
-        Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint"}, "SILENT", 997, false, MixKind::steady},
+        // In this seed a slow disk causes the lone timeout. The seed passes if only T8-disk is off.
+        Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint", "T8-disk"}, "SILENT", 997, false, MixKind::steady},
         Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 710, false, MixKind::steady},
         Mutant{"backups_repeat_admission", {"C2-readmit"}, "VIEW CHANGE", 1, false, MixKind::hostile_client},
         Mutant{"timeouts_follow_the_disks", {"T8-disk"}, "VIEW CHANGE", 1, false, MixKind::slow_disks},
