@@ -2,7 +2,7 @@
 # is a private dependency.
 set(pkcs11_sources p11_kit.cpp pkcs11_session.cpp token_key.cpp)
 loyal_library(loyal_crypto
-    SOURCES digest.cpp identity.cpp key_file.cpp keyed_hash.cpp link.cpp link_cipher.cpp random.cpp checksum.cpp
+    SOURCES digest.cpp identity.cpp key_file.cpp key_text.cpp keyed_hash.cpp link.cpp link_cipher.cpp random.cpp checksum.cpp
         sealed_box.cpp
         keyring.cpp keyring_file.cpp encrypted_value.cpp
         passphrase.cpp encrypted_seed.cpp client_key.cpp secret_stream.cpp ${pkcs11_sources}

@@ -1,6 +1,7 @@
 // Turns key files and token URIs into usable keys (client_key.h, stored_key.h).
 #include "crypto/client_key.h"
 
+#include "base/whitespace.h"
 #include "crypto/identity_secret.h"
 #include "crypto/stored_key.h"
 #include "crypto/token_key.h"
@@ -17,9 +18,20 @@ Result<Identity> unlock_identity(const StoredKey& key, const std::filesystem::pa
                                                 " refers to a key in a PKCS#11 token, which can only sign; this "
                                                 "operation needs a key that is stored in its file");
     }
+    bool is_from_file = true;
+    const AskPassphrase note_and_ask = [&](const std::string& what) {
+        is_from_file = false;
+        return ask(what);
+    };
     const Passphrase passphrase =
-        TRY(obtain_passphrase(passphrase_file_variable, "passphrase of " + path.string(), ask));
-    return decrypt_seed(*encrypted, key.public_key, passphrase).map_error([&](const Error& error) {
+        TRY(obtain_passphrase(passphrase_file_variable, "passphrase of " + path.string(), ask ? note_and_ask : ask));
+    Result<Identity> exact = decrypt_seed(*encrypted, key.public_key, passphrase);
+    // Blanks in a file may be part of the passphrase, or may have been added by an editor.
+    const std::string_view trimmed = without_outer_whitespace(passphrase.text());
+    const bool tries_trimmed = !exact && is_from_file && trimmed != passphrase.text();
+    Result<Identity> decrypted =
+        tries_trimmed ? decrypt_seed(*encrypted, key.public_key, Passphrase(trimmed)) : std::move(exact);
+    return std::move(decrypted).map_error([&](const Error& error) {
         return Error{error.code, "cannot decrypt " + path.string() + ": " + error.message};
     });
 }

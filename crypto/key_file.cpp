@@ -14,7 +14,7 @@
 //   encrypted: <base64 of 48 bytes>
 //
 // The checksum distinguishes a corrupt file from a wrong key. It does not protect against an attacker who can write to
-// the file.
+// the file. Changes of whitespace do not matter (crypto/key_text.h).
 #include <sodium.h>
 #include <sys/stat.h>
 
@@ -29,6 +29,7 @@
 #include "crypto/digest.h"
 #include "crypto/identity.h"
 #include "crypto/identity_secret.h"
+#include "crypto/key_text.h"
 #include "crypto/stored_key.h"
 #include "crypto/token_key.h"
 
@@ -304,7 +305,7 @@ Result<StoredKey> read_stored_key(const std::filesystem::path& path) {
     }
     SecretBytes buffer(key_file_bytes_max);
     const auto size = TRY(read_file(path, buffer.span(), Secrecy::owner_only));
-    return parse_key_file(path, text_of({buffer.data(), size}));
+    return parse_key_file(path, CanonicalKeyText(text_of({buffer.data(), size})).text());
 }
 
 Result<void> write_key_file(const std::filesystem::path& path, const KeyFile& key) {

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/files.h"
 #include "crypto/identity_secret.h"
+#include "crypto/key_text.h"
 #include "crypto/sealed_box.h"
 
 namespace loyal::crypto {
@@ -171,6 +172,8 @@ Result<void> replace_keyring_file(const std::filesystem::path& path, const Keyri
 
 Result<Keyring> parse_keyring(std::string_view text) {
     initialize();
+    const CanonicalKeyText canonical(text);
+    text = canonical.text();
     if (text.starts_with(sealed_keyring_first_line)) {
         return malformed_keyring("it is a sealed keyring, which `loyal keyring accept` opens");
     }
@@ -234,12 +237,14 @@ Result<std::string> seal_keyring(const Keyring& keyring, const PublicKey& recipi
 }
 
 Result<Keyring> open_sealed_keyring(std::string_view text, const Identity& recipient, std::string_view fingerprint) {
+    const CanonicalKeyText canonical(text);
+    text = canonical.text();
     if (!text.starts_with(sealed_keyring_first_line)) {
         return fail(Errc::invalid_argument, "this is not a sealed keyring; create one with `loyal keyring share`");
     }
     std::string encoded(text.substr(sealed_keyring_first_line.size()));
     // Mail and chat programs wrap lines and change their endings.
-    std::erase_if(encoded, [](char each) { return each == '\n' || each == '\r' || each == ' ' || each == '\t'; });
+    std::erase_if(encoded, [](char each) { return each == '\n' || each == ' '; });
     Result<Bytes> plain = from_base64(encoded).and_then([&](const Bytes& box) { return open_box(box, recipient); });
     if (!plain) {
         return fail(Errc::unauthentic, "the keyring is corrupt, or was not sealed to the public key " +

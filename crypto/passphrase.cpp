@@ -27,6 +27,9 @@ Result<Passphrase> read_passphrase(const std::filesystem::path& file) {
                     "passphrase or PIN file: " + size.error().message);
     }
     std::string_view line = text_of(buffer.span().first(*size));
+    while (line.starts_with('\n') || line.starts_with("\r\n")) {
+        line.remove_prefix(1);
+    }
     line = line.substr(0, line.find('\n'));
     line.remove_suffix(line.ends_with('\r') ? 1 : 0);
     if (line.empty()) {

@@ -39,8 +39,8 @@ using AskPassphrase = std::function<Result<Passphrase>(const std::string& what)>
 inline constexpr const char* passphrase_file_variable = "LOYAL_PASSPHRASE_FILE";
 inline constexpr const char* pin_file_variable = "LOYAL_PIN_FILE";
 
-// Returns the first line of a file. Fails with Errc::permission if other users can access the file (see read_file in
-// base/files.h), and with Errc::invalid_argument if the file is missing or the line is empty.
+// Returns the first line of a file that is not empty. Fails with Errc::permission if other users can access the file
+// (see read_file in base/files.h), and with Errc::invalid_argument if the file is missing or has no such line.
 [[nodiscard]] Result<Passphrase> read_passphrase(const std::filesystem::path& file);
 // Reads the file that the environment variable `variable` names, or calls `ask` if the variable is not set. Fails with
 // Errc::permission if neither source is available.

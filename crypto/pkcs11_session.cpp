@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/whitespace.h"
 #include "crypto/identity.h"
 
 namespace loyal::crypto {
@@ -106,6 +107,11 @@ Result<void> Pkcs11Session::log_in(const std::optional<Passphrase>& pin) {
     const CK_RV code = token_.module->C_Login(handle_, CKU_USER, const_cast<CK_UTF8CHAR*>(text.data()), text.size());
     if (pin && code == CKR_PIN_INCORRECT) {
         wrong_pins.add(token_, *pin);
+        // The trimmed PIN is not tried, because a wrong guess would cost another attempt.
+        if (without_outer_whitespace(pin->text()) != pin->text()) {
+            return fail(Errc::permission, name() + " failed to log in: " + pkcs11_error_text(code) +
+                                              "; remove the blanks or the byte order mark around the PIN");
+        }
     }
     // All sessions of a process with one token share their login.
     return check(code == CKR_USER_ALREADY_LOGGED_IN ? CKR_OK : code, "log in");

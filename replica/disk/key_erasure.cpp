@@ -13,6 +13,7 @@
 
 #include "base/files.h"
 #include "crypto/identity.h"
+#include "crypto/key_text.h"
 
 namespace loyal::replica {
 namespace {
@@ -22,7 +23,8 @@ namespace fs = std::filesystem;
 // Overwrites an erased key, so that a later start can report the reason even if it needs the key to locate the data
 // directory. Existing files contain this text, so it must not change.
 constexpr std::string_view erased_note = "loyal-key erased: it is no member of its cluster any more\n";
-constexpr std::size_t erased_bytes = 1024;  // more than a key file has
+constexpr std::size_t erased_bytes = 1024;
+constexpr std::size_t examined_key_bytes = 4096;  // more than a key file has
 constexpr std::string_view key_file_start = "loyal-key ";
 
 // Checks the content of the opened file, because the path may lead to another file than when the key was read. Fails
@@ -32,11 +34,13 @@ Result<FileHandle> open_to_erase(const fs::path& key, std::span<const crypto::Pu
     if (!file.valid()) {
         return fail_errno("cannot write to", key, errno);
     }
-    std::array<std::uint8_t, erased_bytes> content{};
-    if (::pread(file.get(), content.data(), content.size(), 0) < 0) {
+    std::array<std::uint8_t, examined_key_bytes> content{};
+    const ssize_t size = ::pread(file.get(), content.data(), content.size(), 0);
+    if (size < 0) {
         return fail_errno("cannot read", key, errno);
     }
-    const std::string_view text = text_of(content);
+    const crypto::CanonicalKeyText canonical(text_of(ByteView(content).first(static_cast<std::size_t>(size))));
+    const std::string_view text = canonical.text();
     const bool is_expected =
         text.starts_with(key_file_start) && std::ranges::any_of(keys, [text](const auto& each) {
             return text.find("\npublic: " + crypto::to_base64(each.bytes) + "\n") != std::string_view::npos;
@@ -60,11 +64,16 @@ Result<void> overwrite_key(const Result<FileHandle>& file, const fs::path& key) 
         return tl::unexpected(file.error());
     }
     std::string text(erased_note);
-    text.resize(erased_bytes, '\n');
+    text.resize(examined_key_bytes, '\n');
     if (const int error = write_all(file->get(), view_of(text)); error != 0) {
         return fail_errno("cannot write to", key, error);
     }
-    return sync_file(file->get(), key);
+    TRY(sync_file(file->get(), key));
+    // Release 0.3.0 recognizes only an erased key of this size.
+    if (::ftruncate(file->get(), erased_bytes) != 0) {
+        return fail_errno("cannot write to", key, errno);
+    }
+    return {};
 }
 
 Error not_erased(const fs::path& key, const Error& why) {
@@ -91,7 +100,7 @@ Result<void> erase_key(const fs::path& key, std::span<const crypto::PublicKey> o
 }
 
 bool is_erased_key(const fs::path& key) {
-    std::array<std::uint8_t, erased_bytes> text{};
+    std::array<std::uint8_t, examined_key_bytes> text{};
     return read_file(key, text, Secrecy::open_to_all) && text_of(text).starts_with(erased_note);
 }
 

@@ -10,6 +10,7 @@
 #include <ctime>
 
 #include "base/files.h"
+#include "base/whitespace.h"
 #include "config/ports.h"
 
 namespace loyal::replica {
@@ -21,10 +22,9 @@ constexpr std::size_t token_bytes_min = 16, token_bytes_max = 1024;
 constexpr std::int64_t day_s = 86'400, warned_days = 14;
 
 Result<crypto::Digest> read_token(const fs::path& file) {
-    std::array<std::uint8_t, token_bytes_max + 2> buffer{};
+    std::array<std::uint8_t, 2 * token_bytes_max> buffer{};
     const std::size_t size = TRY(read_file(file, buffer, Secrecy::open_to_all));
-    std::string_view token = text_of(ByteView(buffer).first(size));
-    token = token.substr(0, token.find_last_not_of("\r\n ") + 1);
+    const std::string_view token = without_outer_whitespace(text_of(ByteView(buffer).first(size)));
     const auto invalid = [&file](const std::string& problem) {
         return fail(Errc::invalid_argument, fmt::format("the token in {} {}; generate one with `openssl rand -hex 32`",
                                                         file.string(), problem));

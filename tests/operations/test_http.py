@@ -18,7 +18,7 @@ def down(tmp_path, at_end):
     cluster = Cluster(tmp_path / "cluster", at_end, up=False)
     for name, authority in {"ca": "", "stranger": "", "server": "ca", "client": "ca"}.items():
         certificate(cluster.folder, name, authority)
-    (cluster.folder / "token").write_text(TOKEN + "\n")
+    (cluster.folder / "token").write_text(f"\ufeff{TOKEN} \t\r\n", encoding="utf-8")  # as an editor may save it
     return cluster
 
 

@@ -8,6 +8,7 @@
 #include "crypto/digest.h"
 #include "crypto/identity.h"
 #include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/whitespace_variants.h"
 #include "tests/unit/crypto/hex.h"
 
 namespace loyal::crypto {
@@ -177,15 +178,26 @@ TEST(KeyFile, every_changed_byte_is_noticed) {
     }
 }
 
+TEST(KeyFile, changes_of_whitespace_do_not_matter) {
+    const TemporaryFolder folder;
+    ASSERT_TRUE(write_key_file(folder / "a.key", sample_key()));
+    for (const std::string& variant : loyal::test::whitespace_variants(read_text(folder / "a.key"))) {
+        write_private(folder / "b.key", variant);
+        const auto key = read_key_file(folder / "b.key");
+        ASSERT_TRUE(key) << variant;
+        EXPECT_EQ(key->identity.public_key(), sample_key().identity.public_key());
+    }
+}
+
 TEST(KeyFile, every_truncation_and_any_addition_is_noticed) {
     const TemporaryFolder folder;
     ASSERT_TRUE(write_key_file(folder / "a.key", sample_key()));
     const std::string good = read_text(folder / "a.key");
-    for (std::size_t size = 0; size < good.size(); ++size) {
+    for (std::size_t size = 0; size + 1 < good.size(); ++size) {
         write_private(folder / "b.key", good.substr(0, size));
         EXPECT_FALSE(read_key_file(folder / "b.key")) << size;
     }
-    for (const auto* addition : {"\n", "x", " ", "name: 4\n"}) {
+    for (const auto* addition : {"x", ":", "name: 4\n"}) {
         write_private(folder / "b.key", good + addition);
         EXPECT_FALSE(read_key_file(folder / "b.key")) << addition;
     }

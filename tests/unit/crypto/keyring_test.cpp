@@ -13,6 +13,7 @@
 #include "crypto/encrypted_value.h"
 #include "crypto/keyring_file.h"
 #include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/whitespace_variants.h"
 
 namespace loyal::crypto {
 namespace {
@@ -184,9 +185,25 @@ TEST(KeyringFile, rejects_every_truncation_and_every_changed_byte) {
         std::string changed = text;
         changed[at] ^= 1;
         EXPECT_FALSE(parse_keyring(changed)) << at;
-        EXPECT_FALSE(parse_keyring(text.substr(0, at))) << at;
+        EXPECT_EQ(parse_keyring(text.substr(0, at)).has_value(), at + 1 == text.size()) << at;
     }
-    EXPECT_FALSE(parse_keyring(text + "\n"));
+    EXPECT_FALSE(parse_keyring(text + "x"));
+}
+
+TEST(KeyringFile, changes_of_whitespace_do_not_matter) {
+    const KnownKeyring k;
+    // The line of the empty prefix ends with a space.
+    const std::string text = with_keyring_checksum(k.head + k.cluster + "prefix: \n" + k.key + k.active);
+    const Keyring keyring = parse_keyring(text).value();
+    const std::string fingerprint = keyring_fingerprint(keyring);
+    for (const std::string& variant : loyal::test::whitespace_variants(text)) {
+        EXPECT_EQ(parse_keyring(variant).map(keyring_fingerprint).value_or(""), fingerprint) << variant;
+    }
+    const Identity recipient = Identity::from_seed({1});
+    const std::string sealed = seal_keyring(keyring, recipient.public_key()).value();
+    for (const std::string& variant : loyal::test::whitespace_variants(sealed)) {
+        EXPECT_TRUE(open_sealed_keyring(variant, recipient, fingerprint)) << variant;
+    }
 }
 
 TEST(KeyringFile, rejects_malformed_fields_despite_a_valid_checksum) {

@@ -7,6 +7,7 @@
 #include "crypto/client_key.h"
 #include "crypto/digest.h"
 #include "tests/unit/base/temporary_folder.h"
+#include "tests/unit/base/whitespace_variants.h"
 #include "tests/unit/crypto/hex.h"
 
 namespace loyal::crypto {
@@ -49,13 +50,33 @@ TEST_F(ProtectedKey, is_corrupt_if_truncated_or_changed_anywhere) {
     for (std::size_t at = 0; at < text.size(); ++at) {
         std::string changed = text;
         changed[at] = static_cast<char>(changed[at] ^ 1);
-        for (const std::string& bad : {changed, text.substr(0, at)}) {
+        for (const std::string& bad : {changed, text.substr(0, std::min(at, text.size() - 2))}) {
             loyal::test::write_text(path, bad);
             const auto key = read_stored_key(path);
             ASSERT_FALSE(key) << bad;
             EXPECT_EQ(key.error().code, Errc::corrupted);
         }
     }
+}
+
+TEST_F(ProtectedKey, changes_of_whitespace_do_not_matter) {
+    for (const std::string& variant : loyal::test::whitespace_variants(text)) {
+        loyal::test::write_text(path, variant);
+        EXPECT_TRUE(read_stored_key(path)) << variant;
+    }
+    const std::filesystem::path file = folder / "passphrase";
+    std::filesystem::copy_file(path, file);  // For its permissions.
+    ::setenv(passphrase_file_variable, file.c_str(), 1);
+    for (const char* variant : {"open sesame", "\r\n\nopen sesame\r\n", "\xEF\xBB\xBF open sesame \t\n"}) {
+        loyal::test::write_text(file, variant);
+        EXPECT_TRUE(load_client_key(path)) << variant;
+    }
+    ::unsetenv(passphrase_file_variable);
+}
+
+TEST_F(ProtectedKey, blanks_in_a_file_can_be_part_of_a_passphrase_or_pin) {
+    loyal::test::write_text(path, " sesame \r\n");
+    EXPECT_EQ(read_passphrase(path).value().text(), " sesame ");
 }
 
 TEST_F(ProtectedKey, with_a_correct_checksum_is_still_checked_field_by_field) {

@@ -5,6 +5,7 @@
 #include "crypto/identity.h"
 #include "tests/unit/base/temporary_folder.h"
 #include "tests/unit/base/unprivileged.h"
+#include "tests/unit/base/whitespace_variants.h"
 
 namespace loyal::replica {
 namespace {
@@ -33,6 +34,16 @@ TEST_F(KeyErasureTest, the_target_of_a_link_is_erased) {
     ASSERT_TRUE(erase_key(key_, old_));
     EXPECT_TRUE(is_erased_key(key_));
     EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
+}
+
+TEST_F(KeyErasureTest, a_key_with_other_whitespace_is_erased) {
+    const std::string text = loyal::test::read_text(target_);
+    for (const std::string& variant : loyal::test::whitespace_variants(std::string(1'000, ' ') + text)) {
+        loyal::test::write_text(target_, variant);
+        ASSERT_TRUE(erase_key(key_, old_)) << variant;
+        EXPECT_TRUE(is_erased_key(key_));
+        EXPECT_EQ(loyal::test::read_text(target_).find("secret"), std::string::npos);
+    }
 }
 
 TEST_F(KeyErasureTest, a_link_that_was_redirected_to_another_file_erases_nothing) {
