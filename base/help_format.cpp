@@ -9,6 +9,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/path_arguments.h"
 #include "base/safe_text.h"
 
 namespace loyal {
@@ -113,6 +114,7 @@ class HelpFormat final : public CLI::FormatterBase {
 
 void use_help_format(CLI::App& app) {
     app.formatter(std::make_shared<HelpFormat>());
+    app.parse_complete_callback([&app] { refuse_dash_as_path(app); });
     app.failure_message([](const CLI::App*, const CLI::Error& error) {
         return terminal_safe(error.what(), Lines::escaped) + "\nRun with --help for more information.\n";
     });

@@ -1,4 +1,7 @@
 // `loyal backup` and `loyal backup verify`: copy a running cluster's state to a file, and verify such a file offline.
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <array>
 #include <chrono>
 #include <memory>
@@ -10,9 +13,11 @@
 
 #include "base/files.h"
 #include "base/limits.h"
+#include "base/path_arguments.h"
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/backup_metrics.h"
 #include "cli/command.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/progress.h"
 #include "client/backup/backup_directory.h"
 #include "client/backup/take.h"
@@ -129,6 +134,27 @@ Json hex_list_of(const std::vector<crypto::PublicKey>& keys) {
     return list;
 }
 
+std::string backup_name(const backup::TakeOptions& options) {
+    return options.stream ? "standard output" : options.path.string();
+}
+
+// Directs the backup to standard output, and its temporary files to TMPDIR.
+Answer<void> use_standard_output(const BackupArguments& arguments, backup::TakeOptions& options) {
+    if (!arguments.metrics_file.empty()) {
+        return refuse_input("--metrics-file verifies the backup, which is impossible on standard output; name a file");
+    }
+    if (output_is_terminal() || ::fcntl(STDOUT_FILENO, F_GETFD) < 0) {
+        return refuse_input("standard output is a terminal or is closed; redirect it to a pipe or a file");
+    }
+    std::error_code error;
+    options.path = fs::temp_directory_path(error) / "loyal-backup";
+    if (error) {
+        return refuse_input("cannot use the temporary directory: " + error.message() + "; set TMPDIR to another one");
+    }
+    options.stream = STDOUT_FILENO;
+    return {};
+}
+
 // `options` must name the file and the recipients. This function fills in the rest.
 Answer<backup::TakeReport> take_into_file(const Connection& connection, const BackupArguments& arguments,
                                           backup::TakeOptions options) {
@@ -159,7 +185,7 @@ Answer<backup::TakeReport> take_into_file(const Connection& connection, const Ba
         print_error(
             fmt::format("note: the replicas run a release that cannot take a snapshot of the current state; writes "
                         "after {} are not in {}\n",
-                        rfc3339(report.time.wall_ms()), options.path.string()));
+                        rfc3339(report.time.wall_ms()), backup_name(options)));
     }
     return report;
 }
@@ -167,25 +193,31 @@ Answer<backup::TakeReport> take_into_file(const Connection& connection, const Ba
 void print_taken(const Globals& globals, const config::Cluster& cluster, const backup::TakeOptions& options,
                  const backup::TakeReport& report, const std::vector<std::string>& deleted) {
     if (globals.format == OutputFormat::json) {
-        print_json(Json{{"file", options.path.string()},
-                        {"cluster_id", cluster.cluster_id.hex()},
-                        {"height", report.root.height.value},
-                        {"sequence", report.root.height.value},
-                        {"timestamp", json_of(report.time)},
-                        {"current", report.is_current},
-                        {"epoch", report.epoch.value},
-                        {"state_root", report.root.root.hex()},
-                        {"state_format", static_cast<unsigned>(report.format)},
-                        {"records", report.records},
-                        {"bytes", report.file_bytes},
-                        {"encrypted_to", hex_list_of(options.recipients)},
-                        {"deleted", deleted},
-                        {"notes", report.notes}});
+        const Json document{{"file", options.stream ? "-" : options.path.string()},
+                            {"cluster_id", cluster.cluster_id.hex()},
+                            {"height", report.root.height.value},
+                            {"sequence", report.root.height.value},
+                            {"timestamp", json_of(report.time)},
+                            {"current", report.is_current},
+                            {"epoch", report.epoch.value},
+                            {"state_root", report.root.root.hex()},
+                            {"state_format", static_cast<unsigned>(report.format)},
+                            {"records", report.records},
+                            {"bytes", report.file_bytes},
+                            {"encrypted_to", hex_list_of(options.recipients)},
+                            {"deleted", deleted},
+                            {"notes", report.notes}};
+        if (options.stream) {
+            print_error(document.dump(-1, ' ', true, Json::error_handler_t::replace) + "\n");
+        } else {
+            print_json(document);
+        }
         return;
     }
-    print(fmt::format("{}: the state after block {}, as of {}, {} records, {}{}\n", options.path.string(),
-                      report.root.height.value, rfc3339(report.time.wall_ms()), report.records,
-                      size_text(report.file_bytes), options.recipients.empty() ? "" : ", encrypted"));
+    const auto print_summary = options.stream ? print_error : print;
+    print_summary(fmt::format("{}: the state after block {}, as of {}, {} records, {}{}\n", backup_name(options),
+                              report.root.height.value, rfc3339(report.time.wall_ms()), report.records,
+                              size_text(report.file_bytes), options.recipients.empty() ? "" : ", encrypted"));
     for (const std::string& file : deleted) {
         print(fmt::format("deleted the old backup {}\n", file));
     }
@@ -195,6 +227,13 @@ Answer<Exit> run_backup(const Globals& globals, const BackupArguments& arguments
     if (arguments.file.empty() && arguments.directory.empty()) {
         return refuse_input("backup: missing output file; for example: loyal backup today.lkv");
     }
+    backup::TakeOptions options;
+    options.path = arguments.file;
+    std::optional<BrokenPipeAsError> broken_pipe;
+    if (arguments.file == "-") {
+        TRY(use_standard_output(arguments, options));
+        broken_pipe.emplace();
+    }
     if (!arguments.metrics_file.empty()) {
         if (!arguments.metrics_file.ends_with(".prom")) {
             return refuse_input("--metrics-file: the name must end with .prom, or the node exporter ignores the file");
@@ -202,8 +241,6 @@ Answer<Exit> run_backup(const Globals& globals, const BackupArguments& arguments
         // A problem with the metrics must not prevent the backup. Writing them afterwards reports it.
         (void)initialize_backup_metrics(arguments.metrics_file);
     }
-    backup::TakeOptions options;
-    options.path = arguments.file;
     options.recipients = TRY(recipients_of(arguments.encrypt_to));
     const Connection connection =
         TRY(connect(globals, {.fallback_key = "admin", .timeout_ms = backup_timeout_ms, .fail_fast = true}));
@@ -312,8 +349,12 @@ void add_backup_command(CLI::App& app, CommandContext& context) {
         "Authenticates as client \"admin\" by default",
         "loyal backup monday.lkv\n  loyal backup verify monday.lkv\n  loyal restore monday.lkv --replicas 4 ./new\n  "
         "loyal backup --directory backups --keep 14 --encrypt-to recovery.toml");
-    CLI::Option* file = command->add_option("file", arguments->file,
-                                            "Backup file to create; it must not exist unless --force is given");
+    CLI::Option* file =
+        command
+            ->add_option(
+                "file", arguments->file,
+                "Backup file to create, or - for standard output. A file must not exist unless --force is given")
+            ->check(standard_stream());
     command->add_flag("--force", arguments->force, "Overwrite the file if it exists");
     command->add_flag("--checkpoint", arguments->checkpoint,
                       "Copy the latest certified checkpoint instead of the current state. This works without a quorum, "

@@ -1,7 +1,10 @@
 // `loyal export`: writes all keys and values, or those under a prefix, in key order and in a format that `loyal import`
 // reads. The output goes to standard output or to a file. An interrupted export to a file can be resumed
 // (cli/data/export_file.h).
+#include <unistd.h>
+
 #include <chrono>
+#include <cstring>
 #include <map>
 #include <memory>
 
@@ -9,6 +12,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/export_file.h"
 #include "cli/data/transfer_progress.h"
@@ -16,6 +20,7 @@
 #include "cli/records/export_format.h"
 #include "cli/records/file_names.h"
 #include "cli/records/tsv_survey.h"
+#include "cli/terminal/broken_pipe.h"
 #include "cli/terminal/bytes_argument.h"
 #include "cli/terminal/choice.h"
 #include "cli/terminal/interrupt.h"
@@ -54,8 +59,14 @@ class Sink {
         if (file_) {
             return file_->append(text);
         }
-        print(text);
-        return finish_output();
+        if (output_is_terminal()) {
+            print(text);
+            return finish_output();
+        }
+        const int error = write_all(STDOUT_FILENO, view_of(text));
+        return error == 0 ? Answer<void>()
+                          : refuse(Exit::internal, "io",
+                                   fmt::format("cannot write to standard output: {}", std::strerror(error)));
     }
     [[nodiscard]] Answer<void> sync() { return file_ ? file_->sync() : Answer<void>(); }
     [[nodiscard]] std::uint64_t records_before() const { return file_ ? file_->records_before() : 0; }
@@ -213,7 +224,13 @@ void note_reading(const Exported& exported, const std::string& path, FileFormat 
     }
 }
 
-Answer<Exit> export_records(const Globals& globals, const ExportOptions& options) {
+Answer<Exit> export_records(const Globals& globals, ExportOptions options) {
+    // Without an argument, SIGPIPE ends the command quietly, which suits `loyal export | head`.
+    std::optional<BrokenPipeAsError> broken_pipe;
+    if (options.path == "-") {
+        broken_pipe.emplace();
+        options.path.clear();
+    }
     if (options.resume && options.path.empty()) {
         return refuse_input("--resume requires the name of the export file to continue");
     }
@@ -256,8 +273,10 @@ void add_export_command(CLI::App& app, CommandContext& context) {
         add_command(app, "export", "Export keys and values in key order, in a format that `loyal import` reads",
                     "loyal export > all.tsv\n  loyal export --prefix users/ --format jsonl\n"
                     "  loyal export all.csv\n  loyal export all.jsonl --resume");
-    command->add_option("file", options->path,
-                        "Output file, which must not exist unless --resume is given (default: standard output)");
+    command
+        ->add_option("file", options->path,
+                     "Output file, which must not exist unless --resume is given (default: -, standard output)")
+        ->check(standard_stream());
     command->add_flag("--resume", options->resume,
                       "Continue an interrupted export after the last complete record in the file");
     command->add_option("--prefix", options->prefix, "Export only the keys with this prefix (default: all keys)");

@@ -19,6 +19,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/files.h"
+#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/dialect_options.h"
 #include "cli/data/import_state.h"
@@ -451,7 +452,9 @@ void add_import_command(CLI::App& app, CommandContext& context) {
                     "  loyal import large.jsonl --resume large.state\n\n"
                     "Format options that are not given are detected from the input. If the input is ambiguous, the\n"
                     "import fails and names the option to give.");
-    command->add_option("file", options->path, "File to import, or - for standard input")->required();
+    command->add_option("file", options->path, "File to import, or - for standard input")
+        ->required()
+        ->check(standard_stream());
     command->add_flag("--dry-run", options->dry_run,
                       "Validate the whole input and show its first 10 records, without contacting the cluster");
     add_dialect_options(command, options->dialect);

@@ -13,6 +13,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/txn_script.h"
@@ -215,7 +216,8 @@ void add_txn_command(CLI::App& app, CommandContext& context) {
         "Words may be quoted: \"...\" with \\n, \\t, \\\", \\\\, \\xHH, or '...'.\n"
         "An unquoted value @FILE, or --value-file FILE, stands for the contents of that file.");
     command->add_option("--file", options->file, "Read the transaction script from this file (default: standard input)")
-        ->type_name("FILE");
+        ->type_name("FILE")
+        ->check(standard_stream());
     add_text_form(command, options->form);
     when_chosen(command, context, [&context, options] { return run_txn(context.globals, *options); });
 }

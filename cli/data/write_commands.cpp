@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/limits.h"
+#include "base/path_arguments.h"
 #include "cli/command.h"
 #include "cli/data/item_text.h"
 #include "cli/data/part_size.h"
@@ -90,8 +91,9 @@ Answer<kvstore::Put> put_of(const PutOptions& options) {
     }
     put.fence = TRY(optional_fence(options.fence));
     put.key = TRY(key_argument(options.key, options.form));
-    put.value = TRY(options.value_file.empty() ? given_value(options.value, options.literal, options.form)
-                                               : value_file(options.value_file));
+    put.value = TRY(options.value_file == "-"    ? value_argument("-", options.form)
+                    : options.value_file.empty() ? given_value(options.value, options.literal, options.form)
+                                                 : value_file(options.value_file));
     return put;
 }
 
@@ -302,7 +304,8 @@ void add_write_commands(CLI::App& app, CommandContext& context) {
                      "Read the value from this file instead of the value argument")
         ->type_name("FILE")
         ->excludes(value)
-        ->excludes(add_literal(put_command, put_options->literal));
+        ->excludes(add_literal(put_command, put_options->literal))
+        ->check(standard_stream());
     auto* ttl =
         put_command
             ->add_option(

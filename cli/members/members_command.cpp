@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/files.h"
+#include "base/path_arguments.h"
 #include "cli/cluster/policy_settings.h"
 #include "cli/cluster/policy_text.h"
 #include "cli/command.h"
@@ -307,7 +308,9 @@ void add_members_commands(CLI::App& app, CommandContext& context) {
     command = add_command(*group, "export",
                           "Write a cluster file that includes the current members, for a new client or replica",
                           "loyal members export now.toml");
-    command->add_option("file", *file, "File to create, which must not exist, or - for standard output")->required();
+    command->add_option("file", *file, "File to create, which must not exist, or - for standard output")
+        ->required()
+        ->check(standard_stream());
     when_chosen(command, context, [&context, file] { return export_members(context.globals, *file); });
 }
 

@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/path_arguments.h"
 #include "cli/shell/words.h"
 #include "cli/terminal/terminal_text.h"
 
@@ -135,15 +136,6 @@ bool means_a_key(const CLI::Option& option) {
                                    : is_one_of(options, name_of_value(option));
 }
 
-bool means_a_path(const CLI::Option& option) {
-    constexpr std::array<std::string_view, 7> positionals = {"file", "dir",      "directory", "folder",
-                                                             "path", "scenario", "out"};
-    constexpr std::array<std::string_view, 11> options = {
-        "add", "value-file", "cluster", "key", "file", "out", "resume", "proof", "proof-state", "history", "record"};
-    return option.get_positional() ? is_one_of(positionals, option.get_name(true))
-                                   : is_one_of(options, name_of_value(option));
-}
-
 std::vector<std::string> paths_beginning(const std::string& typed) {
     constexpr std::size_t paths_max = 1'000;
     const std::size_t slash = typed.rfind('/');
@@ -192,7 +184,7 @@ void keep_those_beginning(Completion& completion, const std::string& typed) {
 void add_values(Completion& completion, const Place& place, const CLI::Option& option, const std::string& typed,
                 const KeysByPrefix& keys) {
     completion.candidates = values_of(option);
-    if (completion.candidates.empty() && means_a_path(option)) {
+    if (completion.candidates.empty() && is_path_argument(option)) {
         completion.candidates = paths_beginning(typed);
     } else if (completion.candidates.empty() && means_a_key(option) && !place.bytes_encoded) {
         KeysFound found = keys(typed);

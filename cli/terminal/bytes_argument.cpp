@@ -84,6 +84,9 @@ Answer<Bytes> value_text(const std::string& text, TextForm form) {
 }
 
 Answer<Bytes> value_file(const std::string& path) {
+    if (path == "-") {
+        return refuse_input("cannot read standard input (-) here; give a path, or ./- if that is the name");
+    }
     const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
     if (file == nullptr) {
         return refuse_input(fmt::format("cannot open {}: {}", path, std::strerror(errno)));

@@ -28,6 +28,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <optional>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -55,8 +56,10 @@ struct Section {
 class BackupWriter {
  public:
     // Creates the file, which is encrypted unless `encryption` is null. Fails with Errc::conflict if it exists.
+    // With `stream`, it writes to a duplicate of that descriptor instead, and `path` appears only in error messages.
     [[nodiscard]] static Result<std::unique_ptr<BackupWriter>> create(const std::filesystem::path& path,
-                                                                      const Encryption* encryption = nullptr);
+                                                                      const Encryption* encryption = nullptr,
+                                                                      std::optional<int> stream = {});
     ~BackupWriter();
     BackupWriter(const BackupWriter&) = delete;
     BackupWriter& operator=(const BackupWriter&) = delete;

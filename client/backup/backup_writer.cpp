@@ -61,10 +61,11 @@ BackupWriter::BackupWriter(std::unique_ptr<State> state) : state_(std::move(stat
 BackupWriter::~BackupWriter() = default;
 
 Result<std::unique_ptr<BackupWriter>> BackupWriter::create(const std::filesystem::path& path,
-                                                           const Encryption* encryption) {
+                                                           const Encryption* encryption, std::optional<int> stream) {
     auto state = std::make_unique<State>();
     state->path = path;
-    state->file = FileHandle(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
+    state->file = FileHandle(stream ? ::fcntl(*stream, F_DUPFD_CLOEXEC, 0)
+                                    : ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
     if (!state->file.valid()) {
         return fail_errno("cannot create", path, errno);
     }
@@ -101,7 +102,10 @@ Result<void> BackupWriter::finish() {
     if (state_->encrypting) {
         TRY(state_->encrypting->finish());
     }
-    TRY(sync_file(state_->file.get(), state_->path));
+    // A pipe, socket or device cannot be synced.
+    if (struct stat status{}; ::fstat(state_->file.get(), &status) != 0 || S_ISREG(status.st_mode)) {
+        TRY(sync_file(state_->file.get(), state_->path));
+    }
     state_->file.close();
     return {};
 }

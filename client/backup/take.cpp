@@ -60,6 +60,7 @@ class Taking {
     void take_parts(kvstore::StateFetcher& fetch);
     [[nodiscard]] bool follow(kvstore::StateFetcher& fetch);
     void show(const kvstore::StateFetcher& fetch);
+    [[nodiscard]] Result<void> take_to_file();
     [[nodiscard]] Result<void> write_file(const std::filesystem::path& partial);
     [[nodiscard]] Result<void> read_back(const std::filesystem::path& partial) const;
     [[nodiscard]] Result<void> publish(const std::filesystem::path& partial) const;
@@ -224,7 +225,7 @@ Result<bool> Taking::fetch_from_members() {
 }
 
 Result<void> Taking::write_file(const std::filesystem::path& partial) {
-    auto made = TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr));
+    auto made = TRY(BackupWriter::create(partial, encryption_ ? &*encryption_ : nullptr, options_.stream));
     BackupWriter& writer = *made;
     if (auto added = writer.add(SectionKind::cluster, view_of(options_.cluster_text)); !added) {
         return added;
@@ -285,9 +286,24 @@ Result<void> remove_interrupted_backup(const std::filesystem::path& partial) {
     return ::unlink(partial.c_str()) == 0 ? Result<void>() : fail_errno("cannot remove", partial, errno);
 }
 
+Result<void> Taking::take_to_file() {
+    const std::filesystem::path partial = options_.path.string() + std::string(partial_suffix);
+    TRY(remove_interrupted_backup(partial));
+    auto done = fetch_all()
+                    .and_then([&] { return write_file(partial); })
+                    .and_then([&] { return read_back(partial); })
+                    .and_then([&] { return publish(partial); });
+    if (!done) {
+        std::error_code ignored;
+        std::filesystem::remove(partial, ignored);
+    }
+    return done;
+}
+
 Result<TakeReport> Taking::run() {
     std::error_code ignored;
-    if (!options_.force && std::filesystem::exists(std::filesystem::symlink_status(options_.path, ignored))) {
+    if (!options_.stream && !options_.force &&
+        std::filesystem::exists(std::filesystem::symlink_status(options_.path, ignored))) {
         return fail(Errc::conflict,
                     options_.path.string() + " exists; choose another file name, or overwrite it with --force");
     }
@@ -296,15 +312,11 @@ Result<TakeReport> Taking::run() {
         encryption_ = Encryption{options_.recipients};
     }
     proof_ = TRY(roots_.find());
-    const std::filesystem::path partial = options_.path.string() + std::string(partial_suffix);
-    TRY(remove_interrupted_backup(partial));
-    auto done = fetch_all()
-                    .and_then([&] { return write_file(partial); })
-                    .and_then([&] { return read_back(partial); })
-                    .and_then([&] { return publish(partial); });
-    if (!done) {
-        std::filesystem::remove(partial, ignored);
-        return tl::unexpected(done.error());
+    if (options_.stream) {
+        TRY(fetch_all());
+        TRY(write_file("the backup stream"));
+    } else {
+        TRY(take_to_file());
     }
     report_.is_current = roots_.is_current();
     report_.root = proof_.root;

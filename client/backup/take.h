@@ -76,6 +76,9 @@ struct TakeOptions {
     std::function<void(const TakeProgress&)> on_progress;
     // Called with a notice, for example when a replica sends invalid data or the backup switches to a newer checkpoint.
     std::function<void(const std::string&)> on_note;
+    // If set, the backup is written to this descriptor, such as a pipe, and is not read back. `path` then only selects
+    // the directory of the temporary files. After a failure, the stream may hold a part of a backup.
+    std::optional<int> stream = {};
 };
 
 struct TakeReport {

@@ -43,6 +43,28 @@ class OtherCluster {
     std::string folder_;
 };
 
+TEST(BackupAndRestore, a_dash_streams_to_a_pipe_and_a_broken_pipe_is_an_error) {
+    ClusterOfProcesses cluster;
+    cluster.up();
+    ASSERT_EQ(cluster.loyal({"put", "k", "--value-file", "-"}, "v").exit, 0);
+    const auto in_shell = [&cluster](const std::string& line) {
+        return run({"/bin/bash", "-c", R"(set -o pipefail; cd "$1"; loyal() { "$0" --cluster "$PWD" "$@"; }; )" + line,
+                    (program_folder() / "loyal").string(), cluster.folder().string()});
+    };
+    EXPECT_EQ(in_shell("loyal export - | cat").out, "k\tv\n");
+    const Ran taken = in_shell("loyal backup - | cat > piped.lkv && loyal backup verify piped.lkv -w json");
+    ASSERT_EQ(taken.exit, 0) << taken.error;
+    EXPECT_EQ(json::parse(taken.out)["keys"], 1);
+    EXPECT_THAT(taken.error, HasSubstr("standard output: the state after block"));
+    for (const std::string command : {"export", "backup"}) {
+        // Descriptor 4 is a pipe whose only reader has been closed.
+        const Ran broken = in_shell("mkfifo pipe; exec 3<>pipe 4>pipe 3<&-; rm pipe; loyal " + command + " - >&4");
+        EXPECT_EQ(broken.exit, 7) << command;
+        EXPECT_THAT(broken.error, HasSubstr("Broken pipe"));
+    }
+    EXPECT_FALSE(fs::exists(cluster.folder() / "-"));
+}
+
 TEST(BackupAndRestore, of_a_cluster_under_load_gives_another_one_with_all_its_data) {
     ClusterOfProcesses cluster(soon);
     cluster.up();

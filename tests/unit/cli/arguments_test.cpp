@@ -257,6 +257,35 @@ TEST_F(ArgumentsTest, cas_wants_as_many_values_as_are_not_stood_for) {
     EXPECT_EQ(cas({"-", "-"}), 2);
 }
 
+TEST_F(ArgumentsTest, a_dash_is_never_the_name_of_a_file) {
+    const std::string path = cluster();
+    const std::vector<std::vector<std::string>> lines = {{"backup", "verify", "-"},
+                                                         {"backup", "--directory", "-"},
+                                                         {"backup", "b", "--encrypt-to", "-"},
+                                                         {"restore", "-", "new"},
+                                                         {"verify", "-"},
+                                                         {"get", "k", "--key", "-"},
+                                                         {"get", "k", "--keyring=-"},
+                                                         {"put", "k", "v", "--proof", "-"},
+                                                         {"put", "k", "@-"},
+                                                         {"import", "-", "--resume", "-"},
+                                                         {"bench", "--history", "-"},
+                                                         {"cluster", "init", "-"},
+                                                         {"key", "new", "a", "--out", "-"},
+                                                         {"evidence", "save", "abcd", "-"},
+                                                         {"members", "change", "--replace", "1=-"},
+                                                         {"cluster", "assemble", "d", "a.toml", "--client=-=read"}};
+    for (std::vector<std::string> words : lines) {
+        words.insert(words.begin(), {"--cluster", path});
+        const Ran ran = loyal(words);
+        EXPECT_EQ(ran.exit, 2) << ::testing::PrintToString(words);
+        EXPECT_THAT(ran.error, HasSubstr("give a path, or ./-")) << ::testing::PrintToString(words);
+    }
+    EXPECT_THAT(loyal({"backup", "-", "--metrics-file", "a.prom"}).error, HasSubstr("impossible on standard output"));
+    EXPECT_THAT(loyal({"export", "-", "--resume"}).error, HasSubstr("requires the name of the export file"));
+    EXPECT_EQ(loyal({"--cluster", path, "--timeout", "1ms", "get", "-"}).exit, 3) << "a key of the store is not a path";
+}
+
 TEST_F(ArgumentsTest, values_over_the_limits_are_refused_before_anything_is_sent) {
     const std::string path = cluster();
     const fs::path big = folder_ / "big";
