@@ -286,6 +286,26 @@ Result<void> remove_interrupted_backup(const std::filesystem::path& partial) {
     return ::unlink(partial.c_str()) == 0 ? Result<void>() : fail_errno("cannot remove", partial, errno);
 }
 
+// Returns true for a device, pipe or socket, and for a name of a descriptor, such as /dev/stdout. The descriptor may
+// refer to a regular file, so this function follows the links one at a time.
+bool is_device_or_descriptor(std::filesystem::path path) {
+    namespace fs = std::filesystem;
+    constexpr int links_max = 40;  // path_resolution(7)
+    std::error_code ignored;
+    path = fs::absolute(path, ignored);
+    for (int links = 0; links < links_max; ++links) {
+        const fs::path directory = fs::weakly_canonical(path.parent_path(), ignored);
+        if (directory.native().starts_with("/proc/") && directory.filename() == "fd") {
+            return true;
+        }
+        if (!fs::is_symlink(path, ignored)) {
+            break;
+        }
+        path = directory / fs::read_symlink(path, ignored);
+    }
+    return fs::is_other(path, ignored);
+}
+
 Result<void> Taking::take_to_file() {
     const std::filesystem::path partial = options_.path.string() + std::string(partial_suffix);
     TRY(remove_interrupted_backup(partial));
@@ -302,6 +322,11 @@ Result<void> Taking::take_to_file() {
 
 Result<TakeReport> Taking::run() {
     std::error_code ignored;
+    if (!options_.stream && is_device_or_descriptor(options_.path)) {
+        return fail(Errc::conflict, options_.path.string() +
+                                        " is a device, pipe or descriptor, which a backup never replaces; name a "
+                                        "regular file, or - for standard output");
+    }
     if (!options_.stream && !options_.force &&
         std::filesystem::exists(std::filesystem::symlink_status(options_.path, ignored))) {
         return fail(Errc::conflict,

@@ -1,6 +1,8 @@
 // Backups of a cluster in memory: taken from liars, moved on, damaged in every place.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <chrono>
@@ -9,6 +11,7 @@
 #include <random>
 #include <thread>
 
+#include "base/files.h"
 #include "base/limits.h"
 #include "client/backup/backup_file.h"
 #include "client/backup/restore.h"
@@ -403,6 +406,25 @@ TEST_P(Backup, replaces_a_file_only_when_told) {
     forced.force = true;
     ASSERT_TRUE(take_backup(forced, source));
     expect_backup_of(interval, 10);
+}
+
+TEST_P(Backup, never_replaces_a_pipe_or_the_name_of_a_descriptor) {
+    namespace fs = std::filesystem;
+    everybody_has(interval, 10);
+    write_text(folder / "file", "mine");
+    const FileHandle redirected(::open((folder / "file").c_str(), O_WRONLY | O_CLOEXEC));
+    fs::create_symlink("/proc/self/fd/" + std::to_string(redirected.get()), folder / "stdout");
+    fs::create_symlink("stdout", folder / "link");
+    ASSERT_EQ(::mkfifo((folder / "pipe").c_str(), 0600), 0);
+    TakeOptions forced = options();
+    forced.force = true;
+    for (const char* name : {"stdout", "link", "pipe"}) {
+        forced.path = folder / name;
+        EXPECT_FALSE(take_backup(forced, source)) << name;
+        EXPECT_FALSE(fs::is_regular_file(fs::symlink_status(forced.path))) << name;
+    }
+    fs::create_symlink("file", forced.path = folder / "latest");
+    EXPECT_TRUE(take_backup(forced, source)) << "a link to a regular file is replaced";
 }
 
 TEST_P(Backup, deletes_only_its_own_leftovers) {
