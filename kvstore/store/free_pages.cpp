@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <lmdb.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -110,6 +111,13 @@ struct FreePages::Step {
     [[nodiscard]] std::uint64_t size() const {
         struct stat status {};
         return ::fstat(file, &status) == 0 ? static_cast<std::uint64_t>(status.st_size) : 0;
+    }
+    // XFS preallocates blocks beyond the end of a growing file, and truncating the file to its size releases them. The
+    // caller must hold the write transaction, so that the file cannot grow in between. A failure only costs space.
+    void release_preallocation() const {
+        if (const std::uint64_t bytes = size(); bytes != 0) {
+            (void)!::ftruncate(file, static_cast<off_t>(bytes));
+        }
     }
     [[nodiscard]] int make_hole(std::uint64_t from, std::uint64_t bytes) const {
         if (must_clear) {
@@ -248,6 +256,9 @@ Clearing FreePages::clear(MDB_env* env, bool is_first) {
         done = clear_listed(step, reading, oldest, is_first);
         mdb_txn_abort(reading);
     }
+    if (!done.has_more) {  // In the last step, because the commits between the steps may extend the file.
+        step.release_preallocation();
+    }
     mdb_txn_abort(writing);
     return done;
 }
@@ -283,6 +294,7 @@ GivenBack FreePages::give_back(MDB_env* env, bool behind_last) {
             if (const std::uint64_t size = step.size(); behind_last && size > all) {
                 (void)step.make_hole(all, size - all);
             }
+            step.release_preallocation();
             punch(step, reading, oldest, given);
             given.bytes = before - std::min(before, step.allocated());
         }

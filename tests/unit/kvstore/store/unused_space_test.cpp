@@ -1,10 +1,12 @@
 // Deleted records must leave an LMDB file: its free pages, and the unused parts of the pages that are in use.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
 #include <map>
 #include <random>
 
+#include "base/files.h"
 #include "tests/unit/kvstore/file_search.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -93,6 +95,28 @@ TEST_F(UnusedSpace, waits_for_a_reader_and_then_returns_the_disk_space) {
     }
     EXPECT_LT(allocated(), before / 4);
     EXPECT_EQ(files_with(folder_.path(), "SECRET"), "");
+    expect_intact();
+}
+
+// FALLOC_FL_KEEP_SIZE stands in for the speculative preallocation of XFS.
+TEST_F(UnusedSpace, includes_the_blocks_beyond_the_end_of_the_file) {
+    constexpr std::uint64_t extra = 16U << 20U;
+    const auto path = folder_.path() / "env/data.mdb";
+    const FileHandle file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+    const auto preallocate = [&] {
+        const auto end = static_cast<off_t>(std::filesystem::file_size(path));
+        return ::fallocate(file.get(), FALLOC_FL_KEEP_SIZE, end, extra) == 0 && allocated() >= extra;
+    };
+    write("kept-value", 200);
+    if (!preallocate()) {
+        GTEST_SKIP() << "this file system cannot preallocate";
+    }
+    for (bool is_first = true; must(store_->clear_unused_space(is_first)); is_first = false) {
+    }
+    EXPECT_LT(allocated(), extra / 2);
+    ASSERT_TRUE(preallocate());
+    EXPECT_GT(must(store_->give_back_room()), extra / 2);
+    EXPECT_LT(allocated(), extra / 2);
     expect_intact();
 }
 
