@@ -2,16 +2,19 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <mutex>
 #include <utility>
 
 #include "base/whitespace.h"
 #include "crypto/identity.h"
+#include "crypto/random.h"
 
 namespace loyal::crypto {
 namespace {
 
 constexpr std::size_t pkcs11_attribute_bytes_max = 1024;
+constexpr std::size_t pkcs11_matches_max = 4096;
 
 template <class T>
 CK_ATTRIBUTE attribute_of(CK_ATTRIBUTE_TYPE type, T& content) {
@@ -117,17 +120,46 @@ Result<void> Pkcs11Session::log_in(const std::optional<Passphrase>& pin) {
     return check(code == CKR_USER_ALREADY_LOGGED_IN ? CKR_OK : code, "log in");
 }
 
-Result<std::vector<CK_OBJECT_HANDLE>> Pkcs11Session::find_keys(CK_OBJECT_CLASS kind, Pkcs11KeyName key) {
-    CK_KEY_TYPE type = CKK_EC_EDWARDS;
-    std::vector attributes{attribute_of(CKA_CLASS, kind), attribute_of(CKA_KEY_TYPE, type)};
+Result<std::vector<CK_OBJECT_HANDLE>> Pkcs11Session::find_objects(CK_OBJECT_CLASS kind, Pkcs11KeyName key) {
+    std::vector attributes{attribute_of(CKA_CLASS, kind)};
     add_key_name(attributes, key);
     TRY(check(token_.module->C_FindObjectsInit(handle_, attributes.data(), attributes.size()), "search for a key"));
-    std::vector<CK_OBJECT_HANDLE> found(2);
-    CK_ULONG found_count = 0;
-    const CK_RV code = token_.module->C_FindObjects(handle_, found.data(), found.size(), &found_count);
+    std::vector<CK_OBJECT_HANDLE> found;
+    CK_RV code = CKR_OK;
+    while (found.size() <= pkcs11_matches_max) {
+        std::array<CK_OBJECT_HANDLE, 64> batch{};
+        CK_ULONG batch_size = 0;
+        code = token_.module->C_FindObjects(handle_, batch.data(), batch.size(), &batch_size);
+        if (code != CKR_OK || batch_size == 0) {
+            break;
+        }
+        std::copy_n(batch.begin(), std::min<std::size_t>(batch_size, batch.size()), std::back_inserter(found));
+    }
     token_.module->C_FindObjectsFinal(handle_);
     TRY(check(code, "search for a key"));
-    found.resize(std::min<std::size_t>(found_count, found.size()));
+    if (found.size() > pkcs11_matches_max) {
+        return fail(Errc::invalid_argument,
+                    name() + " has too many keys that match the URI; select one with the attribute object or id");
+    }
+    return found;
+}
+
+// The type is checked after the search, because a YubiHSM 2 rejects CKK_EC_EDWARDS as a search filter.
+Result<std::vector<CK_OBJECT_HANDLE>> Pkcs11Session::find_keys(CK_OBJECT_CLASS kind, const Pkcs11KeyName& key) {
+    const auto objects = TRY(find_objects(kind, key));
+    std::vector<CK_OBJECT_HANDLE> found;
+    for (std::size_t at = 0; at < objects.size() && found.size() < 2; ++at) {
+        CK_KEY_TYPE type = CK_UNAVAILABLE_INFORMATION;
+        CK_ATTRIBUTE attribute = attribute_of(CKA_KEY_TYPE, type);
+        const CK_RV code = token_.module->C_GetAttributeValue(handle_, objects[at], &attribute, 1);
+        if (code == CKR_ATTRIBUTE_TYPE_INVALID || code == CKR_OBJECT_HANDLE_INVALID) {
+            continue;  // The object has no type, or was deleted after the search.
+        }
+        TRY(check(code, "read the type of a key"));
+        if (type == CKK_EC_EDWARDS) {
+            found.push_back(objects[at]);
+        }
+    }
     return found;
 }
 
@@ -181,20 +213,50 @@ Result<Pkcs11KeyPair> Pkcs11Session::find_key_pair(const Pkcs11KeyName& key) {
     return Pkcs11KeyPair{found.front(), public_key};
 }
 
-Result<void> Pkcs11Session::generate_key_pair(Pkcs11KeyName key) {
-    CK_BBOOL yes = CK_TRUE, no = CK_FALSE;
-    std::array<std::uint8_t, 5> ed25519_oid{0x06, 0x03, 0x2B, 0x65, 0x70};  // 1.3.101.112 in DER (RFC 8410)
-    std::vector of_public{attribute_of(CKA_TOKEN, yes), attribute_of(CKA_PRIVATE, no), attribute_of(CKA_VERIFY, yes),
-                          attribute_of(CKA_EC_PARAMS, ed25519_oid)};
-    std::vector of_private{attribute_of(CKA_TOKEN, yes), attribute_of(CKA_PRIVATE, yes), attribute_of(CKA_SIGN, yes),
-                           attribute_of(CKA_SENSITIVE, yes), attribute_of(CKA_EXTRACTABLE, no)};
-    add_key_name(of_public, key);
-    add_key_name(of_private, key);
-    CK_MECHANISM mechanism{CKM_EC_EDWARDS_KEY_PAIR_GEN, nullptr, 0};
+// The ID repeats the label, because a NetHSM stores one value for both. On other tokens, a key of any type or a
+// leftover public key may have that ID already.
+Result<Bytes> Pkcs11Session::new_id_for(const Bytes& label) {
+    for (const CK_OBJECT_CLASS kind : {CKO_PRIVATE_KEY, CKO_PUBLIC_KEY}) {
+        const auto found = TRY(find_objects(kind, {.label = std::nullopt, .id = label}));
+        if (!found.empty()) {
+            Bytes id(16);
+            fill_random(id);
+            return id;
+        }
+    }
+    return label;
+}
+
+Result<Pkcs11KeyName> Pkcs11Session::generate_key_pair(const Bytes& label) {
+    Pkcs11KeyName key{label, std::nullopt};
+    key.id = TRY(new_id_for(label));
     CK_OBJECT_HANDLE public_key = CK_INVALID_HANDLE, private_key = CK_INVALID_HANDLE;
-    return check(token_.module->C_GenerateKeyPair(handle_, &mechanism, of_public.data(), of_public.size(),
-                                                  of_private.data(), of_private.size(), &public_key, &private_key),
-                 "generate an Ed25519 key");
+    const auto generate = [&](Bytes curve) {
+        CK_BBOOL yes = CK_TRUE, no = CK_FALSE;
+        std::vector of_public{attribute_of(CKA_TOKEN, yes), attribute_of(CKA_PRIVATE, no),
+                              attribute_of(CKA_VERIFY, yes), CK_ATTRIBUTE{CKA_EC_PARAMS, curve.data(), curve.size()}};
+        std::vector of_private{attribute_of(CKA_TOKEN, yes), attribute_of(CKA_PRIVATE, yes),
+                               attribute_of(CKA_SIGN, yes), attribute_of(CKA_SENSITIVE, yes),
+                               attribute_of(CKA_EXTRACTABLE, no)};
+        add_key_name(of_public, key);
+        add_key_name(of_private, key);
+        CK_MECHANISM mechanism{CKM_EC_EDWARDS_KEY_PAIR_GEN, nullptr, 0};
+        return token_.module->C_GenerateKeyPair(handle_, &mechanism, of_public.data(), of_public.size(),
+                                                of_private.data(), of_private.size(), &public_key, &private_key);
+    };
+    // PKCS#11 has two DER encodings of the curve. A NetHSM accepts only the OID, and a YubiHSM 2 only the name.
+    CK_RV code = generate(Bytes{0x06, 0x03, 0x2B, 0x65, 0x70});  // 1.3.101.112 (RFC 8410)
+    if (code == CKR_CURVE_NOT_SUPPORTED || code == CKR_DOMAIN_PARAMS_INVALID || code == CKR_ATTRIBUTE_VALUE_INVALID ||
+        code == CKR_TEMPLATE_INCONSISTENT) {
+        code = generate(bytes_of("\023\014edwards25519"));  // A PrintableString of 12 bytes.
+    }
+    TRY(check(code, "generate an Ed25519 key"));
+    key.label = TRY(read_attribute(private_key, CKA_LABEL));
+    key.id = TRY(read_attribute(private_key, CKA_ID));
+    if (key.id->empty()) {
+        key.id.reset();
+    }
+    return key;
 }
 
 Result<Signature> Pkcs11Session::sign(CK_OBJECT_HANDLE private_key, ByteView message) {

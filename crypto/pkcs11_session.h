@@ -37,16 +37,19 @@ class Pkcs11Session {
     [[nodiscard]] Result<bool> has_private_key(const Pkcs11KeyName& key);
     // Fails with Errc::not_found if no Ed25519 key matches, and with Errc::invalid_argument if several do.
     [[nodiscard]] Result<Pkcs11KeyPair> find_key_pair(const Pkcs11KeyName& key);
-    // Generates a key that is stored in the token, can sign, and cannot be extracted.
-    [[nodiscard]] Result<void> generate_key_pair(Pkcs11KeyName key);
+    // Generates a key that is stored in the token, can sign, and cannot be extracted. Returns the label and ID that the
+    // token gave it.
+    [[nodiscard]] Result<Pkcs11KeyName> generate_key_pair(const Bytes& label);
     [[nodiscard]] Result<Signature> sign(CK_OBJECT_HANDLE private_key, ByteView message);
 
  private:
     explicit Pkcs11Session(Pkcs11Token token) : token_(std::move(token)) {}
     [[nodiscard]] Result<void> check(CK_RV code, const char* action) const;
-    // Returns at most two keys, which is enough to detect an ambiguous name.
-    [[nodiscard]] Result<std::vector<CK_OBJECT_HANDLE>> find_keys(CK_OBJECT_CLASS kind, Pkcs11KeyName key);
+    [[nodiscard]] Result<std::vector<CK_OBJECT_HANDLE>> find_objects(CK_OBJECT_CLASS kind, Pkcs11KeyName key);
+    // Returns at most two Ed25519 keys, which is enough to detect an ambiguous name.
+    [[nodiscard]] Result<std::vector<CK_OBJECT_HANDLE>> find_keys(CK_OBJECT_CLASS kind, const Pkcs11KeyName& key);
     [[nodiscard]] Result<Bytes> read_attribute(CK_OBJECT_HANDLE object, CK_ATTRIBUTE_TYPE type);
+    [[nodiscard]] Result<Bytes> new_id_for(const Bytes& label);
     [[nodiscard]] Result<PublicKey> public_key_of(CK_OBJECT_HANDLE private_key);
 
     Pkcs11Token token_;

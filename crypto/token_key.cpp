@@ -8,7 +8,6 @@
 
 #include "crypto/identity.h"
 #include "crypto/pkcs11_session.h"
-#include "crypto/random.h"
 
 namespace loyal::crypto {
 namespace {
@@ -61,10 +60,7 @@ Result<void> TokenSigner::generate(const std::string& label) {
                                         "; choose another name, or add \";object=" + label +
                                         "\" to the path of the URI to use that key");
     }
-    Bytes id(16);
-    fill_random(id);
-    const Pkcs11KeyName name{bytes_of(label), id};
-    TRY(session_->generate_key_pair(name));
+    const Pkcs11KeyName name = TRY(session_->generate_key_pair(bytes_of(label)));
     return uri_.select(name);
 }
 
