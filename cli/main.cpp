@@ -1,11 +1,13 @@
 // Entry point of `loyal`, the command-line client and cluster administration tool.
 #include "base/fast_paths.h"
 #include "cli/command.h"
+#include "crypto/token_key.h"
 
 int main(int argc, char** argv) {
     if (const auto known = loyal::leave_out_fast_paths(); !known) {
         loyal::cli::print_error("loyal: " + known.error().message + "\n");
         return static_cast<int>(loyal::cli::Exit::usage);
     }
+    loyal::crypto::declare_pin_prompt();
     return loyal::cli::run(std::vector<std::string>(argv + 1, argv + argc));
 }

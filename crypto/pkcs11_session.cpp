@@ -37,6 +37,10 @@ bool is_pkcs11_refusal(CK_RV code) {
     return std::find(refusals.begin(), refusals.end(), code) != refusals.end();
 }
 
+bool is_final_pin_try(CK_FLAGS flags) {
+    return (flags & CKF_USER_PIN_FINAL_TRY) != 0 && (flags & CKF_USER_PIN_LOCKED) == 0;
+}
+
 // The PINs that tokens have rejected. A token locks itself after a few wrong PINs, so a program that keeps reopening
 // its key, such as `loyal shell`, must not repeat one. Thread-safe.
 class WrongPins {
@@ -96,6 +100,31 @@ Result<void> Pkcs11Session::check(CK_RV code, const char* action) const {
 
 bool Pkcs11Session::needs_pin() const {
     return (token_.flags & CKF_LOGIN_REQUIRED) != 0 && (token_.flags & CKF_PROTECTED_AUTHENTICATION_PATH) == 0;
+}
+
+bool Pkcs11Session::is_last_attempt() const {
+    return is_final_pin_try(token_.flags);
+}
+
+std::string Pkcs11Session::pin_warning() const {
+    if (is_last_attempt()) {
+        return " (last attempt: a wrong PIN locks the token)";
+    }
+    return (token_.flags & CKF_USER_PIN_COUNT_LOW) != 0 ? " (a wrong PIN was tried since the last login)" : "";
+}
+
+// Reads the flags again, because another process may have used up an attempt since the session was opened.
+Result<void> Pkcs11Session::check_spare_attempt() const {
+    CK_TOKEN_INFO info{};
+    TRY(check(token_.module->C_GetTokenInfo(token_.slot, &info), "report its status"));
+    if (is_final_pin_try(info.flags)) {
+        return fail(Errc::permission,
+                    name() +
+                        " locks itself after one more wrong PIN, so no PIN was tried; correct any outdated PIN file, "
+                        "and then log in once with the token's own tool, or by typing the PIN at the prompt of "
+                        "`loyal`, without LOYAL_PIN_FILE, pin-source or pin-value");
+    }
+    return {};
 }
 
 Result<void> Pkcs11Session::log_in(const std::optional<Passphrase>& pin) {

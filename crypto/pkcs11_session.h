@@ -32,6 +32,13 @@ class Pkcs11Session {
     [[nodiscard]] std::string name() const { return "token \"" + token_.label + "\""; }  // For messages.
     // Returns false if the token needs no login, or reads the PIN from its own keypad.
     [[nodiscard]] bool needs_pin() const;
+    // The next two functions describe the token as it was when the session was opened.
+    [[nodiscard]] bool is_last_attempt() const;
+    // Returns the text to append to a prompt for the PIN, which is empty unless a wrong PIN was tried.
+    [[nodiscard]] std::string pin_warning() const;
+    // Fails with Errc::permission if one more wrong PIN would lock the token now. Call it before log_in(), unless the
+    // user has typed the PIN after a warning.
+    [[nodiscard]] Result<void> check_spare_attempt() const;
     [[nodiscard]] Result<void> log_in(const std::optional<Passphrase>& pin);
 
     [[nodiscard]] Result<bool> has_private_key(const Pkcs11KeyName& key);

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include <atomic>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -11,6 +12,8 @@
 
 namespace loyal::crypto {
 namespace {
+
+std::atomic<bool> has_pin_prompt = false;
 
 class TokenSigner final : public Signer {
  public:
@@ -26,6 +29,7 @@ class TokenSigner final : public Signer {
     [[nodiscard]] const PublicKey& public_key() const override { return public_key_; }
 
  private:
+    [[nodiscard]] Result<Passphrase> read_pin(const AskPassphrase& ask) const;
     [[nodiscard]] Result<Passphrase> obtain_pin(const AskPassphrase& ask) const;
     [[nodiscard]] Result<void> generate(const std::string& label);
     [[nodiscard]] Result<void> reconnect() const;
@@ -41,7 +45,7 @@ class TokenSigner final : public Signer {
     mutable std::optional<Error> rejected_pin_;
 };
 
-Result<Passphrase> TokenSigner::obtain_pin(const AskPassphrase& ask) const {
+Result<Passphrase> TokenSigner::read_pin(const AskPassphrase& ask) const {
     if (const auto value = uri_.pin_value()) {
         return Passphrase(*value);
     }
@@ -51,6 +55,21 @@ Result<Passphrase> TokenSigner::obtain_pin(const AskPassphrase& ask) const {
         return read_passphrase(*source);
     }
     return obtain_passphrase(pin_file_variable, "PIN of " + session_->name(), ask);
+}
+
+// Only a user who has seen the warning may spend the token's last attempt.
+Result<Passphrase> TokenSigner::obtain_pin(const AskPassphrase& ask) const {
+    bool is_warned = false;
+    const AskPassphrase warn_and_ask = [&](const std::string& what) {
+        Result<Passphrase> typed = ask(what + session_->pin_warning());
+        is_warned = session_->is_last_attempt() && (typed || typed.error().code != Errc::not_found);
+        return typed;
+    };
+    Result<Passphrase> pin = read_pin(ask && has_pin_prompt ? warn_and_ask : ask);
+    if (!is_warned) {
+        TRY(session_->check_spare_attempt());
+    }
+    return pin;
 }
 
 Result<void> TokenSigner::generate(const std::string& label) {
@@ -85,6 +104,9 @@ Result<void> TokenSigner::reconnect() const {
         return tl::unexpected(*rejected_pin_);
     }
     auto session = TRY(Pkcs11Session::open(uri_, false));
+    if (pin_) {
+        TRY(session->check_spare_attempt());
+    }
     if (const Result<void> logged_in = session->log_in(pin_); !logged_in) {
         if (logged_in.error().code == Errc::permission) {
             rejected_pin_ = logged_in.error();
@@ -134,6 +156,10 @@ Result<TokenKey> token_key_of(Pkcs11Uri uri, const std::string& new_label, const
 bool is_token_uri(std::string_view text) {
     constexpr std::string_view scheme = "pkcs11:";
     return text.size() >= scheme.size() && ::strncasecmp(text.data(), scheme.data(), scheme.size()) == 0;
+}
+
+void declare_pin_prompt() {
+    has_pin_prompt = true;
 }
 
 Result<TokenKey> open_token_key(const std::string& uri, const AskPassphrase& ask) {

@@ -14,12 +14,16 @@ namespace loyal::crypto {
 
 struct TokenKey {
     // The signer is thread-safe. It verifies every signature, and logs in again if the token has dropped its session.
-    // It never repeats a PIN that the token has rejected.
+    // It never repeats a PIN that the token has rejected, and never spends the token's last attempt.
     std::shared_ptr<const Signer> signer;
     std::string uri;  // Selects this key, and contains no PIN.
 };
 
 [[nodiscard]] bool is_token_uri(std::string_view text);
+
+// Declares that this program's AskPassphrase prompts a user, who may spend a token's last attempt after a warning. The
+// callback of any other program may return a stored PIN, and is treated like a PIN file.
+void declare_pin_prompt();
 
 // Logs in to the only token that matches `uri`, and finds the only Ed25519 key there that matches it.
 [[nodiscard]] Result<TokenKey> open_token_key(const std::string& uri, const AskPassphrase& ask);
