@@ -8,9 +8,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from rig import PATIENCE_S, environment, run
+from rig import PATIENCE_S, PROGRAMS, environment, run
 
 MODULE = Path("/usr/lib/softhsm/libsofthsm2.so")
+QUIRKY = f"module-path={PROGRAMS}/loyal_token_quirks.so"
 PIN = "pin-271828"
 needs_softhsm = pytest.mark.skipif(not MODULE.exists() or not shutil.which("softhsm2-util"),
                                    reason="softhsm2 is not installed")
@@ -172,6 +173,45 @@ def at_terminal(words, answers, cwd):
             process.kill()
             os.close(keyboard)
             os.close(terminal)
+
+
+@needs_softhsm
+@pytest.mark.parametrize("device", ["yubihsm", "nethsm"])
+def test_a_key_is_generated_and_found_by_its_name_on_other_devices(tmp_path, device):
+    token = Token(tmp_path)
+    new = f"TOKEN_QUIRK={device} LOYAL_PIN_FILE={token.pin_file} loyal -w json key new"
+    first = json.loads(token.run(f"{new} app --client --token pkcs11:token=office?{QUIRKY}"))
+    token.run(f"{new} other --client --token pkcs11:token=office?{QUIRKY}")
+    again = json.loads(token.run(f"{new} again --client --token pkcs11:token=office;object=app?{QUIRKY}"))
+    assert again["public_key"] == first["public_key"]
+    assert "already has a key" in token.run(f"{new} app --client --out x --token pkcs11:token=office?{QUIRKY}", 2)
+    assert "several keys" in token.run(f"LOYAL_PIN_FILE={token.pin_file} TOKEN_QUIRK={device} loyal --cluster "
+                                       f"{stopped_cluster(tmp_path)} --key pkcs11:token=office?{QUIRKY} get a", 2)
+    assert "has no Ed25519 key" in token.run(f"{new.replace(device, 'rsa', 1)} y --client "
+                                             f"--token pkcs11:token=office;object=app?{QUIRKY}", 2)
+
+
+def stopped_cluster(folder):
+    run(f"loyal cluster init {folder}/cluster --replicas 4 --base-port 0 --experiments")
+    return folder / "cluster"
+
+
+@needs_softhsm
+def test_only_a_typed_pin_spends_the_last_attempt(tmp_path):
+    token, failures = Token(tmp_path), tmp_path / "wrong-pins"
+    failures.touch()
+    uri, stale = f"pkcs11:token=office?{QUIRKY}", secret_file(tmp_path / "stale", "outdated")
+    new = "loyal key new app --client --token"
+    for _ in range(2):
+        assert "failed to log in" in token.run(f"TOKEN_QUIRK=card LOYAL_PIN_FILE={stale} {new} {uri}", 5)
+    gateway = f"loyal-gateway --cluster {stopped_cluster(tmp_path)} --listen 127.0.0.1:0 --key"
+    for line in [f"LOYAL_PIN_FILE={stale} {new} {uri}", f"{new} {uri}&pin-value=outdated", f"{new} {uri}",
+                 f"{new} {uri}&pin-source=file:{stale}", f"LOYAL_PIN_FILE={stale} {gateway} {uri}"]:
+        assert "one more wrong PIN" in token.run(f"TOKEN_QUIRK=card {line}", 5)
+    assert failures.stat().st_size == 2
+    words = ["env", "TOKEN_QUIRK=card", f"SOFTHSM2_CONF={token.settings}", *new.split(), uri]
+    code, shown = at_terminal(words, [f"{PIN}\n"], tmp_path)
+    assert code == 0 and "last attempt" in shown and failures.stat().st_size == 0
 
 
 def test_a_passphrase_is_added_used_restored_and_removed(tmp_path, cluster):
