@@ -1,9 +1,11 @@
 // Entry point of `loyal`, the command-line client and cluster administration tool.
+#include "base/default_signals.h"
 #include "base/fast_paths.h"
 #include "cli/command.h"
 #include "crypto/token_key.h"
 
 int main(int argc, char** argv) {
+    loyal::exit_on_stop_signals();
     if (const auto known = loyal::leave_out_fast_paths(); !known) {
         loyal::cli::print_error("loyal: " + known.error().message + "\n");
         return static_cast<int>(loyal::cli::Exit::usage);

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "base/daemon.h"
+#include "base/default_signals.h"
 #include "base/descriptor_limit.h"
 #include "base/duration.h"
 #include "base/help_format.h"
@@ -217,6 +218,7 @@ void serve(const Arguments& arguments) {
 }  // namespace loyal::gateway
 
 int main(int argc, char** argv) {
+    loyal::exit_on_stop_signals();
     loyal::gateway::Arguments arguments;
     CLI::App app("loyal-gateway: serves the etcd v3 API (gRPC and JSON) from a LoyalKV cluster");
     loyal::use_help_format(app);

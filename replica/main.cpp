@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "base/daemon.h"
+#include "base/default_signals.h"
 #include "base/fast_paths.h"
 #include "base/help_format.h"
 #include "base/safe_text.h"
@@ -173,7 +174,7 @@ loyal::Result<void> check_fault(const Arguments& arguments, const Host& host) {
     });
 }
 
-// Simulates a powered-off machine for --start-after. Nothing is open yet, and SIGTERM has its default effect.
+// Simulates a powered-off machine for --start-after. Nothing is open yet, and SIGTERM ends the process.
 void stay_down(const Arguments& arguments) {
     if (arguments.start_after.empty()) {
         return;
@@ -278,6 +279,7 @@ int run(const Arguments& arguments) {
 }  // namespace
 
 int main(int argc, char** argv) {
+    loyal::exit_on_stop_signals();
     Arguments arguments;
     arguments.all.assign(argv, argv + argc);
     CLI::App app("loyald: run one replica of a LoyalKV cluster");

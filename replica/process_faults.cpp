@@ -76,9 +76,7 @@ bool is_ours(const std::string& argument, const std::string& option) {
 
 void crash_now() noexcept {
     (void)::kill(::getpid(), SIGKILL);
-    for (;;) {
-        ::pause();  // SIGKILL is on its way
-    }
+    ::_exit(128 + SIGKILL);  // PID 1 cannot kill itself.
 }
 
 void crash_and_return(const std::vector<std::string>& arguments) noexcept {

@@ -11,6 +11,7 @@
 #include <map>
 #include <thread>
 
+#include "base/default_signals.h"
 #include "base/help_format.h"
 #include "base/limits.h"
 #include "consensus/rules.h"
@@ -399,5 +400,6 @@ int main_of(int argc, char** argv) {
 }  // namespace loyal::sim
 
 int main(int argc, char** argv) {
+    loyal::exit_on_stop_signals();
     return loyal::sim::main_of(argc, argv);
 }

@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <thread>
 
+#include "base/default_signals.h"
+
 namespace loyal::cli {
 
 namespace {
@@ -15,18 +17,17 @@ constexpr int interrupts_endured = 2;
 
 std::atomic<bool> was_interrupted = false;
 std::atomic<int> last_signal = 0;
+std::atomic<bool> endures_all = false;
 
 // State shared with the signal handler that CommandInterrupts installs.
 std::atomic<bool> several_commands = false;
 std::atomic<bool> asked_to_end = false;
-std::atomic<bool> endures_all = false;
 std::atomic<int> interrupts_seen = 0;
 std::atomic<int> wake_descriptor = -1;
 
-void set_handler(int number, void (*handler)(int), int flags) {
+void set_handler(int number, void (*handler)(int)) {
     struct sigaction action {};
     action.sa_handler = handler;
-    action.sa_flags = flags;
     ::sigemptyset(&action.sa_mask);
     ::sigaction(number, &action, nullptr);
 }
@@ -38,7 +39,7 @@ void on_signal(int number) {
     if (number != SIGINT) {
         asked_to_end = true;
     } else if (++interrupts_seen > interrupts_endured && !endures_all) {
-        set_handler(SIGINT, SIG_DFL, 0);
+        exit_on_signal(SIGINT);
         (void)::raise(SIGINT);
     }
     const std::uint64_t one = 1;
@@ -49,18 +50,18 @@ void on_signal(int number) {
 }  // namespace
 
 std::atomic<bool>& catch_interrupt(SecondInterrupt second) {
+    endures_all = second == SecondInterrupt::is_ignored;
     if (several_commands) {
-        endures_all = second == SecondInterrupt::is_ignored;
         return was_interrupted;
     }
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        set_handler(
-            number,
-            [](int signal_number) {
-                last_signal = signal_number;
-                was_interrupted = true;
-            },
-            second == SecondInterrupt::ends_program ? static_cast<int>(SA_RESETHAND) : 0);
+        set_handler(number, [](int caught) {
+            if (!endures_all) {
+                exit_on_signal(caught);
+            }
+            last_signal = caught;
+            was_interrupted = true;
+        });
     }
     return was_interrupted;
 }
@@ -118,13 +119,13 @@ void CommandInterrupts::begin_command() {
     endures_all = false;
     interrupts_seen = 0;
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        set_handler(number, on_signal, 0);
+        set_handler(number, on_signal);
     }
 }
 
 void CommandInterrupts::end_command() {
     for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-        set_handler(number, SIG_DFL, 0);
+        exit_on_signal(number);
     }
 }
 
