@@ -169,7 +169,7 @@ SchedulerHooks Replica::scheduler_hooks() {
                 node_.stance().in_view_change);
     };
     hooks.thread_times = [] {
-        const SlownessMonitor::ThreadTimes times = SlownessMonitor::this_thread();
+        const SlownessMonitor::ThreadTimes times = SlownessMonitor::main_thread();
         return LoopTimes{times.ran_ns, times.waited_ns};
     };
     hooks.limited_relays_max = membership_.quorum().fb;

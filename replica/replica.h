@@ -196,6 +196,7 @@ class Replica final : private NodePort, private WatchScheduler {
     // when no more input is ready.
     void begin_input();
     void run_loop();
+    bool run_loop_once();  // Returns false if the loop has stopped.
     void end_batch();
     [[nodiscard]] std::vector<Bytes> early_greeting() const;
     [[nodiscard]] bool may_write_here(const consensus::Persist& persist) const;

@@ -392,13 +392,21 @@ void Replica::begin_input() {
 
 // Inputs that are ready together form one batch (rule N8). Under load something always is, so no link gets more than
 // about two turns.
+bool Replica::run_loop_once() {
+    if (loop_.stopped()) {
+        return false;
+    }
+    if (!batch_.open) {
+        loop_.run_one();
+    } else if (!take_one(batch_.turns_left) || loop_.poll_one() == 0) {
+        end_batch();
+    }
+    return true;
+}
+
 void Replica::run_loop() {
-    while (!loop_.stopped()) {
-        if (!batch_.open) {
-            loop_.run_one();
-        } else if (!take_one(batch_.turns_left) || loop_.poll_one() == 0) {
-            end_batch();
-        }
+    workers_.log_writer.stand_in_with([this] { return run_loop_once(); });
+    while (run_loop_once()) {
     }
 }
 
@@ -411,20 +419,26 @@ void Replica::end_batch() {
     node_.end_of_batch();
     ending_batch_ = false;
     flush();
-    write_here();
-    transition_.end_epoch_if_over();
+    write_here();  // If it blocks, the log thread runs the loop meanwhile.
+    if (!stopping_) {
+        transition_.end_epoch_if_over();
+    }
 }
 
 void Replica::write_here() {
     if (to_write_here_.empty()) {
         return;
     }
-    if (!workers_.log_writer.write_here(to_write_here_)) {
+    std::vector<consensus::Persist> group = std::exchange(to_write_here_, {});
+    const LogWriter::Inline result = workers_.log_writer.write_here(group);
+    if (result == LogWriter::Inline::refused) {
+        to_write_here_ = std::move(group);
         hand_over_writes();
+    }
+    if (result != LogWriter::Inline::written) {
         return;
     }
-    const consensus::PersistId id = to_write_here_.back().id;
-    to_write_here_.clear();
+    const consensus::PersistId id = group.back().id;
     stage_times_.persisted(id);
     begin_input();
     if (ticker_.is_due()) {

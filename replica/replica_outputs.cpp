@@ -72,9 +72,7 @@ std::vector<Bytes> Replica::early_greeting() const {
 // primary would stall all writes, and its own write starts earlier anyway.
 bool Replica::may_write_here(const consensus::Persist& persist) const {
     const bool leads = node_.standing().primary == self_;
-    const bool disk_is_slowed = data_.disk_faults && data_.disk_faults->slow_ms() > 0;
-    return ending_batch_ && to_write_here_.empty() && !leads && !disk_is_slowed && is_short(persist) &&
-           takes(FastPath::work_on_loop);
+    return ending_batch_ && to_write_here_.empty() && !leads && is_short(persist) && takes(FastPath::work_on_loop);
 }
 
 void Replica::persist(consensus::Persist persist) {

@@ -45,7 +45,7 @@ void Replica::watch_progress() {
                 slowness_.set_round_trip(i, static_cast<std::uint64_t>(std::max<std::int64_t>(peer->round_trip_us, 0)));
             }
         }
-        slowness_.look(workers_.log_writer.durations(), SlownessMonitor::this_thread(), now);
+        slowness_.look(workers_.log_writer.durations(), SlownessMonitor::main_thread(), now);
     }
 }
 

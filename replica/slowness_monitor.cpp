@@ -48,9 +48,9 @@ void SlownessMonitor::voted(const consensus::Vote& vote, consensus::Height highe
     votes.late_us += late_us;
 }
 
-SlownessMonitor::ThreadTimes SlownessMonitor::this_thread() {
+SlownessMonitor::ThreadTimes SlownessMonitor::main_thread() {
     ThreadTimes times;
-    std::ifstream file("/proc/thread-self/schedstat");
+    std::ifstream file("/proc/self/schedstat");
     if (!(file >> times.ran_ns >> times.waited_ns)) {
         return {};
     }

@@ -48,8 +48,9 @@ class SlownessMonitor {
     struct ThreadTimes {
         std::uint64_t ran_ns = 0, waited_ns = 0;
     };
-    // Returns the scheduler times of the calling thread, or zeros if the kernel does not report them.
-    [[nodiscard]] static ThreadTimes this_thread();
+    // Returns the scheduler times of the main thread, which runs the event loop, or zeros if the kernel does not report
+    // them.
+    [[nodiscard]] static ThreadTimes main_thread();
 
     // Takes a sample of the log sync durations and the event loop's CPU times. Call it once per second.
     void look(const Durations& syncs, const ThreadTimes& loop, Time now);

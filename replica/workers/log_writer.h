@@ -6,11 +6,14 @@
 // unknown: fsync may report an error only once (docs/internals/storage.md).
 //
 // While the disk is fast and the queue is empty, the event loop does short writes inline (write_here), because the
-// round trip to this thread takes as long as the sync.
+// round trip to this thread takes as long as the sync. If such a write blocks, the two threads swap roles: the log
+// thread runs the event loop until the write returns, so that a replica with a hung disk can still report it.
 #pragma once
 
 #include <condition_variable>
+#include <functional>
 #include <mutex>
+#include <optional>
 #include <thread>
 
 #include "consensus/input_effect.h"
@@ -30,7 +33,7 @@ class LogWriter {
     LogWriter(const LogWriter&) = delete;
     LogWriter& operator=(const LogWriter&) = delete;
 
-    // Queues log records for writing. write() and flush() must always be called from the same thread.
+    // Queues log records for writing. write() and flush() must be called from the event loop.
     //
     // `persist` may be empty. An empty request only lets the log thread continue an unfinished truncation of the log
     // (ConsensusLog::release_below), and its completion is not reported.
@@ -38,10 +41,16 @@ class LogWriter {
         ++submitted_;
         queue_.push(std::move(persist));
     }
-    // Writes and syncs the log records in `group` on the calling thread instead of the log thread, and sends no
-    // completion notice. Call it only from the thread that calls write(). Returns false, having written nothing, if the
-    // disk is slow or full or other writes are pending. The caller must then use write().
-    [[nodiscard]] bool write_here(const std::vector<consensus::Persist>& group);
+    enum class Inline : std::uint8_t {
+        refused,   // The disk is slow or full, or other writes are pending. The caller must use write().
+        written,   // The records are durable, and no completion notice is sent.
+        deferred,  // The write blocked, and the event loop has run meanwhile. It completes like a call of write().
+    };
+    // Writes and syncs the log records in `group` on the event loop's thread instead of the log thread.
+    [[nodiscard]] Inline write_here(const std::vector<consensus::Persist>& group);
+    // Sets the function that the log thread calls repeatedly while write_here() or prepare_here() is blocked, so those
+    // two must be called only between the loop's handlers. The function returns false once the loop has stopped.
+    void stand_in_with(std::function<bool()> run_loop_once);
     // Prepares the log for its next append. Call it after each write_here(), once the messages that waited for that
     // write have been sent.
     void prepare_here();
@@ -61,6 +70,13 @@ class LogWriter {
  private:
     void run();
     [[nodiscard]] bool append(const std::vector<consensus::Persist>& group);
+    void write_taken(std::deque<consensus::Persist> taken);
+    void write_group(const std::vector<consensus::Persist>& group);
+    void finish(std::size_t count);
+    [[nodiscard]] bool begin_inline();
+    bool end_inline(const std::vector<consensus::Persist>& group, bool is_written);
+    void stand_in_if_blocked();
+    void finish_inline();
     [[nodiscard]] bool is_idle();
     void note_written(std::size_t persists, std::chrono::steady_clock::duration took);
 
@@ -73,10 +89,16 @@ class LogWriter {
     std::atomic<std::uint64_t> persists_{0};
     // True if the last log write was fast enough that the event loop may do the next one itself.
     std::atomic<bool> quick_{true};
-    std::uint64_t submitted_ = 0;  // Number of calls to write(). Used only by the thread that calls write().
+    std::uint64_t submitted_ = 0;  // Number of calls to write(). Used only by the thread that runs the event loop.
     std::mutex mutex_;
     std::condition_variable written_;
     std::uint64_t finished_ = 0;  // Number of queued log writes that have finished. Guarded by `mutex_`.
+    // The next four fields are guarded by `mutex_`.
+    std::function<bool()> run_loop_once_;
+    std::optional<std::chrono::steady_clock::time_point> inline_since_;  // Set during an inline write.
+    bool stands_in_ = false;  // True while the log thread runs the event loop.
+    // Set while the log thread has yet to finish a blocked inline write. Holds the records if the disk was full.
+    std::optional<std::vector<consensus::Persist>> unfinished_;
     Shortage shortage_;
     std::atomic<bool> stopping_{false};
     std::thread thread_;

@@ -138,7 +138,7 @@ TEST(LogWriterTest, the_caller_writes_itself_while_nothing_waits_and_the_disk_is
     TestLog log;
     DiskSpace room;
     LogWriter writer(*log, durable, room);
-    ASSERT_TRUE(writer.write_here({{PersistId(1), {}}}));
+    ASSERT_EQ(writer.write_here({{PersistId(1), {}}}), LogWriter::Inline::written);
     EXPECT_EQ(log.writes(), 1);
     EXPECT_EQ(writer.persists(), 1U);
     EXPECT_EQ(log.prepared(), 0);
@@ -147,20 +147,74 @@ TEST(LogWriterTest, the_caller_writes_itself_while_nothing_waits_and_the_disk_is
     EXPECT_TRUE(durable.take().empty()) << "the caller knows";
 
     log.refuse_writes(no_space);
-    EXPECT_FALSE(writer.write_here({{PersistId(2), {}}})) << "the thread can wait for room";
+    EXPECT_EQ(writer.write_here({{PersistId(2), {}}}), LogWriter::Inline::refused) << "the thread can wait for room";
     log.refuse_writes({});
     log.hold(true);
     writer.write({PersistId(2), {}});
-    EXPECT_FALSE(writer.write_here({{PersistId(3), {}}})) << "it would overtake another one";
+    EXPECT_EQ(writer.write_here({{PersistId(3), {}}}), LogWriter::Inline::refused) << "it would overtake another one";
     writer.prepare_here();
     EXPECT_EQ(log.prepared(), 1) << "the thread has the log";
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
     log.hold(false);
     writer.flush();
-    EXPECT_FALSE(writer.write_here({{PersistId(3), {}}})) << "the disk was slow just now";
+    EXPECT_EQ(writer.write_here({{PersistId(3), {}}}), LogWriter::Inline::refused) << "the disk was slow just now";
     writer.write({PersistId(3), {}});
     writer.flush();
     EXPECT_EQ(writer.persists(), 3U);
+}
+
+TEST(LogWriterTest, the_log_thread_runs_the_loop_while_an_inline_write_is_blocked) {
+    for (const bool flushes : {false, true}) {
+        Waiter waiter;
+        Inbox<PersistId> durable(waiter.bell);
+        TestLog log;
+        DiskSpace room;
+        LogWriter writer(*log, durable, room);
+        int turns = 0;
+        writer.stand_in_with([&] {
+            if (++turns == 1) {
+                EXPECT_EQ(writer.write_here({{PersistId(2), {}}}), LogWriter::Inline::refused);
+                writer.write({PersistId(2), {}});
+                return true;
+            }
+            EXPECT_TRUE(durable.empty());
+            log.hold(false);
+            if (flushes) {
+                writer.flush();
+                EXPECT_EQ(log.writes(), 2);
+            }
+            return false;
+        });
+        log.hold(true);
+        EXPECT_EQ(writer.write_here({{PersistId(1), {}}}), LogWriter::Inline::deferred);
+        EXPECT_EQ(turns, 2);
+        writer.flush();
+        EXPECT_EQ(durable.take(), (std::vector{PersistId(1), PersistId(2)}));
+    }
+}
+
+TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_before_later_writes) {
+    Waiter waiter;
+    Inbox<PersistId> durable(waiter.bell);
+    TestLog log;
+    DiskSpace room;
+    LogWriter writer(*log, durable, room);
+    writer.stand_in_with([&] {
+        writer.write({PersistId(2), {}});
+        log.hold(false);
+        return false;
+    });
+    log.hold(true);
+    log.refuse_writes(no_space);
+    EXPECT_EQ(writer.write_here({{PersistId(1), {}}}), LogWriter::Inline::deferred);
+    EXPECT_TRUE(durable.empty());
+    while (!room.awaited()) {
+        std::this_thread::yield();
+    }
+    log.refuse_writes({});
+    room.tell();
+    writer.flush();
+    EXPECT_EQ(durable.take(), (std::vector{PersistId(1), PersistId(2)}));
 }
 
 TEST(LogWriterDeathTest, a_log_that_cannot_be_written_ends_the_process_by_name) {
