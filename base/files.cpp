@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/disk_call.h"
 #include "base/rename.h"
 
 namespace loyal {
@@ -48,6 +49,7 @@ class TemporaryFile {
     TemporaryFile& operator=(const TemporaryFile&) = delete;
 
     [[nodiscard]] Result<void> create(const std::filesystem::path& target, ByteView content, mode_t mode) {
+        const DiskCall call;
         // Process IDs repeat, and in a container it is always 1. So a name may be taken, by a killed process or by a
         // live one in another container.
         int descriptor = -1;
@@ -70,6 +72,7 @@ class TemporaryFile {
     }
 
     [[nodiscard]] Result<void> rename_to(const std::filesystem::path& target) {
+        const DiskCall call;
         if (const int error = rename_to_new(path_, target); error != 0) {
             return fail_errno("cannot create", target, error);
         }
@@ -78,6 +81,7 @@ class TemporaryFile {
     }
 
     [[nodiscard]] Result<void> replace(const std::filesystem::path& target) {
+        const DiskCall call;
         if (::rename(path_.c_str(), target.c_str()) != 0) {
             return fail_errno("cannot replace", target, errno);
         }
@@ -154,6 +158,7 @@ tl::unexpected<Error> fail_sync(const std::filesystem::path& path, int error) {
 }
 
 Result<void> sync_file(int descriptor, const std::filesystem::path& path) {
+    const DiskCall call;
     return ::fsync(descriptor) == 0 ? Result<void>() : fail_sync(path, errno);
 }
 

@@ -23,7 +23,7 @@ loyal_library(loyal_replica
         workers/background.cpp workers/clock_record.cpp workers/executor.cpp workers/log_writer.cpp workers/state_keeper.cpp
         workers/defragment_requests.cpp
         workers/proof_answers.cpp workers/verify_pool.cpp host.cpp epoch_transition.cpp links/epoch_watch.cpp
-        operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/local_setup.cpp
+        operations/audit_entries.cpp operations/audit_file.cpp operations/audit_log.cpp operations/disk_watchdog.cpp operations/local_setup.cpp
         operations/log.cpp operations/host_services.cpp check.cpp disk/folder_formats.cpp upgrade.cpp
     PUBLIC loyal_daemon loyal_node loyal_control loyal_config loyal_local loyal_tls loyal_scout loyal_crypto Boost::headers Threads::Threads
     PRIVATE OpenSSL::SSL spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::prometheus)

@@ -5,6 +5,7 @@
 
 #include "base/connection_estimate.h"
 #include "kvstore/operation/quota_level.h"
+#include "replica/operations/disk_watchdog.h"
 
 namespace loyal::replica {
 namespace {
@@ -39,6 +40,22 @@ std::string of_replicas(std::size_t some, const Report& report) {
 }
 
 // ---- This replica
+
+bool is_disk_hung(const Report& report) {
+    constexpr std::uint64_t hung_after_ms = 5'000;
+    return report.long_disk_call && report.long_disk_call->is_pending && report.long_disk_call->ms >= hung_after_ms;
+}
+
+// Returns `remedy`, unless a problem of this replica's disk prevents its progress and must be fixed first.
+std::string unless_disk(const Report& report, std::string remedy) {
+    if (report.log_waits) {
+        return "free space on this replica's disk first; a restart does not help";
+    }
+    if (report.long_disk_call && report.long_disk_call->target != DiskCall::Target::audit_log) {
+        return "this replica's disk hangs or is slow, so fix that first; a restart does not help";
+    }
+    return remedy;
+}
 
 void halted(const Report& report, Reasons& reasons) {
     if (report.core.halted) {
@@ -76,7 +93,7 @@ void state_lost(const Report& report, Reasons& reasons) {
     if (!report.core.state_lost.empty()) {
         reasons.push_back({"state", Hinders::part,
                            "recovering the state: " + report.core.state_lost + "; " + progress_text(report.state),
-                           recovery_remedy(report.state)});
+                           unless_disk(report, recovery_remedy(report.state))});
     }
 }
 
@@ -93,14 +110,20 @@ void far_behind(const Report& report, Reasons& reasons) {
     if (is_far_behind(report) && report.core.state_lost.empty()) {
         reasons.push_back(
             {"behind", Hinders::part, std::to_string(lag_of(report)) + " blocks behind the other replicas",
-             "the replica catches up automatically; if it does not, its machine or its network is too slow"});
+             unless_disk(
+                 report,
+                 "the replica catches up automatically; if it does not, its machine or its network is too slow")});
     }
 }
 
 void not_executing(const Report& report, Reasons& reasons) {
     if (!report.executes && report.core.state_lost.empty()) {
-        reasons.push_back({"execution", Hinders::part, "committed blocks are not being executed",
-                           "check this replica's log output, then restart it"});
+        const char* remedy =
+            report.alarms.contains("disk_full")
+                ? "free space on this replica's disk; a restart does not help"
+                : "check this replica's log output and its machine's load; restart it only if neither shows a cause";
+        reasons.push_back(
+            {"execution", Hinders::part, "committed blocks are not being executed", unless_disk(report, remedy)});
     }
 }
 
@@ -205,7 +228,7 @@ void stands_still(const Report& report, Reasons& reasons) {
             {"stalled", Hinders::all,
              "no block has been committed for " + seconds_text(still_ms) + ", and a request has been waiting for " +
                  seconds_text(waits_ms),
-             "check the other alarms in `loyal status`, the replicas' clocks, and `loyal evidence list`"});
+             "check the other alarms in `loyal status`, the replicas' disks and clocks, and `loyal evidence list`"});
     }
 }
 
@@ -226,13 +249,23 @@ void writes_refused(const Report& report, Reasons& reasons) {
 constexpr unsigned loop_waits_percent = 25;
 constexpr unsigned loop_is_full_percent = 90;
 
+// A replica keeps voting while only other files than its log are blocked.
 void slow_disk(const Report& report, Reasons& reasons) {
-    if (report.pace.slow_disk) {
-        reasons.push_back(
-            {"slow_disk", Hinders::nothing,
-             "the disk is slow, with most log syncs taking longer than " +
-                 std::to_string(SlownessMonitor::slow_sync_ms) + " ms in the last 10 s",
-             "check for other programs that write to this disk, or move the data directory to a faster one"});
+    constexpr const char* remedy = "check for other programs that write to this disk, or move the data to a faster one";
+    const std::optional<LongDiskCall>& call = report.long_disk_call;
+    if (is_disk_hung(report)) {
+        const bool is_log = call->target == DiskCall::Target::consensus_log;
+        reasons.push_back({is_log ? "disk_hangs" : "slow_disk", is_log ? Hinders::part : Hinders::nothing,
+                           "the disk hangs, and " + long_call_text(*call),
+                           "check the disk, its volume and the kernel log, and whether the file system is frozen; the "
+                           "replica continues when the disk responds, and a restart does not help"});
+    } else if (call) {
+        reasons.push_back({"slow_disk", Hinders::nothing, "the disk is slow, and " + long_call_text(*call), remedy});
+    } else if (report.pace.slow_disk) {
+        reasons.push_back({"slow_disk", Hinders::nothing,
+                           "the disk is slow, with most log syncs taking longer than " +
+                               std::to_string(SlownessMonitor::slow_sync_ms) + " ms in the last 10 s",
+                           remedy});
     }
 }
 
@@ -307,8 +340,8 @@ void quotas_filling(const Report& report, Reasons& reasons) {
 }
 
 constexpr void (*checks[])(const Report&, Reasons&) = {
-    halted,     no_member,      change_waits,     state_lost,           votes_lost,    far_behind,
-    no_quorum,  writes_refused, settings_differ,  stands_still,         not_executing, slow_disk,
+    halted,     slow_disk,      no_member,        change_waits,         state_lost,    votes_lost,
+    far_behind, no_quorum,      writes_refused,   settings_differ,      stands_still,  not_executing,
     slow_peers, busy_processor, member_convicted, sustained_throttling, quotas_filling};
 
 // ---- Alarms

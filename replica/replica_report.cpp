@@ -145,6 +145,7 @@ Report Replica::report() const {
     r.state_durations = workers_.executor ? &workers_.executor->write_durations() : nullptr;
     r.stage_times = &stage_times_;
     r.pace = slowness_.view();
+    r.long_disk_call = services_.disk_watchdog().worst();
     clock_monitor_.add_to(r);
     r.verifications = signatures_.count();
     r.executes = std::chrono::steady_clock::now() - progress_.at < stuck_after;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/disk_call.h"
 #include "consensus/policy.h"
 #include "kvstore/operation/quota_use.h"
 #include "kvstore/operation/rights.h"
@@ -107,6 +108,7 @@ struct Report {
     const Durations* state_durations = nullptr;
     const StageTimes* stage_times = nullptr;
     SlownessReport pace;
+    std::optional<LongDiskCall> long_disk_call;
     double clock_behind_wall_s = 0;
     std::uint64_t clock_steps = 0;  // Number of detected wall clock steps.
     double time_ahead_s = 0;        // How far the cluster's time is ahead of the local wall clock.

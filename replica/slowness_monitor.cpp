@@ -8,7 +8,8 @@
 namespace loyal::replica {
 namespace {
 
-constexpr std::uint64_t few = 10;  // Minimum number of syncs or votes for a meaningful result.
+constexpr std::uint64_t few = 10;            // Minimum number of votes for a meaningful result.
+constexpr std::uint64_t slow_syncs_min = 3;  // The slower the disk, the fewer syncs it completes.
 
 std::uint64_t us_between(SlownessMonitor::Time begin, SlownessMonitor::Time end) {
     return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(end - begin).count());
@@ -83,7 +84,8 @@ SlownessReport SlownessMonitor::view() const {
     const Sample& begin = samples_.front();
     const Sample& end = samples_.back();
     const std::uint64_t syncs = end.syncs - begin.syncs;
-    view.slow_disk = syncs >= few && (end.slow_syncs - begin.slow_syncs) * 2 > syncs;
+    const std::uint64_t slow_syncs = end.slow_syncs - begin.slow_syncs;
+    view.slow_disk = slow_syncs >= slow_syncs_min && slow_syncs * 2 > syncs;
     for (std::size_t i = 0; i < votes_.size(); ++i) {
         const std::uint64_t count = end.votes[i].count - begin.votes[i].count;
         if (count >= few) {

@@ -43,6 +43,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"votes", "Recovering after lost votes", "runbooks/takes-no-part.md"},
     {"behind", "Far behind the other replicas", "runbooks/takes-no-part.md"},
     {"execution", "Committed blocks are not executing", "runbooks/takes-no-part.md"},
+    {"disk_hangs", "Disk hangs", "runbooks/takes-no-part.md"},
     {"newcomer", "Still joining the cluster", "runbooks/change-waits.md"},
     {"leaver", "Removed from the cluster", "membership.md"},
     {"epoch", "Could not follow a membership change", "membership.md"},

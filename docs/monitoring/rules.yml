@@ -51,7 +51,7 @@ groups:
       - alert: LoyalTakesNoPart
         expr: >-
           max by (job, instance)
-          (loyal_reason{job="loyalkv", reason=~"halted|state|votes|behind|execution"})
+          (loyal_reason{job="loyalkv", reason=~"halted|state|votes|behind|execution|disk_hangs"})
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/disk_call.h"
 #include "kvstore/store/lmdb_format.h"
 
 namespace {
@@ -82,6 +83,7 @@ ssize_t watched(int file, ssize_t written, std::size_t wanted) {
 extern "C" __attribute__((visibility("default"))) int fdatasync(int file) {
     using loyal::kvstore::Sync;
     static const auto next = next_of<Sync>("fdatasync");
+    const loyal::DiskCall call;
     const Sync instead = loyal::kvstore::sync_instead;
     const int result = instead != nullptr ? instead(file) : next != nullptr ? next(file) : ::fsync(file);
     failures += result != 0 ? 1U : 0U;
@@ -92,6 +94,7 @@ extern "C" __attribute__((visibility("default"))) int fdatasync(int file) {
 extern "C" __attribute__((visibility("default"))) ssize_t pwrite(int file, const void* bytes, size_t size, off_t at) {
     using loyal::kvstore::Write;
     static const auto next = next_of<Write>("pwrite");
+    const loyal::DiskCall call;
     const Write instead = loyal::kvstore::write_instead;
     clean_before_write(bytes, size);
     const ssize_t written = watched(file, (instead != nullptr ? instead : next)(file, bytes, size, at), size);
@@ -103,6 +106,7 @@ extern "C" __attribute__((visibility("default"))) ssize_t pwrite(int file, const
 
 extern "C" __attribute__((visibility("default"))) ssize_t writev(int file, const struct iovec* parts, int count) {
     static const auto next = next_of<ssize_t (*)(int, const struct iovec*, int)>("writev");
+    const loyal::DiskCall call;
     std::size_t size = 0;
     for (int i = 0; i < count; ++i) {
         size += parts[i].iov_len;
@@ -133,6 +137,7 @@ CleanPageWrites::~CleanPageWrites() {
 }
 
 int clear_file_range(int file, std::uint64_t from, std::uint64_t bytes) {
+    const DiskCall call;
     constexpr int punch_hole = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
     if (::fallocate(file, punch_hole, static_cast<off_t>(from), static_cast<off_t>(bytes)) == 0) {
         return 0;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "base/disk_call.h"
 #include "kvstore/store/disk_calls.h"
 
 namespace loyal::kvstore {
@@ -123,6 +124,7 @@ struct FreePages::Step {
         if (must_clear) {
             return clear_file_range(file, from, bytes);
         }
+        const DiskCall call;
         const int result = ::fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
                                        static_cast<off_t>(bytes));
         return result == 0 ? 0 : errno;

@@ -12,6 +12,7 @@
 #include <cstring>
 #include <system_error>
 
+#include "base/disk_call.h"
 #include "base/files.h"
 #include "kvstore/store/disk_calls.h"
 #include "kvstore/store/lmdb_environment.h"
@@ -46,6 +47,7 @@ Result<void> cover_last_page(Environment& environment) {
     }
     const auto size = static_cast<std::uint64_t>(status.st_size);
     if (size < wanted) {
+        const DiskCall call;
         const int rc = ::posix_fallocate(file, status.st_size, static_cast<off_t>(wanted - size));
         if (rc != 0) {
             return environment.error(rc, "extend the data file");

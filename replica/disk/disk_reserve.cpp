@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "base/disk_call.h"
 #include "replica/disk/disk_watch.h"
 
 namespace loyal::replica {
@@ -59,6 +60,7 @@ void DiskReserve::fill(Share share) {
     const std::uint64_t part = part_bytes(), most = static_cast<std::uint64_t>(share) * part;
     const std::uint64_t leave = disk_reserve_of(total_bytes(data_)) + 2 * part;
     while (sets_aside_ && part != 0 && bytes_ + part <= most && free_bytes(data_) >= leave) {
+        const DiskCall call;
         if (::fallocate(file_.get(), 0, static_cast<off_t>(bytes_), static_cast<off_t>(part)) != 0) {
             return;
         }
@@ -76,6 +78,7 @@ bool DiskReserve::give_up_a_part() {
         return false;
     }
     const std::uint64_t rest = bytes_ - std::min(bytes_, std::max<std::uint64_t>(part_bytes(), 1));
+    const DiskCall call;
     if (::ftruncate(file_.get(), static_cast<off_t>(rest)) != 0) {
         return false;
     }

@@ -4,6 +4,8 @@
 #include <thread>
 #include <utility>
 
+#include "base/disk_call.h"
+
 namespace loyal::replica {
 
 using kvstore::Durability;
@@ -84,6 +86,7 @@ Result<void> FaultyCommits::before_sync() const {
         return fail(Errc::io, "cannot sync the data file: Input/output error (injected fault: disk fail-sync)");
     }
     if (const std::uint64_t slow_ms = faults_->slow_ms(); slow_ms > 0) {
+        const DiskCall call;
         std::this_thread::sleep_for(std::chrono::milliseconds(slow_ms));
     }
     return {};

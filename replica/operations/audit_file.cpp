@@ -7,8 +7,10 @@
 
 #include <cerrno>
 #include <climits>
+#include <optional>
 
 #include "base/daemon.h"
+#include "base/disk_call.h"
 #include "replica/disk/disk_watch.h"
 #include "replica/operations/log.h"
 
@@ -49,11 +51,17 @@ Result<void> AuditFile::append(const std::vector<std::string>& entries, const st
         }
         return {};
     }
+    struct stat file {};
+    const bool is_on_disk = ::fstat(file_.get(), &file) == 0 && S_ISREG(file.st_mode);
     std::string text = ends_within_line() ? "\n" : "";
     for (const std::string& entry : entries) {
         text.append(entry).push_back('\n');
         if (text.size() < PIPE_BUF && &entry != &entries.back()) {
             continue;
+        }
+        std::optional<DiskCall> call;
+        if (is_on_disk) {
+            call.emplace(DiskCall::Target::audit_log);
         }
         if (const int error = write_all(file_.get(), view_of(text)); error != 0) {
             return fail_errno("cannot write to", path_, error);
@@ -61,6 +69,7 @@ Result<void> AuditFile::append(const std::vector<std::string>& entries, const st
         text.clear();
         progressed();
     }
+    const DiskCall call(DiskCall::Target::audit_log);
     if (::fdatasync(file_.get()) != 0 && errno != EINVAL) {  // a pipe has nothing to sync
         return fail_sync(path_, errno);
     }

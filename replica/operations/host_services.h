@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "replica/operations/audit_log.h"
+#include "replica/operations/disk_watchdog.h"
 #include "replica/operations/local_setup.h"
 #include "replica/operations/operations_report.h"
 
@@ -51,6 +52,7 @@ class HostServices {
         return {now, &now->settings.connect_to};
     }
     [[nodiscard]] OperationsReport report() const;
+    [[nodiscard]] const DiskWatchdog& disk_watchdog() const { return disk_watchdog_; }
 
  private:
     HostServices(LocalOptions options, Whose whose, LocalSetup setup);
@@ -67,6 +69,7 @@ class HostServices {
     const Whose whose_;
     // The HTTP listening address from the per-host settings file, as read at startup. Changing it requires a restart.
     const std::string http_listen_;
+    DiskWatchdog disk_watchdog_;
     AuditLog audit_;
     mutable std::mutex mutex_;
     std::shared_ptr<const LocalSetup> setup_;

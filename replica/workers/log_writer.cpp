@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/disk_call.h"
 #include "base/thread_name.h"
 #include "replica/disk/fatal_of.h"
 
@@ -16,6 +17,12 @@ constexpr std::chrono::milliseconds inline_poll_interval{250}, inline_blocked_af
 [[noreturn]] void fail_for_good(const Error& error) {
     fatal(fatal_code_of(error.code),
           "cannot write the consensus log, so this replica must stop voting: " + error.message);
+}
+
+template <class Work>
+Result<void> on_log_disk(const Work& work) {
+    const DiskCall call(DiskCall::Target::consensus_log);
+    return work();
 }
 
 }  // namespace
@@ -76,7 +83,8 @@ void LogWriter::write_group(const std::vector<consensus::Persist>& group) {
 
 // Prepares the log for its next append, and counts `count` writes as finished.
 void LogWriter::finish(std::size_t count) {
-    const Result<void> prepared = log_.erase_step().and_then([this] { return log_.prepare(); });
+    const Result<void> prepared =
+        on_log_disk([this] { return log_.erase_step().and_then([this] { return log_.prepare(); }); });
     if (!prepared) {
         fail_for_good(prepared.error());
     }
@@ -103,7 +111,7 @@ LogWriter::Inline LogWriter::write_here(const std::vector<consensus::Persist>& g
         return Inline::refused;
     }
     const auto begin = std::chrono::steady_clock::now();
-    const Result<void> written = log_.append(group);
+    const Result<void> written = on_log_disk([&] { return log_.append(group); });
     if (written) {
         note_written(group.size(), std::chrono::steady_clock::now() - begin);
     } else if (written.error().code != Errc::disk_full) {  // The log thread can wait for disk space.
@@ -120,7 +128,7 @@ void LogWriter::prepare_here() {
     if (!begin_inline()) {
         return;
     }
-    if (const Result<void> prepared = log_.prepare(); !prepared) {
+    if (const Result<void> prepared = on_log_disk([this] { return log_.prepare(); }); !prepared) {
         fail_for_good(prepared.error());
     }
     end_inline({}, true);
@@ -209,7 +217,7 @@ void LogWriter::flush() {
 // Returns false if the disk was still full at shutdown. No message that depends on the unwritten records was sent.
 bool LogWriter::append(const std::vector<consensus::Persist>& group) {
     for (;;) {
-        const Result<void> written = log_.append(group);
+        const Result<void> written = on_log_disk([&] { return log_.append(group); });
         if (written) {
             shortage_.ends();
             return true;

@@ -113,6 +113,18 @@ const std::vector<Case>& cases() {
          [](Report& report) { report.convicted = {3}; }},
         {"slow_disk", Hinders::nothing, "most log syncs taking longer than 100 ms", "a faster one",
          [](Report& report) { report.pace.slow_disk = true; }},
+        {"slow_disk", Hinders::nothing, "of the consensus log took over 1.4 s", "a faster one",
+         [](Report& report) {
+             report.long_disk_call = {DiskCall::Target::consensus_log, 1'400, false};
+         }},
+        {"slow_disk", Hinders::nothing, "hangs, and a write or sync in the data directory", "a restart does not help",
+         [](Report& report) {
+             report.long_disk_call = {DiskCall::Target::data, 25'000, true};
+         }},
+        {"disk_hangs", Hinders::part, "of the consensus log has been pending for 25.0 s", "a restart does not help",
+         [](Report& report) {
+             report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
+         }},
         {"slow_peer", Hinders::nothing, "replica 3 is slow, with its votes arriving 250 ms after",
          "the network path to it is slow",
          [](Report& report) {
@@ -211,6 +223,19 @@ TEST(Health, a_log_that_finds_no_room_keeps_its_replica_from_taking_part) {
     EXPECT_EQ(reasons[0].name, "disk_full");
     EXPECT_EQ(reasons[0].hinders, Hinders::part);
     EXPECT_THAT(reasons[0].remedy, HasSubstr("quota"));
+}
+
+TEST(Health, a_hung_disk_is_the_remedy_of_every_problem_that_it_causes) {
+    Report report = well();
+    report.long_disk_call = {DiskCall::Target::consensus_log, 25'000, true};
+    report.executes = false;
+    report.peers.committed = consensus::Height(1'000);
+    const std::vector<Reason> reasons = reasons_of(report);
+    ASSERT_EQ(reasons.size(), 3U);
+    EXPECT_EQ(reasons[0].name, "disk_hangs");
+    for (const Reason& reason : reasons) {
+        EXPECT_THAT(reason.remedy, HasSubstr("a restart does not help"));
+    }
 }
 
 TEST(Health, a_moment_without_a_primary_is_nothing) {

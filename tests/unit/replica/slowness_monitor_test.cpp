@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "replica/operations/disk_watchdog.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -50,6 +52,60 @@ TEST(SlownessMonitor, one_long_wait_among_quick_syncs_is_no_slow_disk) {
         syncs.add(milliseconds(3));
     });
     EXPECT_FALSE(view.slow_disk);
+}
+
+TEST(SlownessMonitor, a_disk_that_completes_only_a_few_syncs_is_slow) {
+    SlownessMonitor pace(4, 1);
+    Durations syncs;
+    const SlownessReport view = after(12, pace, syncs, [&](unsigned i, SlownessMonitor::ThreadTimes&) {
+        if (i % 2 == 0) {
+            syncs.add(milliseconds(900));
+        }
+    });
+    EXPECT_TRUE(view.slow_disk);
+}
+
+TEST(LongDiskCalls, a_call_is_reported_while_it_is_pending_and_for_ten_seconds_afterwards) {
+    LongDiskCalls calls;
+    SlownessMonitor::Time now = start;
+    const auto run_until = [&](milliseconds end, const std::vector<DiskCall::Pending>& pending) {
+        for (; now <= start + end; now += milliseconds(250)) {
+            calls.look(pending, now);
+        }
+        return calls.worst();
+    };
+    const std::vector<DiskCall::Pending> pending = {{DiskCall::Target::audit_log, start},
+                                                    {DiskCall::Target::consensus_log, start}};
+    EXPECT_FALSE(run_until(milliseconds(750), pending));
+    EXPECT_EQ(long_call_text(run_until(milliseconds(1'500), pending).value()),
+              "a write or sync of the consensus log has been pending for 1.5 s");
+    EXPECT_FALSE(run_until(milliseconds(11'250), {}).value().is_pending);
+    EXPECT_FALSE(run_until(milliseconds(11'500), {}));
+}
+
+TEST(LongDiskCalls, files_other_than_the_log_may_take_five_seconds) {
+    LongDiskCalls calls;
+    for (milliseconds age(0); age <= seconds(5); age += milliseconds(250)) {
+        calls.look({{DiskCall::Target::data, start}}, start + age);
+        EXPECT_EQ(calls.worst().has_value(), age == seconds(5));
+    }
+}
+
+TEST(LongDiskCalls, a_pause_of_the_process_is_not_blamed_on_the_disk) {
+    LongDiskCalls calls;
+    calls.look({{DiskCall::Target::data, start}}, start);
+    calls.look({{DiskCall::Target::data, start}}, start + seconds(30));
+    EXPECT_FALSE(calls.worst());
+}
+
+TEST(DiskCall, only_the_outermost_call_of_a_thread_is_pending) {
+    {
+        const DiskCall outer(DiskCall::Target::consensus_log);
+        const DiskCall inner;
+        ASSERT_EQ(DiskCall::pending().size(), 1U);
+        EXPECT_EQ(DiskCall::pending()[0].target, DiskCall::Target::consensus_log);
+    }
+    EXPECT_TRUE(DiskCall::pending().empty());
 }
 
 constexpr consensus::Height highest{1'000'000};

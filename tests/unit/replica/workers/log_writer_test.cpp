@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/disk_call.h"
 #include "base/fatal.h"
 #include "tests/unit/replica/workers/test_log.h"
 #include "tests/unit/replica/workers/waiter.h"
@@ -178,6 +179,7 @@ TEST(LogWriterTest, the_log_thread_runs_the_loop_while_an_inline_write_is_blocke
                 return true;
             }
             EXPECT_TRUE(durable.empty());
+            EXPECT_EQ(DiskCall::pending().size(), 1U);
             log.hold(false);
             if (flushes) {
                 writer.flush();
