@@ -39,6 +39,33 @@ std::string of_replicas(std::size_t some, const Report& report) {
     return std::to_string(some) + " of " + std::to_string(report.replicas) + " replicas";
 }
 
+// Returns the number of other replicas that participate in consensus.
+std::size_t participating_peers(const Report& report) {
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
+        const PeerWord& peer = report.peers.words[i];
+        count +=
+            !report.is_self(i) && !peer.silent && peer.refused.empty() && peer.part != consensus::Part::none ? 1 : 0;
+    }
+    return count;
+}
+
+// Returns `remedy`, unless the replicas that still have their votes are fewer than a quorum, which an amnesiac needs to
+// recover (A3, A5). The amnesiacs must all stop before a volume is mounted. Otherwise one could recover on its empty
+// directory and vote, and mounting its volume would then roll it back.
+std::string unless_too_many_lost(const Report& report, std::string remedy) {
+    std::size_t lost = 0;
+    for (std::size_t i = 0; i < report.peers.words.size(); ++i) {
+        lost += (report.is_self(i) ? report.core.amnesiac : report.peers.words[i].amnesiac) ? 1 : 0;
+    }
+    if (lost + report.quorum <= report.replicas) {
+        return remedy;
+    }
+    return of_replicas(lost, report) +
+           " have lost their data, too many to recover; if their volumes are not mounted, "
+           "stop them all, mount the volumes and start them; if the data is gone, see `loyal restore`";
+}
+
 // ---- This replica
 
 bool is_disk_hung(const Report& report) {
@@ -60,8 +87,8 @@ std::string unless_disk(const Report& report, std::string remedy) {
 void halted(const Report& report, Reasons& reasons) {
     if (report.core.halted) {
         reasons.push_back({"halted", Hinders::part, "halted: " + report.core.halt_reason,
-                           "check `loyal evidence list`, save this replica's data directory, and restart the replica "
-                           "with an empty one"});
+                           "check `loyal evidence list` and save this replica's data directory; restart the replica "
+                           "with an empty one only if a quorum of the others is healthy"});
     }
 }
 
@@ -76,43 +103,63 @@ void no_member(const Report& report, Reasons& reasons) {
     }
 }
 
-std::string recovery_remedy(const TransferStatus& transfer) {
+std::string recovery_remedy(const Report& report) {
+    const TransferStatus& transfer = report.state;
     if (transfer.missing_bytes > 0) {
         return "free that much space on this replica's disk, or enlarge the disk or its quota; the transfer then "
                "continues without a restart";
+    }
+    if (transfer.has_no_source && participating_peers(report) == 0) {
+        return "start the replicas that are down; if no replica has an intact state, see `loyal restore`";
     }
     if (transfer.has_no_source) {
         return "start the replicas that are down, and free disk space on those that have evicted their checkpoints; "
                "the transfer continues when a peer serves this checkpoint or a newer one";
     }
-    return transfer.error.empty() ? "the replica rejoins automatically"
-                                  : "the replica retries; if the error persists, remove its cause";
+    if (!transfer.error.empty()) {
+        return "the replica retries; if the error persists, remove its cause";
+    }
+    if (!transfer.transferring && participating_peers(report) < report.quorum) {
+        return "too few other replicas participate, so start or repair them; if their data is lost too, see `loyal "
+               "restore`";
+    }
+    return unless_disk(report, "the replica rejoins automatically");
 }
 
 void state_lost(const Report& report, Reasons& reasons) {
     if (!report.core.state_lost.empty()) {
         reasons.push_back({"state", Hinders::part,
                            "recovering the state: " + report.core.state_lost + "; " + progress_text(report.state),
-                           unless_disk(report, recovery_remedy(report.state))});
+                           recovery_remedy(report)});
     }
 }
 
 void votes_lost(const Report& report, Reasons& reasons) {
-    if (report.core.amnesiac) {
-        reasons.push_back(
-            {"votes", Hinders::part,
-             "this replica may have lost votes (amnesiac), and does not vote until it has recovered",
-             "keep a quorum of the other replicas running, and it recovers automatically after a few view changes"});
+    if (!report.core.amnesiac) {
+        return;
     }
+    const std::size_t peers = participating_peers(report);
+    const std::string remedy =
+        peers >= report.quorum
+            ? unless_disk(
+                  report,
+                  "keep a quorum of the other replicas running, and it recovers automatically after a few view changes")
+            : "recovery needs " + std::to_string(report.quorum) + " other replicas that participate, and has " +
+                  std::to_string(peers) +
+                  "; start or repair the others; if their data is lost too, see `loyal restore`";
+    reasons.push_back({"votes", Hinders::part,
+                       "this replica may have lost votes (amnesiac), and does not vote until it has recovered",
+                       unless_too_many_lost(report, remedy)});
 }
 
 void far_behind(const Report& report, Reasons& reasons) {
     if (is_far_behind(report) && report.core.state_lost.empty()) {
-        reasons.push_back(
-            {"behind", Hinders::part, std::to_string(lag_of(report)) + " blocks behind the other replicas",
-             unless_disk(
-                 report,
-                 "the replica catches up automatically; if it does not, its machine or its network is too slow")});
+        reasons.push_back({"behind", Hinders::part,
+                           std::to_string(lag_of(report)) + " blocks behind the other replicas",
+                           report.core.halted ? "a halted replica does not catch up"
+                                              : unless_disk(report,
+                                                            "the replica catches up automatically; if it does not, its "
+                                                            "machine or its network is too slow")});
     }
 }
 
@@ -216,7 +263,7 @@ void no_quorum(const Report& report, Reasons& reasons) {
                  others_text(report, "no heartbeat from replicas:", [](const auto& peer) { return peer.silent; }) +
                  others_text(report, "replicas not participating:",
                              [](const auto& peer) { return peer.part == consensus::Part::none; }),
-             "check the other replicas in `loyal status`, and the network between them"});
+             unless_too_many_lost(report, "check the other replicas in `loyal status`, and the network between them")});
     }
 }
 
@@ -224,11 +271,12 @@ void stands_still(const Report& report, Reasons& reasons) {
     const std::uint64_t waits_ms = report.oldest_request_ms.value_or(0);
     const std::uint64_t still_ms = std::min(waits_ms, report.last_commit_ms.value_or(waits_ms));
     if (still_ms >= patience_ms(report)) {
-        reasons.push_back(
-            {"stalled", Hinders::all,
-             "no block has been committed for " + seconds_text(still_ms) + ", and a request has been waiting for " +
-                 seconds_text(waits_ms),
-             "check the other alarms in `loyal status`, the replicas' disks and clocks, and `loyal evidence list`"});
+        reasons.push_back({"stalled", Hinders::all,
+                           "no block has been committed for " + seconds_text(still_ms) +
+                               ", and a request has been waiting for " + seconds_text(waits_ms),
+                           unless_too_many_lost(report,
+                                                "check the other alarms in `loyal status`, the replicas' disks and "
+                                                "clocks, and `loyal evidence list`")});
     }
 }
 
@@ -278,7 +326,7 @@ void slow_peers(const Report& report, Reasons& reasons) {
                                "replica " + peer + " is slow, with its votes arriving " + std::to_string(late_ms) +
                                    " ms after those of the other replicas",
                                "check the alarms of replica " + peer +
-                                   " in `loyal status`; if it has none, the network path to it is slow"});
+                                   " in `loyal status`; if it has none, check whether the network path to it is slow"});
         }
     }
 }
@@ -354,8 +402,13 @@ struct KnownAlarm {
 constexpr KnownAlarm known_alarms[] = {
     {"disk_full", Hinders::writes,
      "delete keys and run `loyal compact`, free other space on the disk, or move this replica to a larger disk"},
-    {"log_quota", Hinders::writes, "raise log_quota_bytes in cluster.toml"},
-    {"state_quota", Hinders::writes, ""},
+    {"log_quota", Hinders::writes, "raise log_quota_bytes in this replica's cluster.toml, and restart the replica"},
+    {"state_quota", Hinders::writes, "delete keys and run `loyal compact`; deleting alone frees no space"},
+    {"log_damage", Hinders::nothing,
+     "the repair needs a running peer that has those blocks; check this replica's disk"},
+    {"log", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
+    {"evidence", Hinders::nothing, "check this replica's disk; the alarm stays until the replica restarts"},
+    {"state", Hinders::nothing, "check this replica's disk and the kernel log"},
 };
 
 // A replica that cannot write its log or has lost its state executes no deletes, so the space must be freed externally.

@@ -137,7 +137,8 @@ StartResult<std::vector<std::string>> prepare_data_folder(const config::Cluster&
             const std::string moved = TRY(reinitialize(birth, path, PriorVotes::possible));
             warnings.push_back(plan.why + moved +
                                "; the data directory was recreated, and this replica will not vote until it has "
-                               "recovered from its peers (use --init for a replica that has never run)");
+                               "recovered from a quorum of its peers (check that the data volume is mounted; use "
+                               "--init for a replica that has never run)");
             break;
         }
         case StartPlan::Step::rejoin: {

@@ -95,6 +95,8 @@ bool PeerReports::take(ReplicaId from, const consensus::PeerMessage& message, st
     if (const auto* beat = std::get_if<Heartbeat>(&message)) {
         peer.said = *beat;
         peer.said_at_ms = now_ms;
+    } else if (std::holds_alternative<consensus::Recover>(message)) {
+        peer.recover_at_ms = now_ms;
     }
     return true;
 }
@@ -179,6 +181,7 @@ PeersView PeerReports::view(std::uint64_t now_ms) const {
         word.refused = peer.refused;
         word.unlike = peer.unlike;
         word.must_upgrade = peer.must_upgrade;
+        word.amnesiac = is_recent(peer.recover_at_ms, now_ms) && word.part != Part::whole;
     }
     view.committed = committed();
     view.circle = circle_;

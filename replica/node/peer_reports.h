@@ -43,6 +43,7 @@ struct PeerWord {
     // only reported, and the two replicas keep working together.
     std::string unlike;
     bool must_upgrade = false;  // True if the peer is refused because its release lacks the cluster's state format.
+    bool amnesiac = false;      // True if the peer has recently asked for help to recover from lost votes (A3).
 };
 
 struct PeersView {
@@ -81,8 +82,8 @@ class PeerReports {
 
  private:
     struct Peer {
-        // Arrival times of the peer's last message of any kind, and of its last heartbeat.
-        std::optional<std::uint64_t> heard_at_ms, said_at_ms;
+        // Arrival times of the peer's last message of any kind, of its last heartbeat, and of its last RECOVER.
+        std::optional<std::uint64_t> heard_at_ms, said_at_ms, recover_at_ms;
         consensus::Heartbeat said;
         std::string refused, unlike;
         bool must_upgrade = false;

@@ -238,6 +238,34 @@ TEST(Health, a_hung_disk_is_the_remedy_of_every_problem_that_it_causes) {
     }
 }
 
+TEST(Health, recovery_is_promised_only_while_a_quorum_of_the_others_participates) {
+    Report report = well();
+    report.core.amnesiac = true;
+    report.core.state_lost = "corrupt";
+    report.peers.words[0].silent = true;
+    const std::vector<Reason> reasons = reasons_of(report);
+    ASSERT_EQ(reasons.size(), 2U);
+    for (const Reason& reason : reasons) {
+        EXPECT_THAT(reason.remedy, HasSubstr("start or repair"));
+        EXPECT_THAT(reason.remedy, ::testing::Not(HasSubstr("automatically")));
+    }
+}
+
+TEST(Health, too_many_empty_data_directories_point_to_the_volumes_or_a_restore) {
+    Report report = well();
+    report.peers.apart_ms = 7'500;
+    report.peers.words[0].amnesiac = true;
+    EXPECT_THAT(reasons_of(report).at(0).remedy, HasSubstr("check the other replicas")) << "one can recover";
+    for (const bool is_amnesiac : {false, true}) {
+        report.core.amnesiac = is_amnesiac;
+        report.peers.words[1].amnesiac = !is_amnesiac;
+        const Reason reason = reasons_of(report).at(0);
+        EXPECT_THAT(reason.remedy, HasSubstr("2 of 4 replicas have lost their data, too many to recover"));
+        EXPECT_THAT(reason.remedy, HasSubstr("mount the volumes"));
+        EXPECT_LE(sentence(reason).size(), 300U) << "`loyal status` truncates longer alarms";
+    }
+}
+
 TEST(Health, a_moment_without_a_primary_is_nothing) {
     Report report = well();
     report.peers.apart_ms = 900;

@@ -214,6 +214,15 @@ Heartbeat beat(Part part) {
     return heartbeat;
 }
 
+TEST(PeerReports, a_peer_is_amnesiac_while_it_keeps_asking_to_recover) {
+    Alone alone;
+    EXPECT_TRUE(alone.hear(0, consensus::Recover{1}));
+    EXPECT_TRUE(alone.of(0).amnesiac);
+    EXPECT_FALSE(alone.of(2).amnesiac);
+    alone.now_ms += 60'000;
+    EXPECT_FALSE(alone.of(0).amnesiac);
+}
+
 TEST(PeerReports, reports_an_incomplete_quorum_only_after_startup) {
     const auto circle_at = [](std::uint64_t now_ms, std::initializer_list<std::size_t> peers) {
         Alone alone;
