@@ -419,7 +419,7 @@ void Replica::end_batch() {
     node_.end_of_batch();
     ending_batch_ = false;
     flush();
-    write_here();  // If it blocks, the log thread runs the loop meanwhile.
+    write_here();  // If it blocks, another thread runs the loop meanwhile.
     if (!stopping_) {
         transition_.end_epoch_if_over();
     }

@@ -11,7 +11,7 @@ namespace loyal::replica {
 namespace {
 
 constexpr std::chrono::milliseconds quick_write{1};
-// An inline write does not wake the log thread, so that thread polls for a blocked one.
+// An inline write wakes no other thread, so the stand-in polls for a blocked one.
 constexpr std::chrono::milliseconds inline_poll_interval{250}, inline_blocked_after{100};
 
 [[noreturn]] void fail_for_good(const Error& error) {
@@ -28,69 +28,63 @@ Result<void> on_log_disk(const Work& work) {
 }  // namespace
 
 LogWriter::LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& room)
-    : log_(log), durable_(durable), room_(room), thread_([this] { run(); }) {}
+    : log_(log), durable_(durable), room_(room), thread_([this] { run(); }), stand_in_([this] { stand_in(); }) {}
 
 LogWriter::~LogWriter() {
     stop();
 }
 
 void LogWriter::stop() {
-    stopping_ = true;
+    {
+        const std::lock_guard lock(mutex_);
+        stopping_ = true;
+    }
+    inline_changed_.notify_all();
     room_.tell();
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();
+        stand_in_.join();
     }
 }
 
 void LogWriter::run() {
     name_this_thread("log");
-    for (std::int64_t idle_polls = 0; !queue_.stopped();) {
-        std::deque<consensus::Persist> taken =
-            queue_.take_until(std::chrono::steady_clock::now() + inline_poll_interval);
-        if (!taken.empty()) {
-            idle_polls = 0;
-            write_taken(std::move(taken));
+    while (!queue_.stopped()) {
+        std::deque<consensus::Persist> taken = queue_.take();
+        if (taken.empty()) {
             continue;
         }
-        stand_in_if_blocked();
-        if (++idle_polls == rest_before_giving_back / inline_poll_interval) {
-            give_back_memory();
+        const std::size_t count = taken.size();
+        std::vector<consensus::Persist> group = wait_for_inline_write();
+        for (consensus::Persist& one : taken) {
+            if (one.id.value != 0) {
+                group.push_back(std::move(one));
+            }
         }
+        const auto begin = std::chrono::steady_clock::now();
+        if (append(group)) {
+            note_written(group.size(), std::chrono::steady_clock::now() - begin);
+            if (!group.empty()) {
+                durable_.push(group.back().id);
+            }
+        }
+        const Result<void> prepared =
+            on_log_disk([this] { return log_.erase_step().and_then([this] { return log_.prepare(); }); });
+        if (!prepared) {
+            fail_for_good(prepared.error());
+        }
+        const std::lock_guard lock(mutex_);
+        finished_ += count;
+        written_.notify_all();
     }
 }
 
-void LogWriter::write_taken(std::deque<consensus::Persist> taken) {
-    std::vector<consensus::Persist> group;
-    for (consensus::Persist& one : taken) {
-        if (one.id.value != 0) {
-            group.push_back(std::move(one));
-        }
-    }
-    write_group(group);
-    finish(taken.size());
-}
-
-void LogWriter::write_group(const std::vector<consensus::Persist>& group) {
-    const auto begin = std::chrono::steady_clock::now();
-    if (append(group)) {
-        note_written(group.size(), std::chrono::steady_clock::now() - begin);
-        if (!group.empty()) {
-            durable_.push(group.back().id);
-        }
-    }
-}
-
-// Prepares the log for its next append, and counts `count` writes as finished.
-void LogWriter::finish(std::size_t count) {
-    const Result<void> prepared =
-        on_log_disk([this] { return log_.erase_step().and_then([this] { return log_.prepare(); }); });
-    if (!prepared) {
-        fail_for_good(prepared.error());
-    }
-    const std::lock_guard lock(mutex_);
-    finished_ += count;
-    written_.notify_all();
+// Keeps queued writes from overtaking a blocked inline write. Returns that write's records if it found the disk full.
+std::vector<consensus::Persist> LogWriter::wait_for_inline_write() {
+    std::unique_lock lock(mutex_);
+    inline_changed_.wait(lock, [this] { return !inline_since_; });
+    return std::exchange(unwritten_, {});
 }
 
 void LogWriter::note_written(std::size_t persists, std::chrono::steady_clock::duration took) {
@@ -98,12 +92,6 @@ void LogWriter::note_written(std::size_t persists, std::chrono::steady_clock::du
     transactions_.fetch_add(1, std::memory_order_relaxed);
     persists_.fetch_add(persists, std::memory_order_relaxed);
     quick_.store(took <= quick_write, std::memory_order_relaxed);
-}
-
-// The result is reliable only on the thread that runs the event loop.
-bool LogWriter::is_idle() {
-    const std::lock_guard lock(mutex_);
-    return finished_ == submitted_;
 }
 
 LogWriter::Inline LogWriter::write_here(const std::vector<consensus::Persist>& group) {
@@ -144,7 +132,7 @@ bool LogWriter::begin_inline() {
     return true;
 }
 
-// Returns true if the log thread has taken over the event loop, after waiting for it to hand the loop back.
+// Returns true if the stand-in has taken over the event loop, after waiting for it to hand the loop back.
 bool LogWriter::end_inline(const std::vector<consensus::Persist>& group, bool is_written) {
     std::unique_lock lock(mutex_);
     inline_since_.reset();
@@ -152,12 +140,12 @@ bool LogWriter::end_inline(const std::vector<consensus::Persist>& group, bool is
         return false;
     }
     if (!is_written) {
-        unfinished_ = group;
+        unwritten_ = group;
     } else if (!group.empty()) {
         durable_.push(group.back().id);
     }
-    written_.notify_all();
-    written_.wait(lock, [this] { return !stands_in_; });
+    inline_changed_.notify_all();
+    inline_changed_.wait(lock, [this] { return !stands_in_; });
     return true;
 }
 
@@ -166,50 +154,28 @@ void LogWriter::stand_in_with(std::function<bool()> run_loop_once) {
     run_loop_once_ = std::move(run_loop_once);
 }
 
-// New writes stay in the queue while this thread runs the loop, so they cannot overtake the blocked one.
-void LogWriter::stand_in_if_blocked() {
+void LogWriter::stand_in() {
+    name_this_thread("loop stand-in");
     std::unique_lock lock(mutex_);
-    if (!run_loop_once_ || !inline_since_ || std::chrono::steady_clock::now() - *inline_since_ < inline_blocked_after) {
-        return;
+    while (!inline_changed_.wait_for(lock, inline_poll_interval, [this] { return stopping_.load(); })) {
+        const auto now = std::chrono::steady_clock::now();
+        if (!run_loop_once_ || now - inline_since_.value_or(now) < inline_blocked_after) {
+            continue;
+        }
+        stands_in_ = true;
+        write({});  // The log thread then completes the blocked write, and flush() waits for it.
+        for (bool runs = true; runs && inline_since_;) {
+            lock.unlock();
+            runs = run_loop_once_();
+            lock.lock();
+        }
+        inline_changed_.wait(lock, [this] { return !inline_since_; });
+        stands_in_ = false;
+        inline_changed_.notify_all();
     }
-    stands_in_ = true;
-    unfinished_.emplace();
-    ++submitted_;
-    for (bool runs = true; runs && inline_since_;) {
-        lock.unlock();
-        runs = run_loop_once_();
-        lock.lock();
-    }
-    written_.wait(lock, [this] { return !inline_since_; });
-    stands_in_ = false;
-    written_.notify_all();
-    lock.unlock();
-    finish_inline();
-}
-
-// Waits for the blocked inline write to return, and repeats it if the disk was full.
-void LogWriter::finish_inline() {
-    std::unique_lock lock(mutex_);
-    written_.wait(lock, [this] { return !inline_since_ || !unfinished_; });
-    const auto group = std::exchange(unfinished_, std::nullopt);
-    lock.unlock();
-    if (!group) {
-        return;  // flush() has finished it.
-    }
-    if (!group->empty()) {
-        write_group(*group);
-    }
-    finish(1);
 }
 
 void LogWriter::flush() {
-    if (std::this_thread::get_id() == thread_.get_id()) {  // The log thread runs the loop, and cannot wait for itself.
-        finish_inline();
-        while (!is_idle()) {
-            write_taken(queue_.take());
-        }
-        return;
-    }
     std::unique_lock lock(mutex_);
     written_.wait(lock, [this] { return finished_ == submitted_; });
 }

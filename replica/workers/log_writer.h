@@ -6,8 +6,9 @@
 // unknown: fsync may report an error only once (docs/internals/storage.md).
 //
 // While the disk is fast and the queue is empty, the event loop does short writes inline (write_here), because the
-// round trip to this thread takes as long as the sync. If such a write blocks, the two threads swap roles: the log
-// thread runs the event loop until the write returns, so that a replica with a hung disk can still report it.
+// round trip to this thread takes as long as the sync. If such a write blocks, a second thread (the stand-in) runs
+// the event loop until the write returns, so that a replica with a hung disk can still report it. The loop therefore
+// must not rely on thread identity or thread-local state from one handler to the next.
 #pragma once
 
 #include <condition_variable>
@@ -48,7 +49,7 @@ class LogWriter {
     };
     // Writes and syncs the log records in `group` on the event loop's thread instead of the log thread.
     [[nodiscard]] Inline write_here(const std::vector<consensus::Persist>& group);
-    // Sets the function that the log thread calls repeatedly while write_here() or prepare_here() is blocked, so those
+    // Sets the function that the stand-in calls repeatedly while write_here() or prepare_here() is blocked, so those
     // two must be called only between the loop's handlers. The function returns false once the loop has stopped.
     void stand_in_with(std::function<bool()> run_loop_once);
     // Prepares the log for its next append. Call it after each write_here(), once the messages that waited for that
@@ -70,14 +71,10 @@ class LogWriter {
  private:
     void run();
     [[nodiscard]] bool append(const std::vector<consensus::Persist>& group);
-    void write_taken(std::deque<consensus::Persist> taken);
-    void write_group(const std::vector<consensus::Persist>& group);
-    void finish(std::size_t count);
+    [[nodiscard]] std::vector<consensus::Persist> wait_for_inline_write();
     [[nodiscard]] bool begin_inline();
     bool end_inline(const std::vector<consensus::Persist>& group, bool is_written);
-    void stand_in_if_blocked();
-    void finish_inline();
-    [[nodiscard]] bool is_idle();
+    void stand_in();
     void note_written(std::size_t persists, std::chrono::steady_clock::duration took);
 
     kvstore::ConsensusLog& log_;
@@ -91,17 +88,16 @@ class LogWriter {
     std::atomic<bool> quick_{true};
     std::uint64_t submitted_ = 0;  // Number of calls to write(). Used only by the thread that runs the event loop.
     std::mutex mutex_;
-    std::condition_variable written_;
+    std::condition_variable written_, inline_changed_;
     std::uint64_t finished_ = 0;  // Number of queued log writes that have finished. Guarded by `mutex_`.
     // The next four fields are guarded by `mutex_`.
     std::function<bool()> run_loop_once_;
     std::optional<std::chrono::steady_clock::time_point> inline_since_;  // Set during an inline write.
-    bool stands_in_ = false;  // True while the log thread runs the event loop.
-    // Set while the log thread has yet to finish a blocked inline write. Holds the records if the disk was full.
-    std::optional<std::vector<consensus::Persist>> unfinished_;
+    bool stands_in_ = false;                                             // True while the stand-in runs the event loop.
+    std::vector<consensus::Persist> unwritten_;  // The records of a blocked inline write that found the disk full.
     Shortage shortage_;
     std::atomic<bool> stopping_{false};
-    std::thread thread_;
+    std::thread thread_, stand_in_;
 };
 
 }  // namespace loyal::replica

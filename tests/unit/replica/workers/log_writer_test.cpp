@@ -164,7 +164,7 @@ TEST(LogWriterTest, the_caller_writes_itself_while_nothing_waits_and_the_disk_is
     EXPECT_EQ(writer.persists(), 3U);
 }
 
-TEST(LogWriterTest, the_log_thread_runs_the_loop_while_an_inline_write_is_blocked) {
+TEST(LogWriterTest, a_stand_in_runs_the_loop_while_an_inline_write_is_blocked) {
     for (const bool flushes : {false, true}) {
         Waiter waiter;
         Inbox<PersistId> durable(waiter.bell);
@@ -183,7 +183,7 @@ TEST(LogWriterTest, the_log_thread_runs_the_loop_while_an_inline_write_is_blocke
             log.hold(false);
             if (flushes) {
                 writer.flush();
-                EXPECT_EQ(log.writes(), 2);
+                EXPECT_EQ(writer.persists(), 2U);
             }
             return false;
         });
@@ -216,7 +216,10 @@ TEST(LogWriterTest, a_blocked_inline_write_that_finds_the_disk_full_is_repeated_
     log.refuse_writes({});
     room.tell();
     writer.flush();
-    EXPECT_EQ(durable.take(), (std::vector{PersistId(1), PersistId(2)}));
+    EXPECT_EQ(writer.persists(), 2U);
+    const std::vector<PersistId> ids = durable.take();  // The two may share a sync.
+    ASSERT_FALSE(ids.empty());
+    EXPECT_EQ(ids.back(), PersistId(2));
 }
 
 TEST(LogWriterDeathTest, a_log_that_cannot_be_written_ends_the_process_by_name) {
