@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/connection_estimate.h"
 #include "base/limits.h"
 #include "config/vanished.h"
 #include "wire/secure_channel.h"
@@ -28,11 +29,12 @@ constexpr std::uint64_t backoff_first_ms = 20;
 // failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
-// A host that vanishes or changes its address is detected after about 20 s: by TCP keepalive if the connection is idle,
-// and otherwise by checking for acknowledgments (config/vanished.h). Without that, the client would keep using the dead
-// connection for a quarter of an hour, or forever while it only watches.
+// A client sends a keepalive when the replica is silent, and sooner after a request, whose response may take long. It
+// also sends one regularly, so that the replica hears from a client that only watches.
+constexpr std::uint64_t silent_checks_per_keepalive = 3, waiting_checks_before_keepalive = 2,
+                        checks_between_keepalives = 10;
+// A host that vanishes is detected after this time (config/vanished.h), even if the limit for silence is longer.
 constexpr auto host_silence_max = std::chrono::seconds(20);
-constexpr auto host_check_interval = std::chrono::seconds(2);
 
 // Returns the time after which the response to a handshake frame is overdue.
 std::chrono::microseconds overdue_after(std::chrono::microseconds round_trip) {
@@ -62,6 +64,9 @@ struct ReplicaLink::Attempt {
     Bytes writing;                           // Bytes being written; empty if no write is in progress.
     std::chrono::steady_clock::time_point begun = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> hello_sent;
+    std::uint64_t checks = 0;
+    std::size_t largest_sent = 0;  // The size of the largest message so far.
+    bool gets_keepalives = false;  // True once the replica has sent one.
 };
 
 ReplicaLink::ReplicaLink(asio::io_context& io, ReplicaLinkOptions options, LinkObserver& observer)
@@ -160,18 +165,31 @@ void ReplicaLink::connected(const AttemptPtr& attempt) {
     read(attempt);
 }
 
-void ReplicaLink::watch_host(const AttemptPtr& attempt) {
-    timer_.expires_after(host_check_interval);
+void ReplicaLink::await_check(const AttemptPtr& attempt) {
+    timer_.expires_after(options_.check_interval);
     timer_.async_wait([this, attempt](const error_code& error) {
-        if (error || !is_current(attempt)) {
-            return;
+        if (!error && is_current(attempt)) {
+            check(attempt);
         }
-        if (!config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
-            return watch_host(attempt);
-        }
-        lose(attempt, address() + ": connection lost: the remote host stopped responding", false);
-        observer_.link_idle();
     });
+}
+
+void ReplicaLink::check(const AttemptPtr& attempt) {
+    // A replica of a release up to 0.3.0 sends nothing while a large request is on its way.
+    const std::uint64_t upload_checks =
+        attempt->gets_keepalives ? 0 : attempt->largest_sent / (1'000 * ConnectionEstimate::bytes_per_ms_least);
+    if (silence_.check(upload_checks) || config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
+        lose(attempt, address() + ": connection lost: the replica, or a proxy in between, stopped responding", false);
+        return observer_.link_idle();
+    }
+    await_check(attempt);
+    const std::uint64_t silent = silence_.silent_checks();
+    if (attempt->checks++ % checks_between_keepalives == 0 ||
+        silence_.waiting_checks() == waiting_checks_before_keepalive ||
+        (silent > 0 && silent % silent_checks_per_keepalive == 0)) {
+        attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
+        write(attempt);
+    }
 }
 
 void ReplicaLink::read(const AttemptPtr& attempt) {
@@ -206,7 +224,8 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
     write(attempt);
     if (got->established) {
-        watch_host(attempt);
+        silence_ = silence_.successor();
+        await_check(attempt);
         up_ = true;
         unreachable_ = false;
         up_since_ = std::chrono::steady_clock::now();
@@ -216,11 +235,16 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         last_error_.clear();
         observer_.link_up(options_.place);
     }
+    silence_.received(!got->frames.empty(), attempt->channel.buffered_bytes());
     for (const Bytes& frame : got->frames) {
         if (!is_current(attempt)) {
             return;
         }
-        observer_.frame_received(options_.place, frame);
+        if (frame == replica_keepalive_) {
+            attempt->gets_keepalives = true;
+        } else {
+            observer_.frame_received(options_.place, frame);
+        }
     }
 }
 
@@ -228,6 +252,8 @@ void ReplicaLink::send(ByteView message) {
     if (!up_) {
         return;
     }
+    silence_.sent_request();
+    attempt_->largest_sent = std::max(attempt_->largest_sent, message.size());
     attempt_->channel.seal_frame(message, attempt_->queued);
 }
 

@@ -1,6 +1,6 @@
 // ReplicaLink maintains the client's encrypted connection to one replica. It connects, reconnects with exponential
-// backoff and jitter, and passes decrypted frames to an observer. This header uses Boost.Asio, so only the
-// implementation of Client includes it.
+// backoff and jitter, and passes decrypted frames to an observer. It replaces a connection that has gone silent
+// (protocol rule W4). This header uses Boost.Asio, so only the implementation of Client includes it.
 //
 // Everything runs on the thread of the io_context. The observer may call back into the ReplicaLink, but must not
 // destroy it.
@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "config/dialer.h"
 #include "crypto/link.h"
+#include "wire/keepalive.h"
 
 namespace loyal::client {
 
@@ -42,6 +43,7 @@ struct ReplicaLinkOptions {
     std::uint64_t connect_timeout_ms = 2'000;  // Extended by two round trips once TCP has measured one.
     std::uint64_t backoff_max_ms = 1'000;
     std::uint64_t jitter_seed = 0;
+    std::chrono::milliseconds check_interval{1'000};  // The time between the checks of wire::SilenceDetector.
 };
 
 class ReplicaLink {
@@ -83,7 +85,8 @@ class ReplicaLink {
     void give_up_after(std::chrono::microseconds time);
     void dialed(const AttemptPtr& attempt, Result<config::Dialer::Socket> socket);
     void connected(const AttemptPtr& attempt);
-    void watch_host(const AttemptPtr& attempt);
+    void await_check(const AttemptPtr& attempt);
+    void check(const AttemptPtr& attempt);
     void read(const AttemptPtr& attempt);
     void received(const AttemptPtr& attempt, std::size_t size);
     void write(const AttemptPtr& attempt);
@@ -95,11 +98,13 @@ class ReplicaLink {
     boost::asio::io_context& io_;
     ReplicaLinkOptions options_;
     LinkObserver& observer_;
-    // Timer for the connect timeout, then for watch_host(), and after a failure for the delay before the next attempt.
+    // Timer for the connect timeout, then for check(), and after a failure for the delay before the next attempt.
     boost::asio::steady_timer timer_;
     config::Dialer dialer_;
     std::size_t failed_attempts_ = 0;  // Never reset. It rotates the addresses of a name.
     AttemptPtr attempt_;
+    wire::SilenceDetector silence_;
+    const Bytes replica_keepalive_ = wire::replica_keepalive();
     bool up_ = false;
     bool pausing_ = false;
     bool unreachable_ = false;

@@ -10,6 +10,8 @@ namespace {
 
 // Apart from the ids of peer links, so that both may share one verify pool.
 constexpr std::uint64_t first_link_id = std::uint64_t{1} << 32U;
+// Longer than any limit of a client, which is the side that can reconnect.
+constexpr std::uint64_t client_silent_checks_max = 45;
 
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,
                             const crypto::SignatureVerifier& verifier, const ClientLinksOptions& options) {
@@ -17,7 +19,10 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
     result.identity = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::replica, &signer, &verifier};
     result.limits.outbound_bytes_max = options.outbound_bytes_max;
     result.limits.handshake_timeout = options.handshake_timeout;
+    result.limits.silence_max = options.silence_max;
     result.limits.must_read = true;
+    result.limits.own_keepalive = std::make_shared<const Bytes>(wire::replica_keepalive());
+    result.limits.remote_keepalive = std::make_shared<const Bytes>(wire::client_keepalive());
     result.links_max = options.connections_max;
     result.held_bytes_max = options.held_bytes_max;
     result.handshakes_max = client_handshakes_max;
@@ -71,6 +76,7 @@ std::vector<Bytes> ClientLinks::greeting() const {
 void ClientLinks::link_up(Link& link) {
     const consensus::ClientId client = config::client_id_of(link.peer_key());
     client_of_[link.id()] = client;
+    link.detect_silence(wire::SilenceDetector(client_silent_checks_max), false);
     events_.up(link, client);
 }
 

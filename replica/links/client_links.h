@@ -33,6 +33,7 @@ struct ClientLinksOptions {
     std::size_t outbound_bytes_max = limits::client_outbound_bytes_max;
     std::size_t held_bytes_max = limits::client_links_bytes_max;
     std::chrono::milliseconds handshake_timeout{5'000};
+    std::chrono::milliseconds silence_max{6'000};  // See LinkLimits.
 };
 
 class ClientLinks final : public LinkSet {

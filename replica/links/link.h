@@ -25,6 +25,7 @@
 #include "replica/links/send_queue.h"
 #include "replica/links/unsent_limit.h"
 #include "replica/shares/scheduler.h"
+#include "wire/keepalive.h"
 #include "wire/secure_channel.h"
 
 namespace loyal::replica {
@@ -42,7 +43,8 @@ struct LinkLimits {
     // If true, a full send queue drops its oldest frames. If false, it closes the connection.
     bool drop_oldest = false;
     std::chrono::milliseconds handshake_timeout{5'000};
-    // The connection is closed if the remote host acknowledges nothing for this long.
+    // The connection is closed if the remote host acknowledges nothing for this long. A sixth of it is the interval
+    // between the checks of wire::SilenceDetector.
     std::chrono::milliseconds silence_max{6'000};
     // If true, the connection is also closed when the remote process is alive but has stopped reading for too long
     // (`silence_max`). This frees the memory of the frames queued for it. Connections between replicas set it to false,
@@ -51,6 +53,8 @@ struct LinkLimits {
     // If true, frames have send classes and large ones travel in fragments (protocol rule W2). If false, all frames are
     // sent whole and in order.
     bool is_between_replicas = false;
+    // The keepalive frames of this side and of the remote side (protocol rule W4). The latter is never delivered.
+    SharedBytes own_keepalive, remote_keepalive;
 };
 
 // A connection that closed before its handshake was complete.
@@ -94,6 +98,13 @@ class Link : public std::enable_shared_from_this<Link> {
     // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
     void turn_away(std::string why) { refusal_ = std::move(why); }
 
+    // Makes `detector` decide when the connection has been silent for too long. Unless `applies_now` is true, the
+    // remote side may be idle until its first keepalive, because releases up to 0.3.0 send none.
+    void detect_silence(const wire::SilenceDetector& detector, bool applies_now);
+    [[nodiscard]] const wire::SilenceDetector& silence() const { return silence_; }
+    // Queues a keepalive for the next flush(), unless other frames are on their way.
+    void send_keepalive();
+
     // Pauses or resumes receiving, whatever the share of the connection's party.
     void pause(bool paused);
 
@@ -132,6 +143,9 @@ class Link : public std::enable_shared_from_this<Link> {
     void await_handshake();
     void watch();
     [[nodiscard]] bool other_side_is_gone();
+    [[nodiscard]] bool awaits_frame() const;
+    void keep_alive();
+    void deliver(Bytes&& frame);
     void read();
     void on_read(std::size_t bytes);
     [[nodiscard]] bool has_input() const { return !unread_.empty() || next_frame_ < frames_.size(); }
@@ -169,8 +183,12 @@ class Link : public std::enable_shared_from_this<Link> {
     // Whether this connection counts toward PartyBuffers::receivers, or waits to do so.
     bool receives_large_ = false, waits_to_receive_ = false;
     std::chrono::steady_clock::time_point reading_since_;  // When a read began while `receives_large_` was true.
-    // Times out the handshake, and afterward schedules the checks that the remote host is alive.
+    // Times out the handshake, and afterward schedules the checks that the remote side is alive.
     boost::asio::steady_timer timer_;
+    wire::SilenceDetector silence_;
+    bool expects_frames_ = false;   // True if `silence_` also applies between frames.
+    bool has_read_lately_ = false;  // True if bytes have arrived since the last check.
+    unsigned checks_since_sent_ = 0;
     std::string remote_;
     std::unique_ptr<std::uint8_t[]> read_buffer_;
     Bytes handshake_out_;

@@ -25,6 +25,8 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
     result.limits.silence_max = options.silence_max;
     result.limits.must_read = options.must_read;
     result.limits.is_between_replicas = true;
+    result.limits.own_keepalive = result.limits.remote_keepalive =
+        std::make_shared<const Bytes>(wire::peer_keepalive());
     result.handshakes_max = peer_handshakes_max;
     return result;
 }
@@ -227,6 +229,12 @@ void PeerTransport::link_up(Link& link) {
     peer.link = &link;
     peer.is_reverse = is_reverse;
     link.limit_rate(peer.bytes_per_s);
+    // A learner of a release up to 0.3.0 sends nothing while it is idle, so a later one begins with a keepalive.
+    link.detect_silence(peer.silence, id.value < first_newcomer_);
+    if (self_.value >= first_newcomer_) {
+        flush_later(link);
+        link.send_keepalive();
+    }
     events_.state(id, true, link.remote());
 }
 
@@ -248,6 +256,7 @@ void PeerTransport::link_down(Link& link, const std::string& why) {
     const ReplicaId id = known->second;
     Peer& peer = peers_[id.value];
     peer.link = nullptr;
+    peer.silence = link.silence().successor();
     events_.state(id, false, why);
     // Restarting the regular attempts would let a reverse connection that keeps breaking postpone them forever.
     if (!peer.is_reverse || link.is_outgoing()) {

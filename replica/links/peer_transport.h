@@ -105,6 +105,7 @@ class PeerTransport final : public LinkSet {
         // compares the count with its own copy.
         std::uint64_t generation = 0;
         std::uint64_t bytes_per_s = 0;  // The injected rate limit, or 0.
+        wire::SilenceDetector silence;  // The detector with which the next connection starts.
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;

@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "wire/keepalive.h"
+
 namespace loyal::floods {
 namespace {
 
@@ -72,7 +74,9 @@ bool Connection::receive(std::vector<Bytes>* frames) {
     }
     out_.insert(out_.end(), received->to_send.begin(), received->to_send.end());
     if (frames != nullptr) {
+        static const Bytes to_client = wire::replica_keepalive(), to_peer = wire::peer_keepalive();
         *frames = std::move(received->frames);
+        std::erase_if(*frames, [](const Bytes& frame) { return frame == to_client || frame == to_peer; });
     }
     return true;
 }

@@ -30,7 +30,8 @@ class Connection {
     void queue(ByteView frame) { channel_.seal_frame(frame, out_); }
     // The next two functions return false if the connection has ended.
     [[nodiscard]] bool flush();
-    // If `frames` is null, everything after the handshake is discarded without being copied or decrypted.
+    // Leaves out keepalives. If `frames` is null, everything after the handshake is discarded without being copied or
+    // decrypted.
     [[nodiscard]] bool receive(std::vector<Bytes>* frames);
 
  private:

@@ -182,7 +182,9 @@ struct LoopbackCluster::State {
                 reply(submit->envelope);
             }
         } else if (const auto* question = std::get_if<wire::Read>(&message)) {
-            if (!silent) {
+            if (!silent && question->nonce == UINT64_MAX) {  // A keepalive.
+                send(link, wire::Refusal{id(index), wire::RefusalCode::busy, true, {}, question->nonce, "other epoch"});
+            } else if (!silent) {
                 answer(index, link, *question);
             }
         } else if (const auto* status = std::get_if<wire::StatusRequest>(&message)) {

@@ -67,6 +67,40 @@ TEST_F(ClientLinksTest, a_known_client_gets_in_and_is_answered) {
     clients_->flush();
 }
 
+TEST_F(ClientLinksTest, a_silent_client_is_closed_only_if_it_has_sent_a_keepalive) {
+    start_clients({.silence_max = 120ms});
+    const Caller& older = join(101);
+    Caller& newer = join(101);
+    newer.write(newer.seal(string_of(wire::client_keepalive())));
+    ASSERT_TRUE(until([&] { return newer.closed; }));
+    EXPECT_EQ(newer.frames.at(0), wire::replica_keepalive());
+    EXPECT_FALSE(older.closed);
+    EXPECT_TRUE(got_.empty());
+}
+
+TEST_F(ClientLinksTest, a_client_that_trickles_a_frame_is_closed_even_if_it_has_sent_no_keepalive) {
+    start_clients({.silence_max = 120ms});
+    Caller& one = join(101);
+    const Bytes request = one.seal(std::string(10'000, 'x'));
+    for (std::size_t sent = 0; sent < 1'000 && !one.closed; ++sent) {
+        one.write({request[sent]});
+        (void)until([&] { return one.closed; }, 10ms);
+    }
+    EXPECT_TRUE(one.closed);
+}
+
+TEST_F(ClientLinksTest, a_paused_client_gets_keepalives_and_keeps_its_connection) {
+    start_clients({.silence_max = 120ms});
+    Caller& one = join(101);
+    one.write(one.seal(string_of(wire::client_keepalive())));
+    ASSERT_TRUE(until([&] { return !one.frames.empty(); }));
+    clients_->pause_all(true);
+    one.write(one.seal("ask"));
+    ASSERT_TRUE(until([&] { return one.frames.size() > 30; })) << "60 checks, which is more than the limit";
+    clients_->pause_all(false);
+    EXPECT_TRUE(until([&] { return got_.size() == 1; }));
+}
+
 TEST_F(ClientLinksTest, unknown_keys_and_replicas_are_refused) {
     start_clients();
     const auto stranger = client(55);

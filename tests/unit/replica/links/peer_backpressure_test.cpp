@@ -33,12 +33,13 @@ TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_othe
     EXPECT_EQ(throttled[0].principal, consensus::Principal::member(ReplicaId(1)));
 }
 
-// Its window is closed, which a time-out of unacknowledged data would count as silence.
+// Its window is closed, which a time-out of unacknowledged data would count as silence. Neither side receives a
+// message for longer than the limit of rule W4, and only the busy side's keepalives arrive.
 TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
     for (const bool mutant : {false, true}) {
-        start();
         PeerTransportOptions options;
         options.silence_max = 500ms;
+        start(options);
         options.must_read = mutant;
         dial(options);
         callee_->transport.pause_all(true);

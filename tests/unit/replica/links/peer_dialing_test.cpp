@@ -36,6 +36,19 @@ TEST(Vanished, is_who_answers_neither_data_nor_probes) {
     EXPECT_FALSE(after(1, 0, 60'000)) << "idle until now, and one packet was lost";
 }
 
+// The caller's kernel acknowledges every byte, as a proxy does that delivers none.
+TEST_F(TransportTest, a_silent_connection_is_closed_and_an_idle_one_is_kept) {
+    start({.silence_max = 240ms});
+    dial({.silence_max = 240ms});
+    const auto silent = call(2);
+    ASSERT_TRUE(until([&] { return silent->closed; }));
+    EXPECT_TRUE(silent->up);
+    EXPECT_GE(silent->frames.size(), 2U) << "keepalives";
+    EXPECT_EQ(std::count(caller_->ups.begin(), caller_->ups.end(), 3), 1);
+    EXPECT_EQ(std::count(callee_->downs.begin(), callee_->downs.end(), 0), 0);
+    EXPECT_TRUE(callee_->got.empty()) << "a keepalive is not delivered";
+}
+
 TEST_F(TransportTest, a_lost_link_is_dialled_again) {
     start();
     dial();
