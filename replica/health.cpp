@@ -400,6 +400,7 @@ struct KnownAlarm {
     std::string_view remedy;
 };
 constexpr KnownAlarm known_alarms[] = {
+    {"clone", Hinders::nothing, "stop the copy, and rotate the key if its owner did not start that copy"},
     {"disk_full", Hinders::writes,
      "delete keys and run `loyal compact`, free other space on the disk, or move this replica to a larger disk"},
     {"log_quota", Hinders::writes, "raise log_quota_bytes in this replica's cluster.toml, and restart the replica"},

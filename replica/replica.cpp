@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/fast_paths.h"
+#include "crypto/random.h"
 #include "replica/links/descriptor_budget.h"
 
 namespace loyal::replica {
@@ -81,7 +82,8 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                             on_peer_state(peer, up, detail);
                         },
                         [this](const FailedHandshake& failure) { peer_log_.refused(failure); },
-                        [this](const consensus::Transfer& transfer) { on_peer_transfer(transfer); }}),
+                        [this](const consensus::Transfer& transfer) { on_peer_transfer(transfer); }},
+             PeerTransportOptions{.process_id = crypto::random_u64()}),
       clients_(loop_, scheduler_, cluster_, identity_, signatures_,
                ClientEvents{
                    [this](Link& link, const consensus::ClientId& client) {

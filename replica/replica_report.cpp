@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "kvstore/operation/principals.h"
 #include "kvstore/state/state_machine.h"
 #include "replica/health.h"
@@ -17,6 +19,18 @@ constexpr std::chrono::seconds compare_settings_every{1}, take_pace_every{1};
 std::uint64_t ms_since(std::chrono::steady_clock::time_point time) {
     const auto passed = std::chrono::steady_clock::now() - time;
     return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(passed).count());
+}
+
+void report_clones(const PeerTransport& peers, const EpochTransition& transition, Alarms& alarms) {
+    const auto now = std::chrono::steady_clock::now();
+    std::string text;
+    for (consensus::ReplicaId peer; peers.entry_of(peer) != nullptr; peer = peer.next()) {
+        if (const CloneDetector& clones = peers.clones_of(peer); clones.has_clone(now)) {
+            text += fmt::format("{}two processes run with the key of replica {}, at {}", text.empty() ? "" : "; ",
+                                transition.number_of(peer), clones.addresses());
+        }
+    }
+    alarms.raise("clone", !text.empty(), text);
 }
 
 }  // namespace
@@ -36,6 +50,7 @@ void Replica::watch_progress() {
     if (now - progress_.settings_compared_at >= compare_settings_every) {
         progress_.settings_compared_at = now;
         peer_log_.check_settings();
+        report_clones(peers_, transition_, alarms_);
     }
     if (now - progress_.pace_taken_at >= take_pace_every) {
         progress_.pace_taken_at = now;

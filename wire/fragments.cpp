@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/big_endian.h"
 #include "base/limits.h"
 
 namespace loyal::wire {
@@ -14,6 +15,8 @@ constexpr std::size_t relay_frame_bytes_max = limits::envelope_bytes_max + 16;  
 constexpr std::size_t fragment_length_at = 2;
 // Growth factor of an incomplete frame's buffer. It is large because each reallocation copies the content.
 constexpr std::size_t reassembly_growth = 4;
+// The tag and length of PeerFrame.process, and the text that precedes the ID in it.
+constexpr std::string_view process_field_start = "\xF2\x01\x12loyal-proc";
 
 // The content must belong to the class, so that a peer cannot make other data look like a proposal in transit.
 bool may_begin_frame(SendClass send_class, std::size_t frame_bytes, ByteView content) {
@@ -47,6 +50,29 @@ FragmentHeader fragment_header(SendClass send_class, std::size_t frame_bytes) {
 // The text is long enough that no control frame ends with it by chance.
 ByteView fragments_offer() {
     return view_of(std::string_view("\xFA\x01\x0Bloyal-frag1"));
+}
+
+Bytes process_field(std::uint64_t id) {
+    if (id == 0) {
+        return {};
+    }
+    Bytes field = bytes_of(process_field_start);
+    append_big_endian(field, id);
+    return field;
+}
+
+std::uint64_t take_process_field(Bytes& frame) {
+    constexpr std::size_t field_bytes = process_field_start.size() + sizeof(std::uint64_t);
+    if (frame.size() <= field_bytes) {
+        return 0;
+    }
+    const ByteView field = ByteView(frame).last(field_bytes);
+    if (!std::ranges::equal(field.first(process_field_start.size()), view_of(process_field_start))) {
+        return 0;
+    }
+    const auto id = read_big_endian<std::uint64_t>(field.last(sizeof(std::uint64_t)));
+    frame.resize(frame.size() - field_bytes);
+    return id;
 }
 
 std::optional<Reassembler::Progress> Reassembler::add(ByteView fragment) {

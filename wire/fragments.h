@@ -29,6 +29,11 @@ using FragmentHeader = std::array<std::uint8_t, fragment_header_bytes>;
 // Returns the bytes that a replica appends to its first control frame on a connection, to state that it accepts
 // fragments. They encode the field PeerFrame.offer, which releases up to 0.2.0 ignore.
 [[nodiscard]] ByteView fragments_offer();
+// Returns the bytes that precede the offer to state the sender's process ID, or no bytes if `id` is 0. They encode the
+// field PeerFrame.process, which releases up to 0.3.0 ignore.
+[[nodiscard]] Bytes process_field(std::uint64_t id);
+// Removes that field from the end of `frame`, and returns its ID. Returns 0 if the frame does not end with the field.
+[[nodiscard]] std::uint64_t take_process_field(Bytes& frame);
 
 // Rebuilds the frames that one connection receives in fragments. Memory grows with the bytes received, never with the
 // announced length.

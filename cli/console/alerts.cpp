@@ -55,6 +55,7 @@ constexpr ReasonKind reason_kinds[] = {
     {"log_damage", "Log is corrupt", "runbooks/disk-damaged.md"},
     {"log", "Log cannot be read", "runbooks/disk-damaged.md"},
     {"evidence", "Stored evidence cannot be read", "runbooks/disk-damaged.md"},
+    {"clone", "Two processes use one replica's key", "runbooks/clone.md"},
     {"settings", "Settings differ between replicas", "runbooks/settings-differ.md"},
     {"timers", "Timers differ between replicas", "runbooks/settings-differ.md"},
     {"clock", "Clock is wrong", "runbooks/clock.md"},

@@ -153,6 +153,13 @@ groups:
           summary: "{{ $labels.instance }} holds evidence that replica {{ $labels.member }} is Byzantine"
           runbook: liar.md
 
+      - alert: LoyalCloneFound
+        expr: max by (job, instance) (loyal_reason{job="loyalkv", reason="clone"})
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} sees two processes with one replica's key"
+          runbook: clone.md
+
       - alert: LoyalChangeWaits
         expr: max by (job, instance) (loyal_change_pending_seconds{job="loyalkv"}) > 3600
         labels: {severity: warning}

@@ -450,10 +450,15 @@ void Link::seal(const SendQueue::Piece& piece) {
         channel_.seal_frame(wire::fragment_header(piece.send_class, piece.frame->size()), piece.content(), in_write_);
         return;
     }
-    const bool offers = limits_.is_between_replicas && piece.send_class == wire::SendClass::control &&
-                        !std::exchange(has_offered_fragments_, true) &&
-                        piece.size + wire::fragments_offer().size() <= limits::frame_bytes_max;
-    channel_.seal_frame(piece.content(), offers ? wire::fragments_offer() : ByteView(), in_write_);
+    Bytes tail;
+    if (limits_.is_between_replicas && piece.send_class == wire::SendClass::control &&
+        !std::exchange(has_offered_fragments_, true)) {
+        const ByteView offer = wire::fragments_offer();
+        tail = wire::process_field(limits_.process_id);
+        tail.insert(tail.end(), offer.begin(), offer.end());
+    }
+    const bool fits = piece.size + tail.size() <= limits::frame_bytes_max;
+    channel_.seal_frame(piece.content(), fits ? ByteView(tail) : ByteView(), in_write_);
 }
 
 void Link::write_now() {
@@ -548,6 +553,15 @@ void Link::close(const std::string& why, bool hostile) {
     stop_receiving_large();
     asio::post(socket_.get_executor(),
                [self = shared_from_this(), why, hostile] { self->events_.down(*self, why, hostile); });
+}
+
+void Link::close_after(std::chrono::milliseconds delay, const std::string& why) {
+    timer_.expires_after(delay);
+    timer_.async_wait([self = shared_from_this(), why](const boost::system::error_code& error) {
+        if (!error) {
+            self->close(why);
+        }
+    });
 }
 
 void Link::pause(bool paused) {

@@ -55,6 +55,7 @@ struct LinkLimits {
     bool is_between_replicas = false;
     // The keepalive frames of this side and of the remote side (protocol rule W4). The latter is never delivered.
     SharedBytes own_keepalive, remote_keepalive;
+    std::uint64_t process_id = 0;  // The ID that this process states to a replica (clone_detector.h), or 0 for none.
 };
 
 // A connection that closed before its handshake was complete.
@@ -95,6 +96,8 @@ class Link : public std::enable_shared_from_this<Link> {
     void limit_rate(std::uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }
     void drop_queued();
     void close(const std::string& why, bool hostile = false);
+    // Closes an established connection after `delay`. This deadline replaces the periodic checks of the connection.
+    void close_after(std::chrono::milliseconds delay, const std::string& why);
     // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
     void turn_away(std::string why) { refusal_ = std::move(why); }
 
@@ -115,6 +118,7 @@ class Link : public std::enable_shared_from_this<Link> {
     [[nodiscard]] bool is_outgoing() const { return channel_.initiates(); }
     // Returns the remote side's authenticated key. Valid only after the handshake.
     [[nodiscard]] const crypto::PublicKey& peer_key() const { return channel_.peer().key; }
+    [[nodiscard]] std::uint64_t peer_process_id() const { return receiver_.process_id(); }
     [[nodiscard]] const crypto::HandshakeRefusal& handshake_refusal() const { return channel_.handshake_refusal(); }
     [[nodiscard]] std::size_t outbound_bytes() const { return queue_.bytes(); }
     [[nodiscard]] std::size_t outbound_bulk_bytes() const {

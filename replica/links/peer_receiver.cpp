@@ -52,6 +52,7 @@ void PeerReceiver::look_for_offer(Bytes& frame) {
         has_seen_control_ = true;
         accepts_fragments_ = has_offer;
         frame.resize(message_bytes);
+        process_id_ = has_offer ? wire::take_process_field(frame) : 0;
     }
 }
 

@@ -36,6 +36,8 @@ class PeerReceiver {
     void was_paused_for(std::uint64_t elapsed_us);
 
     [[nodiscard]] bool accepts_fragments() const { return accepts_fragments_; }
+    // Returns the process ID that the peer stated with its offer, or 0.
+    [[nodiscard]] std::uint64_t process_id() const { return process_id_; }
     [[nodiscard]] std::size_t buffered_bytes() const { return reassembler_.buffered_bytes(); }
 
  private:
@@ -62,6 +64,7 @@ class PeerReceiver {
     std::size_t last_reported_ = 0;
     bool has_seen_control_ = false;
     bool accepts_fragments_ = false;
+    std::uint64_t process_id_ = 0;
 };
 
 }  // namespace loyal::replica

@@ -14,6 +14,8 @@ namespace {
 namespace asio = boost::asio;
 using consensus::ReplicaId;
 
+constexpr const char* redundant_text = "the regular connection is already established";
+
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,
                             const crypto::SignatureVerifier& verifier, const PeerTransportOptions& options) {
     LinkSetOptions result;
@@ -27,6 +29,7 @@ LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer
     result.limits.is_between_replicas = true;
     result.limits.own_keepalive = result.limits.remote_keepalive =
         std::make_shared<const Bytes>(wire::peer_keepalive());
+    result.limits.process_id = options.process_id;
     result.handshakes_max = peer_handshakes_max;
     return result;
 }
@@ -89,6 +92,7 @@ void PeerTransport::set_newcomers(const std::vector<config::ReplicaEntry>& newco
         Peer& peer = peers_[id.value];
         peer.dialled = 0;
         peer.backoff = {};
+        peer.clones = {};
         give_up(peer);
         if (Link* link = std::exchange(peer.link, nullptr)) {
             link->close("the membership change that would add this learner is no longer pending");
@@ -217,7 +221,16 @@ void PeerTransport::link_up(Link& link) {
     Peer& peer = peers_[id.value];
     const bool is_reverse = link.is_outgoing() ? dials_in_reverse(self_, id) : dials_in_reverse(id, self_);
     if (peer.link != nullptr && is_reverse && !peer.is_reverse) {
-        return link.close("the regular connection is already established");
+        if (link.is_outgoing()) {
+            return link.close(redundant_text);
+        }
+        // One redundant connection per peer stays open briefly, because its first frame may reveal a clone.
+        for (const auto& [link_id, other] : links()) {
+            if (other.get() != &link && other.get() != peer.link && other->peer_key() == link.peer_key()) {
+                other->close("replaced by a newer connection");
+            }
+        }
+        return link.close_after(options_.handshake_timeout, redundant_text);
     }
     if (peer.link != nullptr) {
         peer.link->close("replaced by a newer connection");
@@ -238,13 +251,24 @@ void PeerTransport::link_up(Link& link) {
     events_.state(id, true, link.remote());
 }
 
+bool PeerTransport::takes_input(ReplicaId id, Link& link) {
+    Peer& peer = peers_[id.value];
+    peer.clones.saw(link.peer_process_id(), link.remote(), link.received_at());
+    if (peer.link != &link) {
+        link.close(redundant_text);
+    }
+    return peer.link == &link;
+}
+
 void PeerTransport::frame_arrived(Link& link, Bytes&& frame) {
-    events_.frame(ids_.at(link.peer_key()), link, std::move(frame));
+    if (const ReplicaId id = ids_.at(link.peer_key()); takes_input(id, link)) {
+        events_.frame(id, link, std::move(frame));
+    }
 }
 
 void PeerTransport::frame_grows(Link& link, const Arrival& arrival) {
-    if (events_.grows) {
-        events_.grows({ids_.at(link.peer_key()), arrival.bytes, arrival.elapsed_us, arrival.is_proposal});
+    if (const ReplicaId id = ids_.at(link.peer_key()); takes_input(id, link) && events_.grows) {
+        events_.grows({id, arrival.bytes, arrival.elapsed_us, arrival.is_proposal});
     }
 }
 

@@ -24,6 +24,7 @@
 #include "config/dialer.h"
 #include "consensus/input_effect.h"
 #include "crypto/signature.h"
+#include "replica/links/clone_detector.h"
 #include "replica/links/link_set.h"
 
 namespace loyal::replica {
@@ -52,6 +53,7 @@ struct PeerTransportOptions {
     // Delay before each attempt at a reverse connection. It exceeds `backoff_max`, so that the regular connection
     // normally comes first; releases up to 0.2.0 refuse a reverse one.
     std::chrono::milliseconds reverse_after{2'000};
+    std::uint64_t process_id = 0;  // See LinkLimits::process_id.
 };
 
 class PeerTransport final : public LinkSet {
@@ -82,6 +84,9 @@ class PeerTransport final : public LinkSet {
     void stop();
 
     [[nodiscard]] Link* link_of(consensus::ReplicaId peer) const { return peers_.at(peer.value).link; }
+    [[nodiscard]] const CloneDetector& clones_of(consensus::ReplicaId peer) const {
+        return peers_.at(peer.value).clones;
+    }
     // Returns the number of other members that are connected. Non-voters do not count.
     [[nodiscard]] std::size_t links_up() const;
     // Returns the other members and learners to which there is currently no connection.
@@ -106,6 +111,7 @@ class PeerTransport final : public LinkSet {
         std::uint64_t generation = 0;
         std::uint64_t bytes_per_s = 0;  // The injected rate limit, or 0.
         wire::SilenceDetector silence;  // The detector with which the next connection starts.
+        CloneDetector clones;
     };
 
     [[nodiscard]] bool admits(const crypto::LinkPeer& caller) const override;
@@ -115,6 +121,8 @@ class PeerTransport final : public LinkSet {
     void frame_grows(Link& link, const Arrival& arrival) override;
     void link_down(Link& link, const std::string& why) override;
     void handshake_failed(const Link& link, const FailedHandshake& failure) override;
+    // Records which process sends on `link`. Closes the connection and returns false if it is redundant.
+    [[nodiscard]] bool takes_input(consensus::ReplicaId id, Link& link);
     [[nodiscard]] bool dials(consensus::ReplicaId from, consensus::ReplicaId to) const;
     [[nodiscard]] bool dials_in_reverse(consensus::ReplicaId from, consensus::ReplicaId to) const;
     // Cancels the connection attempt that is running or scheduled. A handshake that has begun continues.

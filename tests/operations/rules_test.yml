@@ -313,6 +313,20 @@ tests:
               summary: "a has waited 1d 0h 1m 0s for the other replicas to upgrade"
               runbook: upgrade-waits.md
 
+  - name: a clone fires immediately
+    interval: 1m
+    input_series:
+      - {series: 'loyal_reason{job="loyalkv", instance="a", reason="clone", hinders="nothing"}', values: 1 stale}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: LoyalCloneFound}
+      - eval_time: 0m
+        alertname: LoyalCloneFound
+        exp_alerts:
+          - exp_labels: {job: loyalkv, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a sees two processes with one replica's key"
+              runbook: clone.md
+
   - name: different settings fire after 15 minutes
     interval: 1m
     input_series:

@@ -86,6 +86,19 @@ def test_settings_differ(cluster):
     cluster.is_well()
 
 
+def test_clone(cluster):
+    original, copy = cluster.members[3], cluster.machine()
+    shutil.copy(original.key, copy.key)
+    settings = (original.folder / "cluster.toml").read_text()
+    listen = rf'(?m)^(listen *= *)"{re.escape(original.host.address)}"'
+    (copy.folder / "cluster.toml").write_text(re.sub(listen, r'\1"0.0.0.0"', settings))
+    copy.start()
+    cluster.raises("LoyalCloneFound")
+    assert copy.host.address in cluster.follow("clone.md", "Diagnose")
+    cluster.follow("clone.md", "Stop the copy", peer=[copy])
+    cluster.is_well()
+
+
 def dashboard_queries():
     """Returns the queries of each panel, by its title."""
     return {panel["title"]: [target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")

@@ -91,6 +91,22 @@ RC_GTEST_PROP(CodecPeer, the_offer_of_fragments_is_a_field_that_changes_no_messa
     RC_ASSERT(unchanged);
 }
 
+// Release 0.3.0 removes only the offer, and then classifies and decodes the rest.
+RC_GTEST_PROP(CodecPeer, the_process_id_is_a_field_that_changes_no_message, ()) {
+    const PeerMessage message = any_peer_message();
+    const std::string bytes = string_of(encode(message)) + string_of(process_field(0x3132333435363738));
+    v1::PeerFrame frame;
+    RC_ASSERT(frame.ParseFromString(bytes) && frame.process() == "loyal-proc12345678");
+    const auto decoded = decode_peer(context(), view_of(bytes));
+    const bool unchanged = decoded && same(message, *decoded);
+    RC_ASSERT(unchanged);
+}
+
+TEST(CodecPeer, an_unpadded_clock_probe_with_a_process_id_is_still_a_control_frame) {
+    const std::size_t bytes = encode(ClockProbe{UINT64_MAX, 0}).size() + process_field(1).size();
+    EXPECT_EQ(send_class_of(PeerFrameKind::clock_probe, bytes), SendClass::control);
+}
+
 TEST(CodecPeer, a_message_cannot_hide_behind_the_tag_of_another_class) {
     const std::string bytes = string_of(encode(Heartbeat{})) + string_of(encode(ClockProbe{1, 1'000}));
     EXPECT_FALSE(decode_peer(context(), view_of(bytes)));

@@ -103,6 +103,8 @@ TEST_F(TransportTest, a_replica_that_cannot_be_reached_connects_in_reverse_until
     const std::uint64_t regular = link()->id();
     Caller late(loop_, cluster_, 4, crypto::LinkRole::replica, cluster_.replicas[0].public_key,
                 caller_->transport.port());
+    ASSERT_TRUE(until([&] { return late.up; }));
+    late.write(late.seal("never delivered"));
     ASSERT_TRUE(until([&] { return late.closed; })) << "a reverse connection does not replace a regular one";
     callee_->transport.send(ReplicaId(0), frame("still here"));
     callee_->transport.flush();
@@ -140,6 +142,121 @@ TEST_F(TransportTest, a_newer_link_of_the_same_replica_replaces_the_older) {
     EXPECT_EQ(callee_->transport.links_up(), 1U);
     second->write(second->seal("mine"));
     ASSERT_TRUE(until([&] { return callee_->got.size() == 1; }));
+}
+
+// ---- Clones
+
+TEST(CloneDetector, restarts_reconnections_and_late_frames_are_not_clones) {
+    CloneDetector detector;
+    CloneDetector::Time now;
+    for (std::uint64_t process = 1; process < 50; ++process, now += 1min) {
+        for (const std::uint64_t sender : {process, process, process + 1, process, std::uint64_t{0}, process + 1}) {
+            detector.saw(sender, "host", now);
+            EXPECT_FALSE(detector.has_clone(now));
+        }
+    }
+    for (std::uint64_t process = 100; process < 200; ++process) {
+        detector.saw(process, "host", now);
+        EXPECT_FALSE(detector.has_clone(now)) << "a crash loop";
+    }
+}
+
+TEST(CloneDetector, reports_alternating_processes_until_one_stops) {
+    CloneDetector detector;
+    CloneDetector::Time now;
+    for (int i = 0; i < 4; ++i) {
+        now += 2s;
+        detector.saw(1, "a", now);
+        detector.saw(2, "b", now);
+    }
+    EXPECT_TRUE(detector.has_clone(now));
+    EXPECT_EQ(detector.addresses(), "a and b");
+    now += CloneDetector::forget_after;
+    detector.saw(2, "b", now);
+    EXPECT_FALSE(detector.has_clone(now));
+}
+
+class CloneTest : public TransportTest {
+ protected:
+    void TearDown() override {
+        if (clone_) {
+            clone_->transport.stop();
+        }
+        TransportTest::TearDown();
+    }
+    // Lets `original` and the clone send to `observer` until it reports a clone of replica `cloned`.
+    bool is_reported(Peer& original, ReplicaId cloned, Peer& observer, ReplicaId observer_id) {
+        return until([&] {
+            for (Peer* sender : {&original, clone_.get()}) {
+                sender->transport.send(observer_id, frame(sender == &original ? "original" : "clone"));
+                sender->transport.flush();
+            }
+            return observer.transport.clones_of(cloned).has_clone(std::chrono::steady_clock::now());
+        });
+    }
+
+    std::unique_ptr<Peer> clone_;
+};
+
+class RedundantConnection : public TransportTest {
+ protected:
+    // Connects replica 0 to replica 3, and lets replica 0 accept reverse connections.
+    void connect(PeerTransportOptions options) {
+        start();
+        cluster_.replicas[0].peer_port = 0;
+        dial(options);
+        ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
+    }
+    std::unique_ptr<Caller> call_in_reverse() {
+        auto reverse = std::make_unique<Caller>(loop_, cluster_, 4, crypto::LinkRole::replica,
+                                                cluster_.replicas[0].public_key, caller_->transport.port());
+        EXPECT_TRUE(until([&] { return reverse->up; }));
+        return reverse;
+    }
+};
+
+TEST_F(RedundantConnection, is_closed_if_it_stays_silent) {
+    connect({.handshake_timeout = 1s});
+    const auto reverse = call_in_reverse();
+    EXPECT_TRUE(until([&] { return reverse->closed; }));
+    EXPECT_EQ(caller_->ups.size(), 1U);
+}
+
+TEST_F(RedundantConnection, is_closed_by_the_next_one_and_by_the_start_of_a_large_frame) {
+    connect({.handshake_timeout = 1h});
+    const auto first = call_in_reverse(), second = call_in_reverse();
+    ASSERT_TRUE(until([&] { return first->closed; }));
+    EXPECT_FALSE(second->closed);
+    Bytes incomplete = second->seal(std::string(4 * wire::fragment_bytes, 'x'));
+    incomplete.resize(2 * wire::fragment_bytes);
+    second->write(incomplete);
+    EXPECT_TRUE(until([&] { return second->closed; }));
+    EXPECT_TRUE(caller_->transfers.empty());
+    EXPECT_EQ(caller_->ups.size(), 1U);
+}
+
+TEST_F(CloneTest, a_clone_that_competes_for_the_regular_connection_is_reported) {
+    start({.process_id = 3});
+    dial({.process_id = 1});
+    clone_ = std::make_unique<Peer>(loop_, cluster_, 0, PeerTransportOptions{.process_id = 2});
+    clone_->transport.dial_all();
+    ASSERT_TRUE(is_reported(*caller_, ReplicaId(0), *callee_, ReplicaId(3)));
+    EXPECT_FALSE(callee_->transport.clones_of(ReplicaId(1)).has_clone(std::chrono::steady_clock::now()));
+}
+
+TEST_F(CloneTest, a_clone_that_connects_in_reverse_is_reported_and_its_frames_are_dropped) {
+    start({.process_id = 1});
+    cluster_.replicas[0].peer_port = 0;
+    dial({.process_id = 3});
+    ASSERT_TRUE(caller_->transport.listen(caller_->cluster.replicas[0]));
+    cluster_.replicas[0].peer_port = caller_->transport.port();
+    clone_ = std::make_unique<Peer>(loop_, cluster_, 3, PeerTransportOptions{.reverse_after = 20ms, .process_id = 2});
+    clone_->transport.dial_all();
+    ASSERT_TRUE(is_reported(*callee_, ReplicaId(3), *caller_, ReplicaId(0)));
+    EXPECT_EQ(caller_->ups.size(), 1U);
+    for (const auto& [from, text] : caller_->got) {
+        ASSERT_EQ(text, "original");
+    }
 }
 
 }  // namespace

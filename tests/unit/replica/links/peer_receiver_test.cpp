@@ -18,8 +18,9 @@ class PeerReceiverTest : public ::testing::Test {
         delivered_.insert(delivered_.end(), frames.begin(), frames.end());
         return arrival;
     }
-    static Bytes with_offer(Tag tag) {
+    static Bytes with_offer(Tag tag, const Bytes& field = {}) {
         Bytes bytes = *sample_frame(tag, 10);
+        bytes.insert(bytes.end(), field.begin(), field.end());
         const ByteView offer = wire::fragments_offer();
         bytes.insert(bytes.end(), offer.begin(), offer.end());
         return bytes;
@@ -33,6 +34,21 @@ TEST_F(PeerReceiverTest, the_offer_is_taken_from_the_first_control_frame) {
     read({*sample_frame(Tag::proposal, 10), with_offer(Tag::heartbeat)});
     EXPECT_TRUE(receiver_.accepts_fragments());
     EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
+}
+
+TEST_F(PeerReceiverTest, only_the_first_control_frame_states_a_process_id) {
+    read({with_offer(Tag::relay, wire::process_field(1)), with_offer(Tag::heartbeat, wire::process_field(2)),
+          with_offer(Tag::heartbeat, wire::process_field(3))});
+    EXPECT_EQ(receiver_.process_id(), 2U);
+    EXPECT_EQ(delivered_.at(1), *sample_frame(Tag::heartbeat, 10));
+}
+
+TEST_F(PeerReceiverTest, a_process_field_of_another_length_is_ignored) {
+    Bytes field = wire::process_field(1);
+    field.push_back(0);
+    read({with_offer(Tag::heartbeat, field)});
+    EXPECT_TRUE(receiver_.accepts_fragments());
+    EXPECT_EQ(receiver_.process_id(), 0U);
 }
 
 TEST_F(PeerReceiverTest, a_client_cannot_forge_the_offer_of_an_older_release) {
