@@ -12,6 +12,7 @@
 #include "client/cluster_clock.h"
 #include "client/replica_distances.h"
 #include "client/replica_set.h"
+#include "client/session_types.h"
 #include "consensus/quorum.h"
 #include "consensus/verifier.h"
 
@@ -20,6 +21,42 @@ namespace loyal::client {
 // Advice for a client that reaches too few replicas to be sure that an honest one would report a membership change.
 inline constexpr const char* stale_members_advice =
     "if the membership has changed, get a current cluster file with `loyal members export`";
+
+// RollbackDetector notices that the whole cluster has returned to an earlier state, for example because all machines
+// were restored from snapshots. The replicas cannot notice that themselves, because their states agree.
+//
+// A revision that f+1 replicas have confirmed is committed, so every linearizable read that begins afterwards sees at
+// least that revision. A read is therefore compared only with what was confirmed before it began.
+class RollbackDetector {
+ public:
+    // What was known when a read began.
+    struct Floor {
+        kvstore::Revision revision;
+        std::uint64_t rollbacks = 0;
+    };
+    [[nodiscard]] Floor floor() const { return {confirmed_, rollbacks_.count}; }
+    [[nodiscard]] const Rollbacks& rollbacks() const { return rollbacks_; }
+
+    // Records a revision that f+1 replicas have reported.
+    void confirm(kvstore::Revision revision) { confirmed_ = std::max(confirmed_, revision); }
+    // Records the exact revision of a linearizable read. Returns true if it reveals a new rollback.
+    bool check(const Floor& began, kvstore::Revision revision) {
+        if (began.rollbacks != rollbacks_.count) {
+            return false;  // The read may have seen either history.
+        }
+        if (revision >= began.revision) {
+            confirm(revision);
+            return false;
+        }
+        rollbacks_ = {rollbacks_.count + 1, confirmed_, revision};
+        confirmed_ = revision;
+        return true;
+    }
+
+ private:
+    kvstore::Revision confirmed_;
+    Rollbacks rollbacks_;
+};
 
 class ClusterView {
  public:
@@ -31,6 +68,7 @@ class ClusterView {
     consensus::Quorum quorum;
     ClusterClock clock;
     ReplicaDistances distances;
+    RollbackDetector history;
 
     // Resets the per-replica state after a membership change. All connections must be closed first.
     void enter_epoch();

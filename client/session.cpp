@@ -86,7 +86,7 @@ void Session::disconnected(ReplicaId replica, std::uint64_t now_ms) {
         return;
     }
     cluster_.remove(replica);
-    watches_.book().disconnected(replica);
+    watches_.disconnected(replica);
     writes_.disconnected(replica);
     reads_.disconnected(replica);
     tell_answers();
@@ -223,6 +223,7 @@ std::vector<Outgoing> Session::take_outgoing() {
 }
 
 void Session::tell_answers() {
+    watches_.follow_history();
     while (outbox_.has_answers() || watches_.book().has_news()) {
         outbox_.tell_answers();
         watches_.book().tell_news();
@@ -240,7 +241,8 @@ SessionStatus Session::status(std::uint64_t now_ms) const {
             reads_.large_results(),
             cluster_.since_quorum_ms(now_ms),
             writes_.stalled_ms(std::max(now_ms, cluster_.now_ms())),
-            consensus::client_id_of(options_.key)};
+            consensus::client_id_of(options_.key),
+            cluster_.history.rollbacks()};
 }
 
 bool Session::busy() const {

@@ -102,6 +102,7 @@ void SessionWrites::on_agreed(Stream& stream, SentEnvelope& envelope, SentOperat
     stream.last_used = {agreed_ms_, std::max(stream.last_used.cluster_ms.value_or(0), outcome.hlc.wall_ms())};
     // f+1 replicas can repeat a stored outcome long after the quorum has gone, so only the time of sending counts.
     cluster_.quorum_worked(envelope.first_sent_ms);
+    cluster_.history.confirm(outcome.revision);
     switch (outcome.status) {
         case Status::ok:
         case Status::not_found:

@@ -23,6 +23,13 @@ bool names_long_key(const kvstore::Query& query) {
     return kvstore::has_long_key(shortened);
 }
 
+// Returns true if the read was linearizable, and the replicas agreed on its revision.
+bool has_exact_revision(const ReadResult& result, bool was_requested) {
+    const bool is_denial_of_earlier_release = result.denied && result.revision.value == 0;  // It has no revision.
+    return !result.replicas.empty() && !is_denial_of_earlier_release &&
+           (result.path == ReadPath::ordered || (result.path == ReadPath::fast && was_requested));
+}
+
 }  // namespace
 
 SessionReads::SessionReads(const SessionOptions& options, ClusterView& cluster, SessionWrites& writes,
@@ -78,6 +85,7 @@ SessionReads::PendingRead* SessionReads::add(kvstore::Query query, OnRead done, 
     read.asked_ms = cluster_.now_ms();
     read.patience = Patience(cluster_.now_ms(), options_, call);
     read.exact_revision = call.exact_revision;
+    read.floor = cluster_.history.floor();
     read.done = std::move(done);
     read.stale_from = stale_from;
     discard_replies(read);
@@ -372,6 +380,9 @@ void SessionReads::finish(PendingRead& read, ReadResult result) {
     }
     for (const std::uint64_t nonce : read.later_nonces) {
         later_nonces_.erase(nonce);
+    }
+    if (has_exact_revision(result, read.exact_revision)) {
+        result.rolled_back = cluster_.history.check(read.floor, result.revision);
     }
     outbox_.answer(std::move(read.done), std::move(result));
     const std::uint64_t id = read.id;

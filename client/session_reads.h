@@ -120,6 +120,7 @@ class SessionReads {
         std::uint64_t asked_ms = 0;
         Patience patience;
         bool exact_revision = false;
+        RollbackDetector::Floor floor;
         OnRead done;
         std::optional<consensus::ReplicaId> stale_from;
 

@@ -41,6 +41,8 @@ struct SessionOptions {
     // How often a busy session measures the round trips that its requests do not show (protocol rule W3). 0 turns these
     // probes off.
     std::uint64_t probe_every_ms = 1'000;
+    // If true, a session with watches sends a read after it has reconnected, to detect a rollback of the cluster.
+    bool reads_after_reconnecting = true;
     [[nodiscard]] bool has_rule(std::string_view rule) const {
         return std::find(rules_off.begin(), rules_off.end(), rule) == rules_off.end();
     }
@@ -167,6 +169,9 @@ struct ReadResult {
     // True if the read failed its integrity check: replicas responded, but no quorum agreed on a well-formed result.
     bool integrity = false;
     bool undecryptable = false;  // True if a value in the result cannot be decrypted. The status is then `invalid`.
+    // True if this read revealed that the cluster was rolled back (SessionStatus::rollbacks). The result is valid, and
+    // shows the state after the rollback.
+    bool rolled_back = false;
 
     [[nodiscard]] Verdict verdict() const {
         return ok                                        ? Verdict::success
@@ -179,6 +184,19 @@ using OnRead = std::function<void(const ReadResult&)>;
 struct Outgoing {
     consensus::ReplicaId to;
     wire::ClientMessage message;
+};
+
+// The rollbacks of the whole cluster that a client has detected (docs/operate/runbooks/rollback.md).
+struct Rollbacks {
+    std::uint64_t count = 0;
+    // For the last one: the highest revision that f+1 replicas had confirmed, and the lower one that a read then found.
+    kvstore::Revision from, to;
+
+    [[nodiscard]] std::string text() const {
+        return "the cluster was rolled back from revision " + std::to_string(from.value) + " to " +
+               std::to_string(to.value) + ", probably to a snapshot of its machines, and has lost committed writes; " +
+               "discard cached data, read the current state, and watch again";
+    }
 };
 
 struct SessionStatus {
@@ -198,6 +216,7 @@ struct SessionStatus {
     // cannot reach each other still serve reads, so only this shows that they cannot order operations.
     std::uint64_t ordering_stalled_ms = 0;
     consensus::ClientId client = {};  // This client's ID, as it appears in lock and lease reports.
+    Rollbacks rollbacks = {};
 };
 
 }  // namespace loyal::client

@@ -63,7 +63,46 @@ void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     }
 }
 
+void SessionWatches::disconnected(consensus::ReplicaId replica) {
+    lost_ |= options_.reads_after_reconnecting ? bit_of(replica) : 0;
+    book_.disconnected(replica);
+}
+
+void SessionWatches::follow_history() {
+    const kvstore::Revision confirmed = book_.take_confirmed();
+    const Rollbacks& rollbacks = cluster_.history.rollbacks();
+    if (std::exchange(rollbacks_, rollbacks.count) == rollbacks.count) {
+        return cluster_.history.confirm(confirmed);
+    }
+    for (const WatchId id : book_.all()) {
+        book_.end(id, WatchNews::Ending::compacted, rollbacks.to.next(), rollbacks.text(), true);
+    }
+}
+
+// A client that only watches would never read, and its watches would silently skip the revisions that are used again.
+// A rollback breaks the connections, so one read follows whenever f+1 replicas have reconnected.
+void SessionWatches::look_for_rollback() {
+    if (looks_for_rollback_ || book_.size() == 0 || count_of(lost_ & cluster_.connected()) < cluster_.quorum.w) {
+        return;
+    }
+    follow_history();
+    const ReplicaSet reconnected = lost_ & cluster_.connected();
+    lost_ &= ~reconnected;
+    if (cluster_.history.floor().revision.value == 0) {
+        return;
+    }
+    looks_for_rollback_ = true;
+    const auto done = [this, reconnected](const ReadResult& result) {
+        looks_for_rollback_ = false;
+        lost_ |= result.verdict() == Verdict::not_applied ? reconnected : 0;
+    };
+    // Permission to read any key suffices for this query.
+    reads_.read(kvstore::LeaseQuery{.lease = kvstore::LeaseId(UINT64_MAX), .limit = 1}, done, {},
+                {.exact_revision = true});
+}
+
 void SessionWatches::start() {
+    look_for_rollback();
     for (const WatchId id : book_.take_denied()) {
         find_out_if_denied(id);
     }

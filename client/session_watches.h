@@ -25,6 +25,9 @@ class SessionWatches {
     // Sends the reads that watches depend on. One read finds the start revision for all new watches. In addition, if
     // replicas denied permission for a watch, a read checks whether the client really lacks that permission.
     void start();
+    void disconnected(consensus::ReplicaId replica);
+    // Passes what the watches have confirmed to the RollbackDetector, and terminates them if it has found a rollback.
+    void follow_history();
     void close(const std::string& why);
     // Returns the table that holds all of the session's watches.
     [[nodiscard]] WatchTable& book() { return book_; }
@@ -34,6 +37,7 @@ class SessionWatches {
     void begin(const std::vector<WatchId>& ids, const WriteResult& result);
     void find_out_if_denied(WatchId id);
     void deny(WatchId id);
+    void look_for_rollback();
 
     const SessionOptions& options_;
     ClusterView& cluster_;
@@ -43,6 +47,9 @@ class SessionWatches {
     WatchTable book_;
     std::vector<WatchId> to_start_;
     bool starting_ = false;
+    ReplicaSet lost_ = 0;  // The replicas whose connection was lost since the last read that looked for a rollback.
+    bool looks_for_rollback_ = false;  // True while such a read is pending.
+    std::uint64_t rollbacks_ = 0;      // Number of rollbacks for which the watches were terminated.
 };
 
 }  // namespace loyal::client

@@ -56,6 +56,9 @@ struct WatchNews {
     std::string why;  // The error message, if this notification reports that the watch has terminated.
     // True if the watch has terminated, as `invalid`, because a value in the change at `revision` cannot be decrypted.
     bool undecryptable = false;
+    // True if the watch has terminated, as `compacted`, because the whole cluster was rolled back to an earlier state.
+    // Changes that the watch has delivered may be lost.
+    bool rolled_back = false;
 };
 using OnWatch = std::function<void(const WatchNews&)>;
 

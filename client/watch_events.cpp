@@ -187,6 +187,14 @@ void WatchTable::receive(ReplicaId from, const wire::WatchEnd& end, std::uint64_
 
 // ---- Agreement
 
+// The position at which a watch starts confirms nothing, because the caller may have chosen a future revision.
+void WatchTable::move_to(Watch& watch, const ChangeId& confirmed) {
+    if (confirmed > watch.at) {
+        watch.at = confirmed;
+        confirmed_ = std::max(confirmed_, confirmed.revision);
+    }
+}
+
 // Advances to the w-th furthest position up to which replicas report no further change. One of them is honest.
 void WatchTable::settle_position(Watch& watch) {
     std::vector<ChangeId> clear;
@@ -197,7 +205,7 @@ void WatchTable::settle_position(Watch& watch) {
     }
     std::nth_element(clear.begin(), clear.begin() + static_cast<std::ptrdiff_t>(quorum_.w - 1), clear.end(),
                      std::greater<>());
-    watch.at = std::max(watch.at, clear[quorum_.w - 1]);
+    move_to(watch, clear[quorum_.w - 1]);
 }
 
 const Change* WatchTable::agreed_next(const Watch& watch) const {
@@ -225,7 +233,7 @@ void WatchTable::advance(WatchId id, Watch& watch) {
     settle_position(watch);
     drop_told(id, watch);
     while (const Change* next = agreed_next(watch)) {
-        watch.at = next->now.id;
+        move_to(watch, next->now.id);
         news.changes.push_back(*next);
         drop_told(id, watch);
     }

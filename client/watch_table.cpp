@@ -71,7 +71,7 @@ void WatchTable::remove(WatchId id) {
     watches_.erase(found);
 }
 
-void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, std::string why) {
+void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, std::string why, bool rolled_back) {
     const auto found = watches_.find(id);
     if (found == watches_.end() || found->second.over) {
         return;
@@ -87,6 +87,7 @@ void WatchTable::end(WatchId id, WatchNews::Ending ending, Revision revision, st
     news.ending = ending;
     news.revision = revision;
     news.why = std::move(why);
+    news.rolled_back = rolled_back;
     tell(id, std::move(news));
 }
 

@@ -42,7 +42,8 @@ class WatchTable {
     void begin(WatchId id, const kvstore::ChangeId& after);
     void remove(WatchId id);
     // Terminates a watch and queues a last notification with the reason.
-    void end(WatchId id, WatchNews::Ending ending, kvstore::Revision revision, std::string why);
+    void end(WatchId id, WatchNews::Ending ending, kvstore::Revision revision, std::string why,
+             bool rolled_back = false);
     // Called when too few replicas are reachable. Terminates the watches that have not yet received events from any
     // replica. Watches added after the time `asked_by_ms` are not affected.
     void fail_unheard(std::uint64_t asked_by_ms, const std::string& why, bool denied);
@@ -51,6 +52,8 @@ class WatchTable {
     // end() to terminate the watch or allowed() to resume it.
     [[nodiscard]] std::vector<WatchId> take_denied() { return std::exchange(denied_, {}); }
     void allowed(WatchId id);
+    // Returns the highest revision that f+1 replicas have confirmed to any watch since the last call, or 0.
+    [[nodiscard]] kvstore::Revision take_confirmed() { return std::exchange(confirmed_, {}); }
     [[nodiscard]] const WatchOptions* find(WatchId id) const;
     [[nodiscard]] std::vector<WatchId> all() const;
     [[nodiscard]] std::size_t size() const { return watches_.size(); }
@@ -91,6 +94,7 @@ class WatchTable {
     void give_up(WatchId id, Stream& stream, std::size_t replica);
     [[nodiscard]] kvstore::ChangeId reach(const Stream& stream, std::size_t replica) const;
     void append(WatchId id, Stream& stream, std::size_t replica, const wire::WatchEvents& events);
+    void move_to(Watch& watch, const kvstore::ChangeId& confirmed);
     void settle_position(Watch& watch);
     void advance(WatchId id, Watch& watch);
     void drop_told(WatchId id, Watch& watch);
@@ -116,6 +120,7 @@ class WatchTable {
     std::vector<Outgoing> outgoing_;
     std::vector<std::pair<WatchId, WatchNews>> news_;
     std::vector<WatchId> denied_;
+    kvstore::Revision confirmed_;
 };
 
 using WatchBook = WatchTable;  // Alias for applications written for release 0.2.0, in which the class had this name.

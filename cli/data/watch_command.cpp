@@ -123,6 +123,9 @@ class WatchPrinter {
         if (news.undecryptable) {
             return {Exit::integrity, "cannot_decrypt", news.why};
         }
+        if (news.rolled_back) {
+            return {Exit::integrity, "rolled_back", news.why};
+        }
         switch (news.ending) {
             case WatchNews::Ending::compacted:
                 return {Exit::negative, "compacted", fmt::format("{} (--rev {})", news.why, news.revision.value)};

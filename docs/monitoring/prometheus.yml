@@ -25,6 +25,10 @@ scrape_configs:
       - {source_labels: [__name__], regex: "loyal_.*", action: keep}
 
   # If you schedule backups, also scrape the node exporter of the machine that takes them (docs/operate/backup.md).
+  # If you run gateways, scrape them in the job loyalkv-gateway.
   # - job_name: node
   #   static_configs:
   #     - targets: ["127.0.0.1:9100"]
+  # - job_name: loyalkv-gateway
+  #   static_configs:
+  #     - targets: ["127.0.0.1:2379"]

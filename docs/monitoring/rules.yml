@@ -160,6 +160,13 @@ groups:
           summary: "{{ $labels.instance }} sees two processes with one replica's key"
           runbook: clone.md
 
+      - alert: LoyalRolledBack
+        expr: max by (job, instance) (loyal_gateway_rollbacks_total{job="loyalkv-gateway"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found that the cluster was rolled back and has lost committed writes"
+          runbook: rollback.md
+
       - alert: LoyalChangeWaits
         expr: max by (job, instance) (loyal_change_pending_seconds{job="loyalkv"}) > 3600
         labels: {severity: warning}

@@ -121,10 +121,20 @@ Ending Backend::unavailable() {
     return (is_overload ? errors::timed_out : errors::no_leader).value();
 }
 
+void Backend::note_rollbacks(const client::SessionStatus& status) {
+    if (status.rollbacks.count > rollbacks_.count) {
+        rollbacks_ = status.rollbacks;
+        newest_ = rollbacks_.to;
+        spdlog::error("event=rollback from={} to={} text={:?}", rollbacks_.from.value, rollbacks_.to.value,
+                      rollbacks_.text());
+    }
+}
+
 void Backend::check_quorum(std::function<void(const client::Answer<void>&)> take) {
     auto done = [this, take = std::move(take),
                  began = std::chrono::steady_clock::now()](const client::Answer<kvstore::Revision>& read) {
         const client::SessionStatus status = client_.session_status();
+        note_rollbacks(status);
         (void)loss_.observe(client_.connections());
         const std::uint64_t stall_timeout_ms = with_round_trips(10'000, 10);  // Enough for several view changes.
         if (status.ordering_stalled_ms >= stall_timeout_ms && !status.disks_full) {

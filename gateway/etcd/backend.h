@@ -94,6 +94,10 @@ class Backend {
     [[nodiscard]] bool has_quorum() const { return has_quorum_; }
     // Returns the highest store revision that the gateway has seen so far.
     [[nodiscard]] kvstore::Revision newest() const { return newest_; }
+    // Returns the rollbacks of the cluster that the gateway has reported so far.
+    [[nodiscard]] const client::Rollbacks& rollbacks() const { return rollbacks_; }
+    // Reports the client library's last rollback if it is new, and then lowers newest().
+    void note_rollbacks(const client::SessionStatus& status);
     [[nodiscard]] std::uint64_t member_id() const { return member_id_; }
     [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
 
@@ -120,6 +124,7 @@ class Backend {
     std::mutex mutex_;
     std::vector<Task> handed_over_;
     kvstore::Revision newest_;
+    client::Rollbacks rollbacks_;
     std::uint64_t ticks_ = 0;
     bool has_stopped_ = false;
     bool has_quorum_ = true, probes_ = false;

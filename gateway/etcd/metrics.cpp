@@ -78,6 +78,8 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
               transport.buffered_bytes),
         counter("loyal_gateway_evicted_calls_total", "Calls that were ended to bound the buffered bytes.",
                 transport.evictions),
+        counter("loyal_gateway_rollbacks_total", "Times that the whole cluster was found at an earlier revision.",
+                session.rollbacks.count),
         gauge("loyal_gateway_tls_reload_failed", "1 while changed TLS files cannot be loaded, otherwise 0.",
               transport.tls_reload_failed ? 1 : 0),
         gauge("etcd_server_has_leader", "1 while a quorum of replicas responds, otherwise 0.",

@@ -57,6 +57,7 @@ struct EtcdWatch {
     std::size_t batch_bytes = 0;
     // True if the watch starts at the compaction revision. etcd has no previous values for the events of that revision.
     bool starts_at_compaction = false;
+    std::uint64_t rollbacks = 0;  // Number of the cluster's rollbacks before the watch was created.
 
     [[nodiscard]] bool has_started_by(Revision revision) const {
         return request.start_revision() == 0 ? revision >= created_at : outer(revision) >= request.start_revision();
@@ -99,6 +100,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         serve_requests();
     }
     void tick() override {
+        cancel_rolled_back();
         if (const auto repeat = std::exchange(repeat_, nullptr)) {
             repeat();
         }
@@ -187,8 +189,15 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             // No change has etcd's revision 1, so the store would not notice that it alone is compacted.
             const bool starts_too_early = watch.starts_at_compaction && watch.request.start_revision() == 1 &&
                                           kvstore::decode_count(read.result).value_or(0) == 1;
+            if (read.revision < backend_.newest()) {
+                backend_.note_rollbacks(backend_.client().session_status());
+            }
+            // A client whose stream broke during a rollback resumes after a revision that no longer exists.
+            const bool resumes_lost_history = read.revision < watch.told && watch.told <= backend_.rollbacks().from;
             const std::int64_t id = begin(std::move(watch), read.revision);
-            if (starts_too_early) {
+            if (resumes_lost_history) {
+                cancel_for_rollback(id);
+            } else if (starts_too_early) {
                 cancel(id, "", outer(Revision(1)));
             }
         } else if (!starts_now && !call_->needs_leader && watch.told < backend_.newest()) {
@@ -217,6 +226,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         call_->send(response);
         ++backend_.watches;
         watch.created_at = now;
+        watch.rollbacks = backend_.rollbacks().count;
         feed(id, watches_.emplace(id, std::move(watch)).first->second);
         return id;
     }
@@ -232,6 +242,24 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         call_->send(response);
         remove(id);
         answer_progress();
+    }
+    // "Compacted" is the error after which etcd clients discard their cache and read the keys again.
+    void cancel_for_rollback(std::int64_t id) {
+        cancel(id, backend_.rollbacks().text(), outer(backend_.rollbacks().to.next()));
+    }
+    // Cancels the watches that predate the last rollback, including those that have no feed.
+    void cancel_rolled_back() {
+        if (std::exchange(rollbacks_, backend_.rollbacks().count) == backend_.rollbacks().count) {
+            return;
+        }
+        newest_told_ = std::min(newest_told_, backend_.newest());
+        wants_progress_ = !std::exchange(owed_, {}).empty() || wants_progress_;
+        for (auto next = watches_.begin(); next != watches_.end();) {
+            const auto& [id, watch] = *next++;
+            if (watch.rollbacks != rollbacks_) {
+                cancel_for_rollback(id);
+            }
+        }
     }
     void remove(std::int64_t id) {
         rest(watches_.at(id));
@@ -313,6 +341,11 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         return watch.request.fragment() || !call_->api_version.empty();
     }
     void on_end(std::int64_t id, const WatchNews& news) {
+        if (news.rolled_back) {
+            backend_.note_rollbacks(backend_.client().session_status());
+            cancel_for_rollback(id);
+            return cancel_rolled_back();
+        }
         switch (news.ending) {
             case WatchNews::Ending::compacted: return cancel(id, "", outer(news.revision));
             case WatchNews::Ending::denied: return cancel(id, errors::denied.value().message);
@@ -416,6 +449,8 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     std::map<std::int64_t, EtcdWatch> watches_;
     std::int64_t next_id_ = 0;
     std::uint64_t feeds_ = 0;
+    // Number of rollbacks that cancel_rolled_back() has handled.
+    std::uint64_t rollbacks_ = backend_.rollbacks().count;
     bool reads_ = false;            // True while a create request waits for its read.
     std::function<void()> repeat_;  // Repeats that read at the next tick, if it failed.
     bool some_rest_ = false;        // True if some watch has no feed.

@@ -49,6 +49,7 @@ SimClient::SimClient(std::size_t index, const ClientContext& context, const cryp
         options.read_small_bytes = 32;
         options.read_bytes_max = draw == 0 ? 256 : options.read_bytes_max;
     }
+    options.reads_after_reconnecting = false;  // The extra reads would change the runs of the seeds that tests name.
     if (context.scenario.workload.default_sessions) {
         options = {.key = key, .session = session_id_};
         options.timeout_ms = context.scenario.workload.timeout_ms;

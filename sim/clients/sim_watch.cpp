@@ -138,7 +138,7 @@ void SimWatch::on_changes(const WatchNews& news) {
 void SimWatch::on_ended(const WatchNews& news) {
     leave();
     switch (news.ending) {
-        case WatchNews::Ending::compacted: return begin(news.revision);
+        case WatchNews::Ending::compacted: return news.rolled_back ? wrong(news.why) : begin(news.revision);
         case WatchNews::Ending::unavailable:  // The start of a watch is ordered through consensus, which may time out.
         case WatchNews::Ending::closed: return;
         default: return wrong("stopped unexpectedly: " + news.why);

@@ -29,8 +29,8 @@ class Monitor:
             'token_file = "loyalkv.token"\n[key]\nmax_age = "365d"\n')
         rules = re.sub(r"for: \w+", "for: 1s", (MONITORING / "rules.yml").read_text())
         (site.folder / "rules.yml").write_text(re.sub(r"(_pending_seconds\S* >) \d+", r"\1 1", rules))
-        settings, optional_job = (MONITORING / "prometheus.yml").read_text().split("# - job_name")
-        settings += "- job_name" + optional_job.replace("# ", "")
+        settings, optional_jobs = (MONITORING / "prometheus.yml").read_text().split("# - job_name", 1)
+        settings += "- job_name" + optional_jobs.replace("# ", "")
         (site.folder / "prometheus.yml").write_text(
             settings.replace("15s", "1s").replace("a.example", machine.host.address))
         rig.Running(f"{site.host.run} prometheus --config.file prometheus.yml --storage.tsdb.path data "

@@ -327,6 +327,21 @@ tests:
               summary: "a sees two processes with one replica's key"
               runbook: clone.md
 
+  - name: a rollback fires until the gateway restarts
+    interval: 1m
+    input_series:
+      - {series: 'loyal_gateway_rollbacks_total{job="loyalkv-gateway", instance="a"}', values: 0 1 0}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: LoyalRolledBack}
+      - {eval_time: 2m, alertname: LoyalRolledBack}
+      - eval_time: 1m
+        alertname: LoyalRolledBack
+        exp_alerts:
+          - exp_labels: {job: loyalkv-gateway, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a found that the cluster was rolled back and has lost committed writes"
+              runbook: rollback.md
+
   - name: different settings fire after 15 minutes
     interval: 1m
     input_series:

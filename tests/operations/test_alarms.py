@@ -99,6 +99,62 @@ def test_clone(cluster):
     cluster.is_well()
 
 
+def test_rollback_of_all_replicas(cluster, tmp_path, at_end):
+    app, address = cluster.app, "127.0.0.1:2379"  # In the test's own network namespace, where Prometheus scrapes it.
+    key = "cm9sbGVk"  # "rolled" in base64
+
+    def restart_all(while_stopped):
+        for machine in cluster.members.values():
+            machine.stop()
+        for machine in cluster.members.values():
+            while_stopped(machine.data, tmp_path / machine.name)
+        cluster.start()
+        cluster.becomes_whole()
+
+    def restore(data, snapshot):
+        shutil.rmtree(data)
+        rig.run(f"cp -a {snapshot} {data}")
+
+    def curl(path, **request):
+        return f"curl --silent --no-buffer --data '{json.dumps(request)}' http://{address}/v3/{path}"
+
+    def put():
+        return int(json.loads(app.run(curl("kv/put", key=key)))["header"]["revision"])
+
+    def start(name, line):
+        return rig.Running(line, tmp_path / f"{name}.log", at_end)
+
+    options = f"--cluster {app.folder} --key {app.key} --listen {address}"
+    gateway = start("gateway", f"{app.host.run} loyal-gateway {options}")
+    gateway.says("event=listening")
+    kept = put()  # The gateway's revisions are one above the store's.
+    watch = start("watch", f"{app.command} watch rolled --rev {kept - 1}")
+    stream = start("stream", f"{app.host.run} {curl('watch', create_request={'key': key, 'start_revision': kept})}")
+    watch.says("PUT")
+    stream.says("events")
+
+    restart_all(lambda data, snapshot: rig.run(f"cp -a {data} {snapshot}"))
+    rig.soon(lambda: "revision" in app.run(curl("kv/range", key=key)), "the gateway's reconnection")
+    lost = [put() for _ in range(3)]
+    rig.soon(lambda: watch.log.read_text().count("PUT") == 4 and stream.log.read_text().count("mod_revision") == 4,
+             "watches that survive an ordinary restart")
+    assert "event=rollback" not in gateway.log.read_text()
+
+    restart_all(restore)
+    assert watch.wait() == 6
+    watch.says(f"rolled back from revision {lost[-1] - 1} to {kept - 1}")
+    gateway.says(f"event=rollback from={lost[-1] - 1} to={kept - 1}")
+    ended = rig.soon(lambda: re.search(r".*compact_revision.*\n", stream.log.read_text()), "the end of the etcd watch")
+    result = json.loads(ended[0])["result"]
+    assert result["canceled"] and int(result["compact_revision"]) == kept + 1
+    cluster.raises("LoyalRolledBack")
+    assert put() == kept + 1
+    assert gateway.log.read_text().count("event=rollback") == 1
+    stream.kill()
+    assert gateway.stop() == 0
+    cluster.is_well()
+
+
 def dashboard_queries():
     """Returns the queries of each panel, by its title."""
     return {panel["title"]: [target["expr"].replace("$instance", ".*").replace("$__rate_interval", "1m")

@@ -67,5 +67,129 @@ TEST_F(SessionWatch, is_not_denied_by_refusals_at_the_door) {
     EXPECT_EQ(news.back().ending, WatchNews::Ending::unavailable);
 }
 
+// ---- Rollbacks of the whole cluster. The scripted replicas report ten times their height as the revision.
+
+class SessionRollback : public SessionWatch {
+ protected:
+    using Requests = std::vector<std::pair<std::size_t, wire::Read>>;
+
+    void SetUp() override { cluster.connect_all(); }
+    // Starts a watch after `revision`, and lets each replica i report that nothing has changed up to `reported[i]`.
+    void watch_after(std::uint64_t revision, const std::vector<std::uint64_t>& reported = {}) {
+        WatchOptions options;
+        options.begin = bytes_of("k");
+        options.from = kvstore::Revision(revision + 1);
+        cluster.session.watch(WatchId(1), options, cluster.now_ms,
+                              [this](const WatchNews& told) { news.push_back(told); });
+        for (const ScriptedCluster::Sent& sent : cluster.take()) {
+            const auto* asked = std::get_if<wire::Watch>(&sent.message);
+            if (asked != nullptr && sent.to < reported.size()) {
+                wire::WatchEvents events;
+                events.id = asked->id;
+                events.nonce = asked->nonce;
+                events.number = 1;
+                events.after = asked->after;
+                events.upto = wire::end_of(kvstore::Revision(reported[sent.to]));
+                events.live = true;
+                cluster.deliver(sent.to, events);
+            }
+        }
+    }
+    Requests read(bool exact = true, std::optional<ReplicaId> stale_from = {}) {
+        cluster.session.read(key_range("k"), cluster.now_ms,
+                             [this](const ReadResult& result) { revealed.push_back(result.rolled_back); }, stale_from,
+                             {.exact_revision = exact});
+        return cluster.take_reads();
+    }
+    void answer(const Requests& requests, std::uint64_t height) {
+        for (const auto& [to, request] : requests) {
+            cluster.answer_read(to, request, ScriptedCluster::value_result("k", "v"), height, height);
+        }
+    }
+    // Reconnects the first `replicas`, and answers the reads that follow. Returns the number of requests.
+    std::size_t reconnect(std::size_t replicas, std::uint64_t height) {
+        for (std::size_t replica = 0; replica < replicas; ++replica) {
+            cluster.disconnect(replica);
+            cluster.connect(replica);
+        }
+        const Requests requests = cluster.take_reads();
+        for (const auto& [to, request] : requests) {
+            cluster.answer_query(to, request, {kvstore::Status::no_lease, {}}, height, height);
+        }
+        return requests.size();
+    }
+    [[nodiscard]] Rollbacks rollbacks() const { return cluster.session.status().rollbacks; }
+
+    std::vector<bool> revealed;
+};
+
+TEST_F(SessionRollback, is_reported_once_and_ends_the_watches) {
+    watch_after(0);
+    answer(read(), 10);
+    const Requests first = read(), second = read();
+    answer(first, 4);
+    answer(second, 4);
+    answer(read(), 5);
+    EXPECT_EQ(revealed, (std::vector{false, true, false, false}));
+    EXPECT_EQ(rollbacks().count, 1U);
+    EXPECT_EQ(rollbacks().from, kvstore::Revision(100));
+    EXPECT_EQ(rollbacks().to, kvstore::Revision(40));
+    ASSERT_TRUE(ended());
+    EXPECT_TRUE(news.back().rolled_back);
+    EXPECT_EQ(news.back().ending, WatchNews::Ending::compacted);
+}
+
+TEST_F(SessionRollback, is_found_below_the_revision_of_a_write) {
+    cluster.write(put("k"));
+    const consensus::Envelope envelope = cluster.take_envelopes().at(0).second;
+    kvstore::Outcome outcome = ScriptedCluster::outcome(envelope.seq0);
+    outcome.revision = kvstore::Revision(41);
+    cluster.reply(0, envelope, outcome);
+    cluster.reply(1, envelope, outcome);
+    answer(read(), 4);
+    EXPECT_EQ(rollbacks().count, 1U);
+}
+
+TEST_F(SessionRollback, is_found_by_a_client_that_only_watches) {
+    watch_after(0, {100, 100});
+    EXPECT_EQ(reconnect(1, 10), 0U) << "one faulty replica causes no reads";
+    EXPECT_EQ(reconnect(4, 10), 4U);
+    EXPECT_FALSE(ended()) << "an ordinary restart";
+    EXPECT_EQ(reconnect(4, 4), 4U);
+    ASSERT_TRUE(ended());
+    EXPECT_TRUE(news.back().rolled_back);
+}
+
+TEST_F(SessionRollback, is_not_inferred_from_concurrent_stale_or_inexact_reads) {
+    const Requests overtaken = read();
+    answer(read(), 10);
+    answer(overtaken, 9);
+    answer(read(true, ReplicaId(1)), 1);
+    answer(read(false), 2);
+    answer(read(true, ReplicaId(1)), 99);
+    answer(read(false), 99);
+    answer(read(), 10);
+    EXPECT_EQ(revealed, std::vector<bool>(7, false));
+}
+
+TEST_F(SessionRollback, is_not_inferred_from_a_future_start_or_one_replica) {
+    watch_after(500, {900, 500, 500, 500});
+    for (const std::uint64_t lie : {99U, 1U}) {
+        const Requests requests = read();
+        answer({requests.front()}, lie);
+        answer({requests.begin() + 1, requests.end()}, 10);
+    }
+    EXPECT_EQ(revealed, std::vector<bool>(2, false));
+    EXPECT_FALSE(ended());
+}
+
+TEST_F(SessionRollback, is_not_inferred_from_a_denial_without_a_revision) {
+    answer(read(), 10);
+    for (const auto& [to, request] : read()) {
+        cluster.refuse_read(to, request, wire::RefusalCode::denied);
+    }
+    EXPECT_EQ(revealed, std::vector<bool>(2, false));
+}
+
 }  // namespace
 }  // namespace loyal::client
