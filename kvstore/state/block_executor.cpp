@@ -84,13 +84,19 @@ BlockExecutor::BlockExecutor(const Context& context, const consensus::Block& blo
                context.rules.lease_margin_ms(block.header.execution_rules)),
       budget_(context.work_limits) {
     StateMeta& meta = context_.live.meta;
-    const std::uint64_t before = meta.hlc.wall_ms();
+    const consensus::Hlc parent = meta.hlc;
     meta.hlc = block.header.hlc;
     meta.height = block.header.height;
     meta.block = block.id;
-    const std::uint64_t step = meta.hlc.wall_ms() > before ? meta.hlc.wall_ms() - before : 0;
-    meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
+    const std::uint64_t step = meta.hlc > parent ? meta.hlc.wall_ms() - parent.wall_ms() : 0;
+    const bool skips_gaps = block.header.execution_rules >= consensus::execution_rules_clock_steps;
+    if (!skips_gaps || step <= counted_gap_ms_max || !context_.live.leases.next()) {
+        meta.lease_clock_ms += std::min(step, limits::lease_step_ms_max);
+    }
     governor_.begin_block();
+    if (skips_gaps) {
+        context_.live.ledger.skip_long_gap(parent, meta.hlc);
+    }
     if (writer_.limits_organizations() && governor_.policy() != nullptr) {
         context_.live.ledger.enable_guest_limits(*governor_.policy());
     }

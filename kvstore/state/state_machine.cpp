@@ -334,22 +334,26 @@ std::uint8_t StateMachine::rules_in(const consensus::Recovered& recovered) const
 }
 
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
-// While leases exist, blocks must also be frequent enough for the lease clock to count every step in full. The next
-// block has the feature version `rules` or a newer one.
+// While leases exist, blocks must also be frequent enough for the lease clock to count every step in full, and
+// likewise for a retention (H6). The next block has the feature version `rules` or a newer one.
 std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_history) const {
     if ((drops_history && rules >= consensus::execution_rules_lean_results) || epoch_needs_block(live_) ||
         live_.ledger.is_counting()) {
         return live_.meta.hlc;
     }
-    const auto erasure = erasure_needs_block(live_.meta, options_.checkpoints);
+    auto other = erasure_needs_block(live_.meta, options_.checkpoints);
+    if (const auto retention = live_.ledger.next_tick(live_.meta.hlc);
+        retention && rules >= consensus::execution_rules_clock_steps) {
+        other = std::min(*retention, other.value_or(*retention));
+    }
     const auto next = live_.leases.next();
     if (!next) {
-        return erasure;
+        return other;
     }
     const std::uint64_t ends_ms = next->first + rules_.lease_margin_ms(rules);
     const std::uint64_t left = ends_ms > live_.meta.lease_clock_ms ? ends_ms - live_.meta.lease_clock_ms : 0;
     const consensus::Hlc tick(live_.meta.hlc.wall_ms() + std::min(left, limits::lease_tick_ms), 0);
-    return std::min(tick, erasure.value_or(tick));
+    return std::min(tick, other.value_or(tick));
 }
 
 bool StateMachine::has_work_behind(consensus::Hlc next) const {

@@ -342,7 +342,7 @@ Result<void> StateWriter::drop_old_history(std::uint64_t revisions_max) {
             bool is_retained = false;
             if (ledger_.is_active()) {
                 const consensus::Hlc written = TRY(decode_history_time(content));
-                is_retained = meta_.hlc.wall_ms() < written.wall_ms() + ledger_.retention_ms();
+                is_retained = ledger_.retains(written.wall_ms(), meta_.hlc);
             }
             const Revision droppable = is_retained ? meta_.discarded() : std::max(wanted, meta_.discarded());
             const bool too_many_bytes = !is_retained && meta_.history_bytes - dropped.bytes > limits::history_bytes_max;

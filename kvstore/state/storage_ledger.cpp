@@ -21,6 +21,7 @@ constexpr std::uint64_t periods_per_quota = 16;
 constexpr std::size_t periods_max = 64, periods_reserved = periods_per_retention + 2;
 // Guests have fewer periods, so that the ledger fits one record even if every organization is a guest of every other.
 constexpr std::size_t guest_periods_max = 32;
+constexpr std::size_t retention_gaps_max = 16;
 constexpr std::uint64_t default_guest_limits_per_quota = 4;
 constexpr std::uint64_t counted_bytes_per_block = std::uint64_t{16} << 20U;
 
@@ -342,10 +343,46 @@ void StorageLedger::retain(ByteView key, const Charge& charge, Revision revision
     is_changed_ = true;
 }
 
+// ---- The time that counts towards the retention (H6)
+
+// A long retention tolerates longer gaps, so that an idle cluster needs fewer blocks.
+std::uint64_t StorageLedger::longest_counted_gap_ms() const {
+    return std::clamp(retention_ms_ / periods_per_retention, counted_gap_ms_max, 6 * counted_gap_ms_max);
+}
+
+std::optional<consensus::Hlc> StorageLedger::next_tick(consensus::Hlc now) const {
+    if (retention_ms_ <= counted_gap_ms_max) {
+        return std::nullopt;
+    }
+    return consensus::Hlc(now.wall_ms() + longest_counted_gap_ms() / 2, 0);
+}
+
+bool StorageLedger::retains(std::uint64_t time_ms, consensus::Hlc now) const {
+    std::uint64_t skipped_ms = 0;
+    for (const Gap& gap : gaps_) {
+        skipped_ms += gap.end_ms - std::clamp(time_ms, gap.begin_ms, gap.end_ms);
+    }
+    return now.wall_ms() < time_ms + retention_ms_ + skipped_ms;
+}
+
+void StorageLedger::skip_long_gap(consensus::Hlc parent, consensus::Hlc now) {
+    if (next_tick(parent) && parent != consensus::Hlc() &&
+        now.wall_ms() > parent.wall_ms() + longest_counted_gap_ms()) {
+        gaps_.push_back({parent.wall_ms(), now.wall_ms()});
+        is_changed_ = true;
+    }
+    while (!gaps_.empty() && !retains(gaps_.front().end_ms, now)) {
+        gaps_.erase(gaps_.begin());
+        is_changed_ = true;
+    }
+    if (gaps_.size() > retention_gaps_max) {  // Moving a gap to a later time can only keep history for longer.
+        gaps_[1].begin_ms -= gaps_[0].end_ms - gaps_[0].begin_ms;
+        gaps_.erase(gaps_.begin());
+    }
+}
+
 void StorageLedger::release(consensus::Hlc now, Revision discarded) {
-    const auto is_over = [&](const Period& each) {
-        return each.end_ms + retention_ms_ <= now.wall_ms() || each.last <= discarded;
-    };
+    const auto is_over = [&](const Period& each) { return !retains(each.end_ms, now) || each.last <= discarded; };
     for (Account& account : accounts_) {
         is_changed_ = std::erase_if(account.history, is_over) > 0 || is_changed_;
         for (auto& [name, guest] : account.guests) {
@@ -482,7 +519,7 @@ void StorageLedger::read_guests(crypto::CanonicalReader& in, Account& account) {
     }
 }
 
-// A ledger without guests has the same encoding as in release 0.3.0.
+// A ledger without guests and gaps has the same encoding as in release 0.3.0.
 Bytes StorageLedger::encode() const {
     bool has_guests = false;
     crypto::CanonicalWriter out;
@@ -501,8 +538,14 @@ Bytes StorageLedger::encode() const {
         write_history(out, account.history);
         has_guests = has_guests || !account.guests.empty();
     }
-    for (std::size_t i = 0; has_guests && i < accounts_.size(); ++i) {
+    for (std::size_t i = 0; (has_guests || !gaps_.empty()) && i < accounts_.size(); ++i) {
         write_guests(out, accounts_[i]);
+    }
+    if (!gaps_.empty()) {
+        out.number(static_cast<std::uint8_t>(gaps_.size()));
+        for (const Gap& gap : gaps_) {
+            out.numbers(gap.begin_ms, gap.end_ms);
+        }
     }
     return out.take();
 }
@@ -532,6 +575,13 @@ Result<StorageLedger> StorageLedger::decode(ByteView content) {
     const bool has_guests = in.ok() && in.left() > 0;
     for (std::size_t i = 0; has_guests && i < ledger.accounts_.size(); ++i) {
         read_guests(in, ledger.accounts_[i]);
+    }
+    ledger.gaps_.resize(in.ok() && in.left() > 0 ? read_list_size(in, retention_gaps_max) : 0);
+    for (Gap& gap : ledger.gaps_) {
+        gap = {in.number<std::uint64_t>(), in.number<std::uint64_t>()};
+        if (gap.end_ms <= gap.begin_ms) {
+            in.reject();
+        }
     }
     if (!in.finish() || (!ledger.is_active() && !has_guests)) {
         return fail(Errc::corrupted, "the state's record of storage quotas is malformed");

@@ -29,6 +29,10 @@ namespace loyal::kvstore {
 
 class StateView;
 
+// While leases or a retention are running, blocks are at most half this far apart. A longer gap between two timestamps
+// is an outage or a step of the clocks, and does not count as elapsed time (protocol rule H6).
+inline constexpr std::uint64_t counted_gap_ms_max = 10'000;
+
 // The bytes that each record is charged in addition to its key and value, for its metadata and its indexes.
 inline constexpr std::uint64_t record_overhead_bytes = 128;
 [[nodiscard]] inline std::uint64_t charged_bytes(ByteView key, std::size_t value_bytes) {
@@ -59,7 +63,11 @@ class StorageLedger {
  public:
     // Returns false if the cluster is not governed. The ledger is then empty, and its other functions do nothing.
     [[nodiscard]] bool is_active() const { return retention_ms_ != 0; }
-    [[nodiscard]] std::uint64_t retention_ms() const { return retention_ms_; }
+    // Returns true if the retention of something that happened at `time_ms` has not passed at `now`.
+    [[nodiscard]] bool retains(std::uint64_t time_ms, consensus::Hlc now) const;
+    // Returns when the block after the one at `now` is due, so that the time between them counts towards the retention.
+    // Returns nullopt if every gap counts.
+    [[nodiscard]] std::optional<consensus::Hlc> next_tick(consensus::Hlc now) const;
     // Returns true if some prefix holds data that has not been counted yet.
     [[nodiscard]] bool is_counting() const;
     // Returns the quota or guest limit that the writes would exceed together, or nullopt if they fit. A key without an
@@ -87,6 +95,9 @@ class StorageLedger {
     void resize(StateTable table, ByteView key, const Charge& before, const Charge& after);
     // Charges the owner of `key` for what the change at `revision` moved into the history.
     void retain(ByteView key, const Charge& charge, Revision revision, consensus::Hlc now);
+    // Excludes the time between two consecutive blocks from the retention if it is too long to count. Every block of
+    // feature version 7 or later must call this before release().
+    void skip_long_gap(consensus::Hlc parent, consensus::Hlc now);
     // Ends the charges for history that is older than the retention, or that was compacted up to `discarded`.
     void release(consensus::Hlc now, Revision discarded);
     // Counts up to `records_max` of the records that have not been counted yet.
@@ -141,8 +152,14 @@ class StorageLedger {
         [[nodiscard]] std::uint64_t headroom() const;
         [[nodiscard]] GuestUsage usage_of(const std::string& guest, std::uint64_t headroom) const;
     };
+    // A range of timestamps that does not count towards the retention.
+    struct Gap {
+        std::uint64_t begin_ms = 0, end_ms = 0;
+    };
     struct CountBudget;
 
+    // Returns the longest gap between two blocks that counts towards the retention.
+    [[nodiscard]] std::uint64_t longest_counted_gap_ms() const;
     // Returns the indexes of the account and of its prefix that hold `key`, or nullopt if the key has no owner.
     [[nodiscard]] std::optional<std::pair<std::size_t, std::size_t>> locate(ByteView key) const;
     [[nodiscard]] bool is_guest(const Account& account, const std::string& name) const;
@@ -158,6 +175,7 @@ class StorageLedger {
 
     std::uint64_t retention_ms_ = 0;
     std::vector<Account> accounts_;
+    std::vector<Gap> gaps_;  // Oldest first.
     bool is_changed_ = false;
     bool limits_guests_ = false;  // Not stored.
 };

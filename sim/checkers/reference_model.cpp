@@ -99,10 +99,11 @@ bool ReferenceModel::is_valid_result(const Operation& operation, const Answer& e
     return false;
 }
 
-void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms) {
+void ReferenceModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, bool skips_gaps) {
     lease_margin_ms_ = lease_margin_ms;
     expired_.clear();
-    clock_ += std::min<std::uint64_t>(now.wall_ms() - now_.wall_ms(), limits::lease_step_ms_max);
+    const std::uint64_t gap_ms = now.wall_ms() - now_.wall_ms();
+    clock_ += skips_gaps && gap_ms > 10'000 ? 0 : std::min(gap_ms, limits::lease_step_ms_max);
     now_ = now;
 }
 

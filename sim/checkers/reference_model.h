@@ -36,7 +36,8 @@ class ReferenceModel {
 
     // Starts executing a block with the timestamp `now`. Then call apply() for each operation in order, and finally
     // end_block(), which expires leases. `lease_margin_ms` is the grace period that a lease gets beyond its TTL.
-    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms = 0);
+    // If `skips_gaps` is true, a gap of more than 10 s since the previous block uses up no lease time (H6).
+    void begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms = 0, bool skips_gaps = true);
     [[nodiscard]] Answer apply(const kvstore::Operation& operation, const consensus::ClientId& client);
     void end_block();
 

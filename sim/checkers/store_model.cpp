@@ -116,7 +116,7 @@ void StoreModel::begin_block(consensus::Hlc now, std::uint64_t lease_margin_ms, 
                              std::uint8_t rules) {
     using Kind = consensus::ClientAction::Kind;
     rules_ = rules;
-    data_.begin_block(now, lease_margin_ms);
+    data_.begin_block(now, lease_margin_ms, rules >= consensus::execution_rules_clock_steps);
     for (const consensus::ClientAction& action : actions.clients) {
         const kvstore::ClientRecord* target = named(action.client);
         if (action.kind != Kind::add &&

@@ -80,7 +80,15 @@ class Consortium {
     StorageUsage usage(char admin) {
         return test::must(decode_usage_report(ask(admin, UsageQuery{}).result)).organizations.at(0);
     }
-    void wait(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
+    // Executes one empty block `ms` after the previous one.
+    void jump(std::uint64_t ms) { machine.execute_at({}, machine.now_ms() + ms); }
+    // Executes empty blocks for `ms`, close enough together for the time to count.
+    void wait(std::uint64_t ms) {
+        for (; ms > counted_gap_ms_max; ms -= counted_gap_ms_max) {
+            jump(counted_gap_ms_max);
+        }
+        jump(ms);
+    }
 
     consensus::Roster next() {
         consensus::Roster roster = machine->governance()->roster.value_or(*founders_).successor();
@@ -372,6 +380,48 @@ TEST(GovernedCluster, history_survives_a_flood_for_the_retention_and_no_longer) 
     EXPECT_EQ(cluster.ask('y', first).status, Status::compacted);
 }
 
+TEST(GovernedCluster, steps_of_the_clocks_use_up_no_retention) {
+    for (const int steps : {1, 40}) {  // The ledger merges gaps beyond a limit.
+        Consortium cluster;
+        cluster.by('y', test::put("b", "1"));
+        cluster.by('y', test::put("b", "2"));
+        for (std::uint64_t i = 0; i < 2 * limits::history_revisions_min; ++i) {
+            cluster.by('x', test::put("a", ""));
+        }
+        const Range first{.begin = bytes_of("b"), .revision = Revision(1)};
+        for (int i = 0; i < steps; ++i) {
+            cluster.jump(3'600'000);
+        }
+        cluster.restart();
+        cluster.wait(retained_ms - 1'000);
+        EXPECT_EQ(cluster.ask('y', first).status, Status::ok);
+        EXPECT_GT(cluster.usage('y').history_bytes, 0U);
+        cluster.wait(2'000);
+        EXPECT_EQ(cluster.ask('y', first).status, Status::compacted);
+    }
+}
+
+TEST(GovernedCluster, the_retention_passes_in_the_empty_blocks_that_an_idle_cluster_requests) {
+    Consortium cluster;
+    cluster.by('y', test::put("b", "1"));
+    cluster.by('y', test::put("b", "2"));
+    std::optional<consensus::Hlc> due = cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).due;
+    for (int blocks = 0; blocks < 40; ++blocks) {
+        ASSERT_TRUE(due);
+        due = cluster.machine.execute_at({}, std::max(due->wall_ms(), cluster.machine.now_ms() + 1)).due;
+    }
+    EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
+}
+
+TEST(GovernedCluster, a_step_of_the_clocks_uses_up_no_lease_time) {
+    Consortium cluster;
+    const LeaseId lease(*decode_count(cluster.by('z', LeaseGrant{1'000}).result));
+    for (int i = 0; i < 3; ++i) {
+        cluster.jump(3'600'000);
+    }
+    EXPECT_EQ(cluster.status('z', LeaseKeepAlive{lease}), Status::ok);
+}
+
 TEST(GovernedCluster, a_quota_counts_history_until_the_retention_passes_or_a_compaction_is_approved) {
     Consortium cluster;
     const Put put = test::put("c", std::string(400 - 1 - record_overhead_bytes, 'v'));
@@ -595,7 +645,7 @@ TEST(OrganizationLimits, more_keys_and_removed_keys_gain_nothing_and_the_admin_c
     EXPECT_EQ(cluster.status('u', grant), Status::ok);
 
     // The idle sessions of the removed client make room, first for a session and then for cached outcomes.
-    cluster.wait(limits::session_horizon_ms + 1);
+    cluster.jump(limits::session_horizon_ms + 1);
     EXPECT_EQ(in_new_session('q', 4), Status::ok);
     EXPECT_EQ(in_new_session('q', 2), Status::ok);
     cluster.add('x', 'r', "a");
@@ -624,7 +674,7 @@ TEST(OrganizationLimits, the_record_of_a_removed_client_is_deleted_with_its_last
     EXPECT_EQ(cluster.status('x', ClientRemove{"q"}), Status::ok);
     EXPECT_TRUE(is_stored('p'));
     EXPECT_FALSE(is_stored('q'));
-    cluster.wait(limits::session_horizon_ms + 1);
+    cluster.jump(limits::session_horizon_ms + 1);
     EXPECT_EQ(cluster.status('r', test::put("a", "")), Status::ok);
     EXPECT_FALSE(is_stored('p'));
 }
