@@ -331,6 +331,8 @@ struct ClockAnswer {
     std::uint64_t probe_us = 0;     // Time at which the probe was sent, on the requester's clock.
     std::uint64_t received_us = 0;  // Arrival time of the probe, on the responder's clock.
     std::uint64_t sent_us = 0;
+    // The responder's system clock at `sent_us` (protocol rule H6). Releases up to 0.3.0 leave it 0.
+    std::uint64_t system_us = 0;
 };
 
 // ---- Recovery of a replica that has lost its record of its votes (protocol.md §14)

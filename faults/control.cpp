@@ -64,19 +64,26 @@ Result<ControlCommand> parse_control(std::string_view line, std::size_t replicas
     if (first == "defragment") {
         return parse_defragment(rest);
     }
+    if (first == "step-clock") {
+        if (!rest.empty()) {
+            return refuse_line("\"step-clock\" takes no arguments, but got " + quoted(rest.front()));
+        }
+        return StepClock{};
+    }
     if (first == "net" && rest == Words{"show"}) {
         return NetShow{};
     }
     constexpr std::array<std::string_view, 5> devices{"fault", "net", "clock", "pause", "disk"};
     if (std::find(devices.begin(), devices.end(), first) == devices.end()) {
         return refuse_line("unknown command " + quoted(first) +
-                           "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment");
+                           "; use one of: fault, net, clock, pause, disk, trace, evidence, defragment, step-clock");
     }
     return parse_device_fault(first, rest, replicas);
 }
 
 bool is_experiment(const ControlCommand& command) {
-    return !std::holds_alternative<EvidenceList>(command) && !std::holds_alternative<Defragment>(command);
+    return !std::holds_alternative<EvidenceList>(command) && !std::holds_alternative<Defragment>(command) &&
+           !std::holds_alternative<StepClock>(command);
 }
 
 }  // namespace loyal::faults

@@ -5,8 +5,9 @@
 //     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (docs/experiments/faults.md)
 //     evidence          the evidence that the replica holds against other replicas
 //     defragment ID     starts the defragmentation with this number, or continues to wait for it
+//     step-clock        steps the replica's clock to its system clock, if a quorum of system clocks agrees
 //
-// All commands except the last two require a cluster created with --experiments. A command is validated completely
+// All commands except the last three require a cluster created with --experiments. A command is validated completely
 // before any part of it takes effect. This code does no I/O and does not use Asio, because `loyal` and the lab also
 // link it.
 #pragma once
@@ -23,8 +24,9 @@ struct EvidenceList {};
 struct Defragment {
     std::uint64_t id = 0;
 };
+struct StepClock {};
 
-using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment>;
+using ControlCommand = std::variant<Fault, NetShow, TraceSince, EvidenceList, Defragment, StepClock>;
 
 // Parses one admin command. Replica IDs in it must be less than `replicas`. On failure it returns
 // Errc::invalid_argument with a message that names the invalid word and the expected syntax.

@@ -11,8 +11,17 @@ constexpr std::chrono::microseconds audit_entry_cost{200};  // Another thread en
 
 bool may_send(const kvstore::ClientRecord& client, const faults::ControlCommand& command) {
     return std::holds_alternative<faults::EvidenceList>(command) ? kvstore::may_inspect(client)
-           : std::holds_alternative<faults::Defragment>(command) ? kvstore::is_operator_or_approver(client)
-                                                                 : kvstore::is_operator(client);
+           : faults::is_experiment(command)                      ? kvstore::is_operator(client)
+                                                                 : kvstore::is_operator_or_approver(client);
+}
+
+Result<std::string> step_clock_on_command(Node& node) {
+    if (node.clock_step() == ClockStep::unconfirmed) {
+        return fail(Errc::invalid_argument,
+                    "no quorum of wall clocks agrees with this machine's; start the replicas that are down, upgrade "
+                    "those of release 0.3.0 or earlier, and check time synchronization (NTP) on all machines");
+    }
+    return "{\"stepped_ms\":" + std::to_string(node.step_clock() / 1'000) + "}";
 }
 
 }  // namespace
@@ -64,11 +73,11 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
     if (const auto* defragment = std::get_if<faults::Defragment>(&*command)) {
         return submit({.link = link, .nonce = request.nonce, .request = {}, .defragment = defragment->id});
     }
-    if (faults::is_experiment(*command)) {
-        if (experiments_ == nullptr) {
-            return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
-                          "fault injection and tracing require a cluster created with --experiments");
-        }
+    if (faults::is_experiment(*command) && experiments_ == nullptr) {
+        return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
+                      "fault injection and tracing require a cluster created with --experiments");
+    }
+    if (!std::holds_alternative<faults::EvidenceList>(*command)) {
         audit_.served(caller_of(clients_, link, client), "order", request.command);
     }
     const Result<std::string> done = run(*command);
@@ -83,6 +92,9 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
 Result<std::string> AdminRequests::run(const faults::ControlCommand& command) {
     if (const auto* fault = std::get_if<faults::Fault>(&command)) {
         return experiments_->apply(*fault);
+    }
+    if (std::holds_alternative<faults::StepClock>(command)) {
+        return step_clock_on_command(node_);
     }
     if (const auto* since = std::get_if<faults::TraceSince>(&command)) {
         return experiments_->trace().json(since->us);

@@ -20,6 +20,13 @@ void ClockMonitor::executed(const kvstore::ExecutedBlock& block) {
     }
 }
 
+void ClockMonitor::step() {
+    const std::int64_t by_us = clock_.step();
+    steps_.moved(by_us);
+    spdlog::warn("event=clock_stepped by_ms={}", by_us / 1'000);
+    save();
+}
+
 void ClockMonitor::poll() {
     const auto now = std::chrono::steady_clock::now();
     const std::int64_t behind_us = clock_.behind_wall_us();
@@ -28,16 +35,22 @@ void ClockMonitor::poll() {
         spdlog::warn("event=clock_step by_ms={}", *step_us / 1'000);
     }
     if (behind_us > clock_alarm_us || behind_us < -clock_alarm_us) {
+        const char* const next =
+            node_.clock_step() == ClockStep::on_command
+                ? ", and a quorum of wall clocks agrees with it: if that time is correct, run `loyal step-clocks`"
+                : ", which is slewing toward it at 20 ms per second";
         alarms_.set("clock_step", "the wall clock is " + std::to_string(std::abs(behind_us) / 1'000'000) + " s " +
-                                      (behind_us > 0 ? "ahead of" : "behind") +
-                                      " this replica's clock, which is slewing toward it at 20 ms per second");
+                                      (behind_us > 0 ? "ahead of" : "behind") + " this replica's clock" + next);
     } else {
         alarms_.clear("clock_step");
     }
     if (now - compared_at_ < compare_clocks_every) {
         return;
     }
-    compared_at_ = now;
+    const ClockVerdict verdict = node_.clock_view().verdict;
+    if (verdict != ClockVerdict::unknown) {  // Otherwise the first verdict would be reported up to a second late.
+        compared_at_ = now;
+    }
     save();
     const std::int64_t ahead_us = cluster_ahead_us();
     alarms_.raise("time_ahead", ahead_us > clock_alarm_us,
@@ -45,12 +58,20 @@ void ClockMonitor::poll() {
                       " s ahead of this machine's clock, which is expected after fast clocks were corrected; writes "
                       "continue, but their timestamps stay ahead until the clocks catch up");
     const std::string precision = std::to_string(precision_ms_) + " ms";
-    alarms_.raise("clock", is_clock_off(),
-                  "this replica's clock differs from the other replicas' clocks by more than half of precision_ms (" +
-                      precision + "): fix time synchronization (NTP) on this machine, then restart the replica");
-    alarms_.raise("clocks", node_.clock_view().verdict == ClockVerdict::scattered,
-                  "the replicas' clocks differ by more than precision_ms (" + precision +
-                      "): check time synchronization (NTP) on all machines");
+    // If the wall clocks agree, time synchronization works, and some replicas have not followed their wall clocks yet.
+    const char* const step_remedy = behind_us >= -clock_alarm_us && node_.is_system_clock_confirmed()
+                                        ? "a quorum of wall clocks agrees with this machine's; if replicas stay behind "
+                                          "their wall clocks, run `loyal step-clocks`"
+                                        : nullptr;
+    alarms_.raise(
+        "clock", is_clock_off(),
+        "this replica's clock differs from the other replicas' clocks by more than half of precision_ms (" + precision +
+            "): " +
+            (step_remedy != nullptr ? step_remedy
+                                    : "fix time synchronization (NTP) on this machine, then restart the replica"));
+    alarms_.raise("clocks", verdict == ClockVerdict::scattered,
+                  "the replicas' clocks differ by more than precision_ms (" + precision + "): " +
+                      (step_remedy != nullptr ? step_remedy : "check time synchronization (NTP) on all machines"));
 }
 
 // The threshold is half of PRECISION; at the full PRECISION, this replica's proposals would be rejected (H2). If no

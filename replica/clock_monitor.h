@@ -29,6 +29,8 @@ class ClockMonitor {
     // Moves the local clock forward if it is too far behind the timestamp of a block that was just executed (protocol
     // rule H4). Call it before passing the block to the node.
     void executed(const kvstore::ExecutedBlock& block);
+    // Moves the local clock forward to the wall clock (protocol rule H6). The node decides when.
+    void step();
     // Checks the clocks, and raises or clears the clock alarms. Call it every few ticks.
     void poll();
     // Saves the current clock reading, so that the replica can resume its clock from that reading after a restart.

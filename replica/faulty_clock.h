@@ -3,7 +3,7 @@
 // - offset, drift, freeze: the replica's time is immediately off by a fixed amount, runs fast or slow, or stands still,
 //   as on a machine without a time service.
 // - jump: the wall clock appears to have been stepped by an operator. The replica's time follows it gradually, at 20 ms
-//   per second, and the step raises the alarm `clock_step`.
+//   per second, and the step raises the alarm `clock_step`. If a quorum jumps forward alike, it steps (rule H6).
 //
 // mend() clears all faults, and undoes any jump of the wall clock.
 //
@@ -39,6 +39,7 @@ class FaultyClock {
     std::int64_t merge(std::uint64_t committed_ms, std::uint64_t precision_ms) {
         return faulty_ ? 0 : slewed_.merge(committed_ms, precision_ms);
     }
+    std::int64_t step() { return slewed_.step(); }
     [[nodiscard]] const SlewedClock& slewed() const { return slewed_; }
 
     // Applies a clock fault. A new offset or drift replaces the previous one, whereas jumps accumulate.

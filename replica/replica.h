@@ -157,6 +157,8 @@ class Replica final : private NodePort, private WatchScheduler {
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;
+    std::optional<std::int64_t> system_lead_us() override { return clock_.behind_wall_us(); }
+    void step_clock() override { clock_monitor_.step(); }
 
     // ---- Handlers for the input that arrives from sockets and worker threads (replica_inputs.cpp)
     void on_peer_state(consensus::ReplicaId peer, bool up, const std::string& detail);

@@ -1,5 +1,6 @@
 // `loyal compact` discards the history before a revision, and can wait until the replicas have erased it from their
 // files. `loyal defragment` makes the replicas return the free space in their state files to the file system.
+// `loyal step-clocks` is sent to every replica in the same way.
 #include <algorithm>
 #include <chrono>
 #include <future>
@@ -28,7 +29,7 @@ constexpr std::chrono::milliseconds space_poll_every{250};
 // A replica counts as unreachable after this many failed requests in a row.
 constexpr unsigned space_failures_max = 3;
 
-// The progress of one replica in an erasure or a defragmentation.
+// The progress of one replica in an erasure, a defragmentation or a step of its clock.
 struct SpaceProgress {
     consensus::ReplicaId replica;
     bool is_done = false;
@@ -165,11 +166,7 @@ Answer<Exit> compact(const Globals& globals, const CompactOptions& options) {
     return print_replicas(globals, replicas, std::move(document));
 }
 
-void note_defragmentation(SpaceProgress& progress, const Result<std::string>& reply) {
-    if (!reply) {
-        return progress.note_failure(reply.error().message);
-    }
-    const Json said = Json::parse(bounded_json(*reply), nullptr, false);
+void note_defragmentation(SpaceProgress& progress, const Json& said) {
     const std::uint64_t bytes = reported_number(said, "/db_bytes");
     progress.failures = 0;
     progress.is_done = said.contains("done") && said["done"] == true;
@@ -179,14 +176,27 @@ void note_defragmentation(SpaceProgress& progress, const Result<std::string>& re
                                       : "defragmenting";
 }
 
+void note_clock_step(SpaceProgress& progress, const Json& said) {
+    const std::uint64_t ms = reported_number(said, "/stepped_ms");
+    progress.is_done = true;
+    progress.result = {{"stepped_ms", ms}};
+    progress.state = ms == 0 ? "its clock needs no step" : fmt::format("stepped its clock forward by {} s", ms / 1'000);
+}
+
+struct ReplicaCommand {
+    std::string line;
+    const char* action;                         // Completes the sentence "only an admin may ...".
+    void (*note)(SpaceProgress&, const Json&);  // Records a replica's response.
+};
+
 // Sends the command to all unfinished replicas at the same time.
-Answer<void> poll_defragmentation(client::Client& client, const std::string& command, SpaceProgresses& replicas) {
+Answer<void> poll_command(client::Client& client, const ReplicaCommand& command, SpaceProgresses& replicas) {
     std::vector<std::pair<SpaceProgress*, std::future<Result<std::string>>>> replies;
     for (SpaceProgress& each : replicas) {
         if (!each.is_done) {
             auto promise = std::make_shared<std::promise<Result<std::string>>>();
             replies.emplace_back(&each, promise->get_future());
-            client.control(each.replica, command,
+            client.control(each.replica, command.line,
                            [promise](const Result<std::string>& reply) { promise->set_value(reply); });
         }
     }
@@ -194,23 +204,25 @@ Answer<void> poll_defragmentation(client::Client& client, const std::string& com
     for (auto& [progress, future] : replies) {
         const Result<std::string> reply = future.get();
         denials += !reply && reply.error().code == Errc::permission ? 1U : 0U;
-        note_defragmentation(*progress, reply);
+        if (reply) {
+            command.note(*progress, Json::parse(bounded_json(*reply), nullptr, false));
+        } else {
+            progress->note_failure(reply.error().message);
+        }
     }
     if (denials >= client.cluster().membership().quorum().w) {
         return refuse(Exit::not_allowed, "not_allowed",
-                      "only a client with the admin permission may defragment; use --as or --key to select its key");
+                      fmt::format("only a client with the admin permission may {}; use --as or --key to select its key",
+                                  command.action));
     }
     return {};
 }
 
-Answer<Exit> defragment(const Globals& globals) {
+Answer<Exit> command_replicas(const Globals& globals, const ReplicaCommand& command) {
     Globals for_requests = globals;
     for_requests.timeout.clear();  // An unreachable replica must not use up the whole wait.
     const Connection connection = TRY(connect(for_requests, {.fallback_key = "admin"}));
-    const std::string command = fmt::format("defragment {}", crypto::random_u64());
-    const auto poll = [&](SpaceProgresses& replicas) {
-        return poll_defragmentation(*connection.client, command, replicas);
-    };
+    const auto poll = [&](SpaceProgresses& replicas) { return poll_command(*connection.client, command, replicas); };
     const SpaceProgresses replicas = TRY(follow_replicas(globals, *connection.client, poll));
     return print_replicas(globals, replicas, Json::object());
 }
@@ -236,7 +248,19 @@ void add_space_commands(CLI::App& app, CommandContext& context) {
                     "Waits up to --timeout (default: 3h), and exits with 1 unless every replica has finished. "
                     "Requires the admin permission",
                     "loyal defragment\n  loyal defragment -w json");
-    when_chosen(command, context, [&context] { return defragment(context.globals); });
+    when_chosen(command, context, [&context] {
+        return command_replicas(
+            context.globals, {fmt::format("defragment {}", crypto::random_u64()), "defragment", note_defragmentation});
+    });
+
+    command =
+        add_command(app, "step-clocks",
+                    "Move the replicas' clocks forward to their wall clocks, if a quorum of those agrees. Steps of up "
+                    "to 2h are automatic. A step cannot be undone. Requires the admin permission",
+                    "loyal step-clocks");
+    when_chosen(command, context, [&context] {
+        return command_replicas(context.globals, {"step-clock", "step the clocks", note_clock_step});
+    });
 }
 
 }  // namespace loyal::cli

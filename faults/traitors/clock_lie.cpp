@@ -36,6 +36,7 @@ class ClockLie final : public FaultModel {
         } else if (auto* answer = std::get_if<consensus::ClockAnswer>(&send.message)) {
             answer->received_us = shifted(answer->received_us, offset_us);
             answer->sent_us = shifted(answer->sent_us, offset_us);
+            answer->system_us = answer->system_us == 0 ? 0 : shifted(answer->system_us, offset_us);
         }
         return one(std::move(send));
     }

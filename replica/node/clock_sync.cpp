@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "replica/node/slewed_clock.h"
+
 namespace loyal::replica {
 namespace {
 
@@ -15,6 +17,7 @@ constexpr std::size_t samples_max = 8;    // RFC 5905 §10
 constexpr std::uint64_t first_probes = 8;
 constexpr std::uint64_t first_probe_ms = 100;
 constexpr std::uint64_t sample_age_max_ms = 30'000;
+constexpr std::uint64_t system_clock_age_max_intervals = 3;
 constexpr std::uint64_t answers_per_second_max = 16;
 // A smaller change in offset may come from slewing rather than a jump (SlewedClock slews by 20 ms per second).
 constexpr std::int64_t jump_min_us = 50'000;
@@ -114,7 +117,7 @@ std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> ClockSync::t
 }
 
 std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaId from, const consensus::ClockProbe& probe,
-                                                        std::uint64_t own_us) {
+                                                        std::uint64_t own_us, std::optional<std::int64_t> lead_us) {
     if (from.value >= peers_.size()) {
         return std::nullopt;
     }
@@ -127,7 +130,8 @@ std::optional<consensus::ClockAnswer> ClockSync::probed(consensus::ReplicaId fro
     if (++peer.asked > answers_per_second_max) {
         return std::nullopt;
     }
-    return consensus::ClockAnswer{probe.sent_us, own_us, own_us};
+    const std::uint64_t system_us = lead_us ? own_us + static_cast<std::uint64_t>(*lead_us) : 0;
+    return consensus::ClockAnswer{probe.sent_us, own_us, own_us, system_us};
 }
 
 // ---- Responses
@@ -189,6 +193,11 @@ std::optional<ClockSync::Sample> ClockSync::sample_of(const consensus::ClockAnsw
     if (sample.offset.high_us < sample.offset.low_us) {
         return std::nullopt;  // it claims to have held the probe for longer than the exchange took
     }
+    if (answer.system_us != 0 && answer.system_us <= time_us_max) {
+        const std::int64_t lead_us =
+            static_cast<std::int64_t>(answer.system_us) - static_cast<std::int64_t>(answer.sent_us);
+        sample.system = ClockInterval{sample.offset.low_us + lead_us, sample.offset.high_us + lead_us};
+    }
     return sample;
 }
 
@@ -238,7 +247,8 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
         view.peer_jumps.push_back(peers_[i].jumps);
         if (const Sample* best = best_of(peers_[i], own_us)) {
             const ClockInterval offset = aged(*best, own_us);
-            view.peers[i] = PeerClock{offset.middle_us(), offset.half_us(), best->round_trip_us, now_ms_ - best->at_ms};
+            view.peers[i] = PeerClock{offset.middle_us(), offset.half_us(), best->round_trip_us, now_ms_ - best->at_ms,
+                                      std::abs(offset.gap_to({})) > 2 * options_.spread_max_us};
         }
     }
     view.probes = probes_;
@@ -280,16 +290,36 @@ ClockView ClockSync::view(std::uint64_t own_us) const {
     return view;
 }
 
+// Only a peer's newest response counts, because its system clock may have been set again. The offsets are relative to
+// the local clock, which may have slewed since.
+bool ClockSync::confirms_system_clock(std::int64_t lead_us) const {
+    const auto agrees = [&](const Peer& peer) {
+        if (peer.samples.empty() || !peer.samples.back().system) {
+            return false;
+        }
+        const std::uint64_t age_ms = now_ms_ - peer.samples.back().at_ms;
+        const std::int64_t slewed_us = static_cast<std::int64_t>(age_ms) * 1'000 / SlewedClock::slew_divisor;
+        return age_ms <= system_clock_age_max_intervals * options_.interval_ms &&
+               std::abs(peer.samples.back().system->gap_to({lead_us, lead_us})) <=
+                   2 * options_.spread_max_us + slewed_us;
+    };
+    return 1 + static_cast<std::size_t>(std::ranges::count_if(peers_, agrees)) >= options_.quorum;
+}
+
 // ---- Jumps
+
+void ClockSync::forget_samples() {
+    for (Peer& peer : peers_) {
+        peer.under_way.clear();
+        peer.samples.clear();
+        peer.jump.reset();
+    }
+}
 
 // If the local clock went backward, it has jumped, and the outstanding probes and the samples are invalid.
 void ClockSync::observe_own(std::uint64_t own_us) {
     if (own_us < last_own_us_) {
-        for (Peer& peer : peers_) {
-            peer.under_way.clear();
-            peer.samples.clear();
-            peer.jump.reset();
-        }
+        forget_samples();
         own_jump(-static_cast<std::int64_t>(std::min(time_us_max, last_own_us_ - own_us)));
     }
     last_own_us_ = own_us;

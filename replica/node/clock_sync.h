@@ -8,7 +8,8 @@
 // 3. The correct clocks lie in the range that at least n - f of the intervals cover, including that of the local clock
 //    (Marzullo and Owicki, PODC'83). Up to f Byzantine replicas cannot move that range away from the correct clocks.
 //
-// The estimates are for monitoring only. Neither the consensus protocol nor the hybrid logical clock uses them.
+// These estimates are for monitoring only. The responses also carry the peers' system clocks, which decide whether the
+// local clock may step forward to its own system clock (protocol rule H6). No peer's time is ever adopted.
 //
 // The class is single-threaded and does no I/O: the caller reads the clock, sends the probes and passes in the
 // responses. An offset is the peer's clock minus the local clock, in microseconds, so a positive offset means that the
@@ -48,6 +49,7 @@ struct PeerClock {
     std::int64_t round_trip_us = 0;  // Round-trip time of the probe that this estimate is based on.
     // Age of this estimate: milliseconds since the peer answered the probe that it is based on.
     std::uint64_t age_ms = 0;
+    bool is_apart = false;  // True if the two clocks certainly differ by more than the protocol allows.
 };
 
 enum class ClockVerdict : std::uint8_t {
@@ -80,10 +82,23 @@ struct ClockView {
     std::vector<std::uint64_t> peer_jumps;  // Number of detected jumps of each peer's clock, by replica index.
 };
 
+// A clock that is at most this far behind its system clock needs no step, because it slews there within a minute.
+inline constexpr std::int64_t clock_step_min_us = 1'000'000;
+inline constexpr std::int64_t automatic_clock_step_max_us = 2 * 3'600 * std::int64_t{1'000'000};
+
+// Whether a replica's clock may step forward to its system clock (protocol rule H6).
+enum class ClockStep : std::uint8_t {
+    needless,     // The system clock is not ahead by more than clock_step_min_us.
+    unconfirmed,  // No quorum of system clocks agrees with the local one.
+    on_command,   // The step is too large to be automatic, or the cluster's feature version is too old.
+    automatic,
+};
+
 struct ClockSyncOptions {
     consensus::ReplicaId self;
     std::size_t replicas = 0;
-    std::size_t faults = 0;  // Number of faulty replicas tolerated (f).
+    std::size_t faults = 0;         // Number of faulty replicas tolerated (f).
+    std::size_t quorum = SIZE_MAX;  // Number of system clocks that must agree before a step.
     // The protocol's assumed limit on how far a correct clock can be from real time. It is half of the difference that
     // the protocol allows between two correct clocks.
     std::int64_t spread_max_us = 0;
@@ -102,15 +117,20 @@ class ClockSync {
     // of the local clock.
     [[nodiscard]] std::vector<std::pair<consensus::ReplicaId, consensus::ClockProbe>> tick(std::uint64_t now_ms,
                                                                                            std::uint64_t own_us);
-    // Returns the response to a peer's probe, or nullopt if the peer exceeds the rate limit for probes.
+    // Returns the response to a peer's probe, or nullopt if the peer exceeds the rate limit for probes. `lead_us`,
+    // here and below, is how far the system clock is ahead of the local clock.
     [[nodiscard]] std::optional<consensus::ClockAnswer> probed(consensus::ReplicaId from,
-                                                               const consensus::ClockProbe& probe,
-                                                               std::uint64_t own_us);
+                                                               const consensus::ClockProbe& probe, std::uint64_t own_us,
+                                                               std::optional<std::int64_t> lead_us = std::nullopt);
     // Records a peer's response. Returns the time since the probe was sent, or nullopt if the response is dropped.
     std::optional<std::uint64_t> answered(consensus::ReplicaId from, const consensus::ClockAnswer& answer,
                                           std::uint64_t own_us);
 
     [[nodiscard]] ClockView view(std::uint64_t own_us) const;
+    // Returns true if the system clocks of a quorum, including this replica, agree with the local system clock.
+    [[nodiscard]] bool confirms_system_clock(std::int64_t lead_us) const;
+    // Discards the outstanding probes and the samples. Call it when the local clock has jumped.
+    void forget_samples();
     // Returns and clears the pending log messages about detected clock jumps. The messages are rate-limited.
     [[nodiscard]] std::vector<std::string> take_notes();
 
@@ -119,6 +139,7 @@ class ClockSync {
         ClockInterval offset;
         std::int64_t round_trip_us = 0;
         std::uint64_t own_us = 0, at_ms = 0;
+        std::optional<ClockInterval> system;  // The offset of the peer's system clock, if the peer reported it.
     };
     struct Jump {
         ClockInterval by;

@@ -11,6 +11,7 @@ ClockSyncOptions clock_options(const NodeState& standing) {
     result.self = standing.self;
     result.replicas = standing.quorum.n;
     result.faults = standing.quorum.f;
+    result.quorum = standing.quorum.q;
     for (std::uint16_t index = 0; index < result.replicas; ++index) {
         result.ids.push_back(standing.membership.number_of(consensus::ReplicaId(index)));
     }
@@ -291,14 +292,15 @@ void Node::tick_reconfiguration() {
     }
 }
 
-// A peer's clock readings only feed the estimates that are shown to operators (H4). The core learns the round trip,
-// which is measured on the local clock alone (W1).
+// A peer's clock readings never set the local clock (H4, H6). The core learns the round trip, which is measured on the
+// local clock alone (W1).
 bool Node::on_clock_message(consensus::ReplicaId from, const consensus::PeerMessage& message) {
     if (const auto* probe = std::get_if<consensus::ClockProbe>(&message)) {
         if (probe->padding_bytes > 0) {
             return false;
         }
-        if (const auto answer = clocks_.probed(from, *probe, port_.wall_us())) {
+        const std::uint64_t own_us = port_.wall_us();
+        if (const auto answer = clocks_.probed(from, *probe, own_us, port_.system_lead_us())) {
             peers_.send(from, *answer);
         } else {
             rejected_.add("too many clock probes");
@@ -322,6 +324,38 @@ void Node::compare_clocks() {
     for (const std::string& text : clocks_.take_notes()) {
         port_.log(text);
     }
+    if (clock_step() == ClockStep::automatic) {
+        step_clock();
+    }
+}
+
+bool Node::is_system_clock_confirmed() const {
+    const auto lead_us = port_.system_lead_us();
+    return lead_us && clocks_.confirms_system_clock(*lead_us);
+}
+
+// Before feature version 7 a step uses up lease time and retention, so an operator must decide (H6).
+ClockStep Node::clock_step() const {
+    const std::int64_t lead_us = port_.system_lead_us().value_or(0);
+    if (lead_us <= clock_step_min_us) {
+        return ClockStep::needless;
+    }
+    if (!clocks_.confirms_system_clock(lead_us)) {
+        return ClockStep::unconfirmed;
+    }
+    const bool is_automatic = lead_us <= automatic_clock_step_max_us && !standing_.rule_off("H6") &&
+                              status().rules.in_force >= consensus::execution_rules_clock_steps;
+    return is_automatic ? ClockStep::automatic : ClockStep::on_command;
+}
+
+std::int64_t Node::step_clock() {
+    if (const ClockStep kind = clock_step(); kind == ClockStep::needless || kind == ClockStep::unconfirmed) {
+        return 0;
+    }
+    const std::int64_t lead_us = port_.system_lead_us().value_or(0);
+    port_.step_clock();
+    clocks_.forget_samples();
+    return lead_us;
 }
 
 // S6: parts of a checkpoint are read and written in the background.

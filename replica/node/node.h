@@ -184,6 +184,12 @@ class Node {
     [[nodiscard]] PeersView peers_view() const { return reports_.view(monotonic_ms_); }
     // Returns the current offsets of the peers' clocks from the local clock, which it reads with NodePort::wall_us().
     [[nodiscard]] ClockView clock_view() const { return clocks_.view(port_.wall_us()); }
+    // Returns true if a quorum of system clocks agrees with this machine's.
+    [[nodiscard]] bool is_system_clock_confirmed() const;
+    [[nodiscard]] ClockStep clock_step() const;
+    // Steps the clock to the system clock, and returns the size of the step in microseconds. Returns 0 without a step
+    // if clock_step() is `needless` or `unconfirmed`. The node takes automatic steps itself.
+    std::int64_t step_clock();
     [[nodiscard]] NodeCounters counters() const;
     // Returns true if the node is idle: no envelope, read, outgoing message, block execution or view change is pending.
     [[nodiscard]] bool is_at_rest() const;

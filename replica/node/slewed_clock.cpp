@@ -59,6 +59,15 @@ std::int64_t SlewedClock::merge(std::uint64_t committed_ms, std::uint64_t precis
     return moved_us;
 }
 
+// The boot clock is read last, so that a pause between the two readings cannot put this clock ahead of the wall clock.
+std::int64_t SlewedClock::step() {
+    const std::int64_t wall_us = source_.wall_us();
+    const std::int64_t moved_us = std::max<std::int64_t>(0, wall_us - static_cast<std::int64_t>(now_us()));
+    time_us_ += moved_us;
+    error_us_ -= moved_us;
+    return moved_us;
+}
+
 bool SlewedClock::has_left(const ClockRecord& record) const {
     return record.boot != source_.boot || std::abs(by_boot(record, last_boot_us_) - time_us_) > left_after_us ||
            std::abs(by_wall(record, last_wall_us_) - time_us_) > left_after_us;

@@ -1,7 +1,7 @@
 // SlewedClock supplies the physical time for block timestamps (the hybrid logical clock). It follows the wall clock
 // smoothly and never goes backward, so stepping the wall clock by an hour neither freezes the cluster's time nor makes
 // it jump. It starts from the wall clock, advances with CLOCK_BOOTTIME, and corrects any difference from the wall clock
-// by at most 20 ms per second (slewing).
+// by at most 20 ms per second (slewing). It jumps only forward, and only through merge() and step().
 //
 // A restarted process resumes the clock from a saved ClockRecord. Otherwise it would adopt a stepped wall clock
 // immediately and disagree with its peers, which are still slewing. Single-threaded.
@@ -51,6 +51,9 @@ class SlewedClock {
     // A Byzantine primary cannot abuse this, because f + 1 correct replicas checked that the timestamp was at most
     // `precision_ms` ahead of their own clocks.
     std::int64_t merge(std::uint64_t committed_ms, std::uint64_t precision_ms);
+
+    // Moves this clock forward to the wall clock (protocol rule H6). Returns how far it moved, in microseconds.
+    std::int64_t step();
 
     // Returns the record of the last clock reading, for saving to disk.
     [[nodiscard]] ClockRecord record() const { return {source_.boot, last_boot_us_, last_wall_us_, time_us_}; }

@@ -78,6 +78,7 @@ TEST_F(ArgumentsTest, every_command_has_help_with_an_example) {
                               "history",
                               "compact",
                               "defragment",
+                              "step-clocks",
                               "txn",
                               "lease",
                               "lease grant",

@@ -120,6 +120,7 @@ TEST(Control, refuses_the_rest_by_name) {
     EXPECT_THAT(refusal("trace"), HasSubstr("since=US"));
     EXPECT_THAT(refusal("trace since=-1"), HasSubstr("since=US"));
     EXPECT_THAT(refusal("defragment now"), HasSubstr("a number"));
+    EXPECT_THAT(refusal("step-clock 1h"), HasSubstr("no arguments"));
     EXPECT_THAT(refusal("evidence all"), HasSubstr("all"));
     EXPECT_THAT(refusal(std::string(5'000, 'x')), HasSubstr("bytes"));
 }
@@ -136,7 +137,8 @@ TEST(Control, a_fault_reads_back_from_its_line) {
     }
 }
 
-TEST(Control, only_evidence_and_defragment_are_not_experiments) {
+TEST(Control, only_evidence_and_maintenance_are_not_experiments) {
+    EXPECT_FALSE(faults::is_experiment(*faults::parse_control("step-clock", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("defragment 7", 4)));
     EXPECT_FALSE(faults::is_experiment(*faults::parse_control("evidence", 4)));
     for (const char* line : {"fault none", "net show", "net heal", "net to=1 cut", "clock mend", "pause 1s",

@@ -247,6 +247,19 @@ TEST(ClockStepsTest, a_long_sleep_and_a_pause_between_readings_are_no_steps) {
     EXPECT_EQ(watch.steps.count(), 0U);
 }
 
+TEST(SlewedClockTest, steps_forward_to_the_wall_clock_but_never_back) {
+    Fake fake;
+    SlewedClock clock(fake.source());
+    fake.wall += hour;
+    EXPECT_EQ(clock.step(), hour);
+    EXPECT_EQ(clock.behind_wall_us(), 0);
+    const std::uint64_t stepped_us = clock.now_us();
+    EXPECT_EQ(stepped_us, static_cast<std::uint64_t>(fake.wall));
+    fake.wall -= hour;
+    EXPECT_EQ(clock.step(), 0);
+    EXPECT_EQ(clock.now_us(), stepped_us);
+}
+
 TEST(SlewedClockTest, reads_the_machines_clocks) {
     SlewedClock clock(machine_clocks());
     const std::uint64_t first = clock.now_ms();

@@ -27,6 +27,7 @@ class ClockLiar final : public faults::FaultModel {
             const auto by_us = static_cast<std::uint64_t>(lie_(send.to));
             answer->received_us += by_us;
             answer->sent_us += by_us;
+            answer->system_us += by_us;
         }
         return one(std::move(send));
     }
@@ -45,7 +46,7 @@ class ClockWorld {
         std::uint32_t loss_ppm = 0;
     };
     explicit ClockWorld(const Shape& shape, consensus::FaultModel model = consensus::FaultModel::byzantine)
-        : shape_(shape), random_(shape.seed), cluster_(shape.n, model), clocks(shape.n) {
+        : shape_(shape), random_(shape.seed), cluster_(shape.n, model), clocks(shape.n), leads_ms(shape.n) {
         for (std::size_t i = 0; i < shape.n * shape.n; ++i) {
             ways_us_.push_back(random_.below(shape.delay_max_us + 1));
         }
@@ -92,6 +93,11 @@ class ClockWorld {
         void accuse(const consensus::Accuse&) override {}
         void log(const std::string&) override {}
         std::uint64_t wall_us() override { return world.clocks[self].wall_us(world.scheduler_.now()); }
+        std::optional<std::int64_t> system_lead_us() override { return world.leads_ms[self] * 1'000; }
+        void step_clock() override {
+            world.clocks[self].set({faults::Clock::Kind::jump, std::exchange(world.leads_ms[self], 0)},
+                                   world.scheduler_.now());
+        }
         ClockWorld& world;
         std::size_t self;
     };
@@ -123,6 +129,7 @@ class ClockWorld {
 
  public:
     std::vector<sim::SimClock> clocks;
+    std::vector<std::int64_t> leads_ms;  // How far each system clock is ahead of its replica's clock.
     std::vector<std::unique_ptr<Node>> nodes;
 };
 
@@ -156,6 +163,57 @@ TEST(ClockWorldTest, a_crash_tolerant_cluster_compares_clocks_too) {
     const ClockView odd = world.nodes[2]->clock_view();
     EXPECT_EQ(odd.verdict, ClockVerdict::outside);
     EXPECT_NEAR(static_cast<double>(odd.offset_us), 1'999'000, 3'000);
+}
+
+constexpr std::int64_t hour_ms = 3'600'000;
+using Leads = std::vector<std::int64_t>;
+
+TEST(ClockWorldTest, clocks_step_only_when_a_quorum_of_system_clocks_agrees_on_a_later_time) {
+    const std::pair<Leads, Leads> cases[] = {{{hour_ms, hour_ms, hour_ms, hour_ms}, {0, 0, 0, 0}},
+                                             {{hour_ms, hour_ms, hour_ms, 0}, {0, 0, 0, 0}},
+                                             {{hour_ms, hour_ms, hour_ms, 2 * hour_ms}, {0, 0, 0, 2 * hour_ms}},
+                                             {{hour_ms, hour_ms, 0, 0}, {hour_ms, hour_ms, 0, 0}},
+                                             {{hour_ms, hour_ms, 5'000, 5'000}, {hour_ms, hour_ms, 5'000, 5'000}},
+                                             {Leads(4, -hour_ms), Leads(4, -hour_ms)}};
+    for (const auto& [before, after] : cases) {
+        ClockWorld world({4, 9, 400, 0});
+        world.start();
+        world.run_until(3 * sim::second);
+        world.leads_ms = before;
+        world.run_until(6 * sim::second);
+        EXPECT_EQ(world.leads_ms, after);
+    }
+}
+
+TEST(ClockWorldTest, a_liar_and_one_wrong_system_clock_cause_no_step_even_on_command) {
+    ClockWorld world({4, 9, 400, 0});
+    world.start();
+    world.nodes[3]->set_fault(std::make_unique<ClockLiar>([](ReplicaId) { return hour_ms * 1'000; }));
+    world.leads_ms[0] = hour_ms;
+    world.run_until(4 * sim::second);
+    EXPECT_EQ(world.nodes[0]->clock_step(), ClockStep::unconfirmed);
+    EXPECT_EQ(world.nodes[0]->step_clock(), 0);
+    EXPECT_EQ(world.leads_ms[0], hour_ms);
+    EXPECT_EQ(world.nodes[1]->clock_step(), ClockStep::needless);
+}
+
+TEST(ClockWorldTest, a_step_of_more_than_two_hours_waits_for_the_command) {
+    ClockWorld world({4, 9, 400, 0});
+    world.clocks[2] = world.clocks[3] = {3 * hour_ms, 0};  // These two have new disks, and so the right time.
+    world.leads_ms = {3 * hour_ms, 3 * hour_ms, 0, 0};
+    world.start();
+    world.run_until(4 * sim::second);
+    EXPECT_TRUE(world.nodes[3]->is_system_clock_confirmed());
+    EXPECT_TRUE(world.nodes[3]->clock_view().peers[0]->is_apart);
+    EXPECT_FALSE(world.nodes[3]->clock_view().peers[2]->is_apart);
+    for (const std::size_t i : {0UL, 1UL}) {
+        EXPECT_EQ(world.nodes[i]->clock_step(), ClockStep::on_command);
+        EXPECT_EQ(world.nodes[i]->step_clock(), 3 * hour_ms * 1'000);
+    }
+    world.run_until(7 * sim::second);
+    for (const auto& node : world.nodes) {
+        EXPECT_EQ(node->clock_view().verdict, ClockVerdict::inside);
+    }
 }
 
 TEST(ClockWorldTest, a_jump_is_noticed_by_all_and_blamed_on_the_one_who_jumped) {

@@ -1,0 +1,37 @@
+"""Wall clocks that are set forward together, as in docs/operate/runbooks/clock.md."""
+from rig import soon
+
+HOUR_S = 3600
+
+
+def alarms(cluster):
+    return [str(each.get("alarms")) for each in cluster.status().values()]
+
+
+def lags_s(cluster):
+    return [cluster.metrics(number)["loyal_clock_behind_wall_seconds"] for number in range(4)]
+
+
+def test_a_long_step_needs_a_quorum_and_the_command_and_a_short_one_only_the_quorum(cluster):
+    cluster.loyal("--timeout 60s put leased kept --ttl 30m")
+
+    cluster.loyal("clock 0 jump 3h")
+    soon(lambda: "s ahead of this replica's clock" in alarms(cluster)[0], "the alarm of replica 0")
+    refused = cluster.json("step-clocks", 1)["replicas"][0]
+    assert "no quorum of wall clocks" in refused["why"]
+
+    for number in (1, 2, 3):
+        cluster.loyal(f"clock {number} jump 3h")
+    asks = "if that time is correct, run `loyal step-clocks`"
+    soon(lambda: all(asks in each for each in alarms(cluster)), "alarms that name the command")
+    assert min(lags_s(cluster)) > 2 * HOUR_S
+    soon(lambda: cluster.json("step-clocks", None)["complete"], "a step of every replica")
+    soon(lambda: max(lags_s(cluster)) < 1, "clocks that follow their wall clocks")
+    soon(lambda: "OK" in cluster.loyal("put after 1", None), "a write after the step")
+
+    cluster.loyal("clock all jump 1h")
+    logs = [cluster.folder / f"run/replica-{number}.log" for number in range(4)]
+    soon(lambda: all(log.read_text().count("event=clock_stepped") == 2 for log in logs), "the automatic step")
+    soon(lambda: "OK" in cluster.loyal("put after 2", None), "a write after the automatic step")
+    soon(lambda: not any("clock" in each for each in alarms(cluster)), "the end of the clock alarms")
+    assert "kept" in cluster.loyal("--timeout 60s get leased")
