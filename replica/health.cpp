@@ -466,7 +466,13 @@ std::optional<std::vector<std::size_t>> works_with(const Report& report) {
 }
 
 std::size_t spare_replicas(const Report& report) {
-    const std::size_t working = works_with(report).value_or(std::vector<std::size_t>()).size();
+    std::vector<std::size_t> replicas = works_with(report).value_or(std::vector<std::size_t>());
+    for (std::size_t i = 0; i < report.clock.peers.size(); ++i) {
+        if (const auto& peer = report.clock.peers[i]; peer && peer->is_apart) {  // It rejects this replica's blocks.
+            std::erase(replicas, report.number_of(i));
+        }
+    }
+    const std::size_t working = replicas.size();
     return working < report.quorum ? 0 : working - report.quorum;
 }
 

@@ -28,6 +28,14 @@ bool refuses_writes(const Json& row) {
     return row.contains("takes_writes") && row["takes_writes"] == false;
 }
 
+// A replica whose clock disagrees with the primary's rejects its proposals, so it cannot replace a failed replica.
+bool has_clock_off(const Json& row) {
+    return std::ranges::any_of(list_in(row, "reasons"), [](const Json& reason) {
+        return reason.is_object() && reason.contains("name") &&
+               (reason["name"] == "clock" || reason["name"] == "clocks");
+    });
+}
+
 // Returns true if w replicas, so at least one honest one, report that they work with this replica. If fewer than w
 // replicas report `works_with` at all, all of those must list it. Replicas that run release 0.1.0 or have just started
 // do not report the field.
@@ -72,8 +80,9 @@ ClusterHealth cluster_health(const consensus::Quorum& quorum, const Json& rows,
         if (takes_part(row, rows, quorum)) {
             ++health.taking_part;
             health.refusing += refuses_writes(row) ? 1 : 0;
+            health.clocks_off += has_clock_off(row) ? 1 : 0;
             const bool is_convicted = std::ranges::any_of(convicted, [&](std::uint16_t id) { return row["id"] == id; });
-            reliable += refuses_writes(row) || is_convicted ? 0 : 1;
+            reliable += refuses_writes(row) || has_clock_off(row) || is_convicted ? 0 : 1;
         }
     }
     // A client abandons a write when more than n - q replicas refuse it.
@@ -87,6 +96,8 @@ std::string verdict(const ClusterHealth& health, const consensus::Quorum& quorum
     const std::string parameters = fmt::format("{} fault model", config::name_of(model));
     const std::string problems =
         (health.refusing == 0 ? std::string() : fmt::format(", {} of them refuse writes", health.refusing)) +
+        (health.clocks_off == 0 ? std::string()
+                                : fmt::format(", {} of them with a clock that disagrees", health.clocks_off)) +
         convicted_clause(health.convicted, quorum.f);
     if (health.writes_commit && health.taking_part == quorum.n && problems.empty()) {
         return fmt::format("healthy: {} replicas, {}, tolerates {} faulty, quorum {}", quorum.n, parameters,

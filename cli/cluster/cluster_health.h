@@ -18,6 +18,7 @@ struct ClusterHealth {
     bool writes_commit = false;
     std::size_t taking_part = 0;           // Number of replicas that participate in consensus.
     std::size_t refusing = 0;              // Number of participating replicas that refuse writes.
+    std::size_t clocks_off = 0;            // Number of participating replicas whose clocks disagree with the others'.
     std::size_t tolerates = 0;             // Number of additional replica failures that the cluster tolerates.
     std::vector<std::uint16_t> convicted;  // IDs of the replicas that are proven to have violated the protocol.
 };

@@ -56,6 +56,16 @@ TEST(ClusterHealth, a_convicted_replica_counts_as_a_fault_while_writes_commit) {
     EXPECT_EQ(cluster_health(seven, rows, {3}).tolerates, 0U);
 }
 
+TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
+    for (const char* name : {"clock", "clocks", "clock_step"}) {
+        Json rows = answers(4);
+        rows[3]["reasons"].push_back({{"name", name}, {"hinders", "nothing"}});
+        const bool disagrees = std::string_view(name) != "clock_step";
+        EXPECT_EQ(cluster_health(four, rows).tolerates, disagrees ? 0U : 1U) << name;
+        EXPECT_THAT(verdict_of(rows), HasSubstr(disagrees ? "1 of them with a clock that disagrees" : "healthy"));
+    }
+}
+
 TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
     Json rows = answers(4);
     EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");

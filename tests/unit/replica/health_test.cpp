@@ -177,6 +177,13 @@ TEST(Health, a_replica_that_works_with_the_others_is_healthy) {
     EXPECT_EQ(spare_replicas(well()), 1U);
 }
 
+TEST(Health, a_peer_whose_clock_is_apart_is_not_spare) {
+    Report report = well();
+    report.clock.peers.resize(4);
+    report.clock.peers[0] = PeerClock{.is_apart = true};
+    EXPECT_EQ(spare_replicas(report), 0U);
+}
+
 TEST(Health, short_throttling_and_a_quota_below_80_percent_are_not_problems) {
     Report report = well();
     report.throttled = {{"client", "app", consensus::Resource::queue, 29}};
