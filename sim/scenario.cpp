@@ -430,6 +430,8 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
         if (mix.state_format != consensus::StateFormat::tree) {
             begin_with_old_release(scenario);
         }
+        scenario.steps_clocks =
+            scenario.wall_off_ms < 0 && scenario.core.execution_rules >= consensus::execution_rules_clock_steps;
     }
     return scenario;
 }

@@ -270,6 +270,8 @@ struct Scenario {
     // At the start of the run, the wall clocks of all machines are this many ms ahead of the true time. A planned
     // `set_time` fault corrects them.
     std::int64_t wall_off_ms = 0;
+    // If true, the replicas report their system clocks and step to them (H6), and the run lasts until they have.
+    bool steps_clocks = false;
     DiskShape disk;
     // Virtual time that a replica's executor takes for one job, such as executing a block or serving a read.
     TimeUs execute_us = 20;

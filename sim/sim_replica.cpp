@@ -266,6 +266,10 @@ std::uint64_t SimReplica::wall_us() {
     return slewed_ ? own_us + slewed_->now_us() - (SimClock::epoch_ms * 1'000 + now) : own_us;
 }
 
+std::optional<std::int64_t> SimReplica::system_lead_us() {
+    return slewed_ && context_.scenario.steps_clocks ? std::optional(slewed_->behind_wall_us()) : std::nullopt;
+}
+
 // Adjusts the clock to committed timestamps, unless a clock fault is injected.
 void SimReplica::merge_clock(const kvstore::ExecutedBlock& committed) {
     if (!clock_.is_faulty() && node_->standing().is_clocks_time(committed)) {

@@ -132,6 +132,8 @@ class SimReplica final : private replica::NodePort,
     bool diverge();
     [[nodiscard]] SimClock& clock() { return clock_; }
     [[nodiscard]] std::uint64_t wall_us() override;  // Returns the wall-clock time as this replica sees it.
+    [[nodiscard]] std::optional<std::int64_t> system_lead_us() override;
+    void step_clock() override { slewed_->step(); }
     // Deletes the wall-clock time that the process saved on disk, so that it restarts without knowing its earlier time.
     void forget_clock() { clock_kept_.reset(); }
     [[nodiscard]] bool up() const { return node_ != nullptr; }

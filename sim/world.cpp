@@ -519,14 +519,19 @@ void World::poll() {
     const bool clients_done = load_is_over && std::all_of(clients_.begin(), clients_.end(),
                                                           [](const auto& client) { return client->finished(); });
     const bool must_recover = scenario_.ending == Ending::recover;
-    if (clients_done && (!must_recover || converged()) && !awaits_hostile_envelopes()) {
+    const bool awaits_step = scenario_.steps_clocks && std::any_of(hosts_.begin(), hosts_.end(), [](Host& host) {
+                                 return host.up() && host.is_correct() &&
+                                        host.process.system_lead_us().value_or(0) > replica::clock_step_min_us;
+                             });
+    if (clients_done && (!must_recover || (converged() && !awaits_step)) && !awaits_hostile_envelopes()) {
         return stop();
     }
     if (scheduler_.now() > scenario_.faults_end_us + scenario_.recovery_max_us) {
         if (!must_recover) {
             return stop();
         }
-        std::string why = "LIVENESS: " + lagging();
+        std::string why =
+            "LIVENESS: " + lagging() + (awaits_step ? "; a clock has not stepped to its system clock" : "");
         for (const auto& client : clients_) {
             if (!client->finished()) {
                 why += "; " + client->waiting_for();

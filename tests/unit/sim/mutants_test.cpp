@@ -71,6 +71,22 @@ INSTANTIATE_TEST_SUITE_P(
         Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
     [](const auto& one) { return one.param.name; });
 
+TEST(ClockStepsInSimulation, corrected_clocks_are_followed_only_with_rule_H6) {
+    crypto::initialize();
+    std::uint64_t seed = 1;
+    while (!make_scenario(seed).steps_clocks || make_scenario(seed).ending != Ending::recover) {
+        ASSERT_LT(++seed, 1'000U);
+    }
+    SwarmOptions options;
+    options.first = seed;
+    options.seeds = 1;
+    EXPECT_TRUE(run_swarm(options).failures.empty()) << "seed " << seed;
+    options.edit = [](Scenario& scenario) { scenario.core.rules_off = {"H6"}; };
+    const SwarmReport report = run_swarm(options);
+    ASSERT_EQ(report.failures.size(), 1U) << "seed " << seed;
+    EXPECT_NE(report.failures.front().reason.find("has not stepped"), std::string::npos);
+}
+
 struct FoundSeed {
     std::uint64_t seed = 0;
     MixKind mix = MixKind::ordinary;
