@@ -335,7 +335,7 @@ std::uint8_t StateMachine::rules_in(const consensus::Recovered& recovered) const
 
 // Each block deletes only part of the compacted history, and on a full disk no client write triggers the next block.
 // While leases exist, blocks must also be frequent enough for the lease clock to count every step in full, and
-// likewise for a retention (H6). The next block has the feature version `rules` or a newer one.
+// likewise while history is charged (H6). The next block has the feature version `rules` or a newer one.
 std::optional<consensus::Hlc> StateMachine::due(std::uint8_t rules, bool drops_history) const {
     if ((drops_history && rules >= consensus::execution_rules_lean_results) || epoch_needs_block(live_) ||
         live_.ledger.is_counting()) {

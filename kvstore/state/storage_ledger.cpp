@@ -351,7 +351,11 @@ std::uint64_t StorageLedger::longest_counted_gap_ms() const {
 }
 
 std::optional<consensus::Hlc> StorageLedger::next_tick(consensus::Hlc now) const {
-    if (retention_ms_ <= counted_gap_ms_max) {
+    const auto is_charged = [](const Account& account) {
+        return !account.history.empty() ||
+               std::ranges::any_of(account.guests, [](const auto& each) { return !each.second.history.empty(); });
+    };
+    if (retention_ms_ <= counted_gap_ms_max || std::ranges::none_of(accounts_, is_charged)) {
         return std::nullopt;
     }
     return consensus::Hlc(now.wall_ms() + longest_counted_gap_ms() / 2, 0);
@@ -366,7 +370,7 @@ bool StorageLedger::retains(std::uint64_t time_ms, consensus::Hlc now) const {
 }
 
 void StorageLedger::skip_long_gap(consensus::Hlc parent, consensus::Hlc now) {
-    if (next_tick(parent) && parent != consensus::Hlc() &&
+    if (retention_ms_ > counted_gap_ms_max && parent != consensus::Hlc() &&
         now.wall_ms() > parent.wall_ms() + longest_counted_gap_ms()) {
         gaps_.push_back({parent.wall_ms(), now.wall_ms()});
         is_changed_ = true;

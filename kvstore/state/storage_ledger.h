@@ -29,8 +29,8 @@ namespace loyal::kvstore {
 
 class StateView;
 
-// While leases or a retention are running, blocks are at most half this far apart. A longer gap between two timestamps
-// is an outage or a step of the clocks, and does not count as elapsed time (protocol rule H6).
+// A longer gap between two block timestamps may be a step of the clocks, so it uses up no lease time (protocol rule
+// H6). The limit for a retention is this or more.
 inline constexpr std::uint64_t counted_gap_ms_max = 10'000;
 
 // The bytes that each record is charged in addition to its key and value, for its metadata and its indexes.
@@ -66,7 +66,7 @@ class StorageLedger {
     // Returns true if the retention of something that happened at `time_ms` has not passed at `now`.
     [[nodiscard]] bool retains(std::uint64_t time_ms, consensus::Hlc now) const;
     // Returns when the block after the one at `now` is due, so that the time between them counts towards the retention.
-    // Returns nullopt if every gap counts.
+    // Returns nullopt if every gap counts, or if nobody is charged for history.
     [[nodiscard]] std::optional<consensus::Hlc> next_tick(consensus::Hlc now) const;
     // Returns true if some prefix holds data that has not been counted yet.
     [[nodiscard]] bool is_counting() const;

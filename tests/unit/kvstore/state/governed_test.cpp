@@ -5,6 +5,7 @@
 
 #include "kvstore/operation/limit_errors.h"
 #include "tests/unit/kvstore/plain_signatures.h"
+#include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/state/operation_generator.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -406,10 +407,10 @@ TEST(GovernedCluster, the_retention_passes_in_the_empty_blocks_that_an_idle_clus
     cluster.by('y', test::put("b", "1"));
     cluster.by('y', test::put("b", "2"));
     std::optional<consensus::Hlc> due = cluster.machine.execute_at({}, cluster.machine.now_ms() + 1).due;
-    for (int blocks = 0; blocks < 40; ++blocks) {
-        ASSERT_TRUE(due);
+    for (int blocks = 0; test::is_due_before_erasure(due) && blocks < 40; ++blocks) {
         due = cluster.machine.execute_at({}, std::max(due->wall_ms(), cluster.machine.now_ms() + 1)).due;
     }
+    EXPECT_FALSE(test::is_due_before_erasure(due)) << "the empty blocks end with the last charge for history";
     EXPECT_EQ(cluster.usage('y').history_bytes, 0U);
 }
 
