@@ -18,7 +18,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "replica/shares/scheduler.h"
-#include "replica/workers/executor.h"
+#include "replica/shares/screen_task.h"
 
 namespace loyal::replica {
 

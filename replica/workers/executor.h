@@ -23,6 +23,7 @@
 #include "replica/node/execution_witness.h"
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"
+#include "replica/shares/screen_task.h"
 #include "replica/workers/disk_space.h"
 #include "replica/workers/durations.h"
 #include "replica/workers/inbox.h"
@@ -38,17 +39,6 @@ struct ExecuteTask {
 struct AdmitTask {
     std::uint64_t link = 0;
     crypto::Verified<consensus::Envelope> envelope;
-    ChargePtr charge = nullptr;
-};
-// A relayed envelope whose signature is not verified yet.
-struct ScreenedEnvelope {
-    explicit ScreenedEnvelope(consensus::Envelope unverified) : envelope(std::move(unverified)) {}
-    const consensus::Envelope envelope;
-    std::atomic<bool> is_obsolete{false};
-};
-// Marks the envelopes that fail the admission check as obsolete. It has no other result.
-struct ScreenTask {
-    std::vector<std::shared_ptr<ScreenedEnvelope>> envelopes;
     ChargePtr charge = nullptr;
 };
 struct ReadTask {
