@@ -11,6 +11,8 @@ constexpr std::uint64_t needed_min = 8;
 constexpr std::uint64_t needed_max = 4096;
 // Tolerance for lost_, because a block can be caught waiting at a tick by chance.
 constexpr std::uint64_t lost_max = 16;
+// A disk that stalled for longer has probably recovered, and the missing vote may never come.
+constexpr std::uint64_t sync_ms_max = 2'000;
 constexpr std::uint64_t overtaken_max = 8;
 constexpr std::uint64_t others_begin_max = 32;  // Cap on the estimate of needed_ at the other replicas.
 
@@ -32,6 +34,7 @@ void Unanimity::look(std::uint64_t for_quorum, std::uint64_t for_all, std::uint6
         return;
     }
     waiting_since_ = waiting_since_.value_or(tick);
+    sync_ms = std::min(sync_ms, sync_ms_max);
     if (tick - *waiting_since_ > setup_.ticks_of(setup_.options.order_latency_ms / 2 + sync_ms) ||
         lost_ > lost_max + setup_.ticks_of(sync_ms)) {
         stop_expecting();

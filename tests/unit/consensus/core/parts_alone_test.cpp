@@ -67,6 +67,19 @@ TEST_F(PartAlone, who_counts_on_everybody_sooner_than_others_waits_for_them) {
     EXPECT_LE(blocks_until_it_stops(consensus::Setup(without, *keys.verifier, *keys.signers[0])), 2 * needed);
 }
 
+TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_last_vote) {
+    Unanimity unanimity(setup);
+    while (!unanimity.expected()) {
+        unanimity.committed();
+    }
+    std::uint64_t tick = 0;
+    while (unanimity.expected() && tick < setup.ticks_of(60'000)) {
+        unanimity.look(0, 1, 30'000, ++tick);
+    }
+    EXPECT_GT(tick, setup.ticks_of(1'500));
+    EXPECT_LT(tick, setup.ticks_of(2'500));
+}
+
 // ---- Time
 
 // A cluster that was restored begins where the time of its backup ended (H1).
