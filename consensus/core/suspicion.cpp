@@ -285,11 +285,15 @@ void RecentPeak::add(std::uint64_t value, std::uint64_t now_ms) {
     current_ = std::max(current_, value);
 }
 
-// Two periods of fast commits under any primary lower all entries, because they show what the cluster can do now.
+// Two periods of fast commits under any primary lower all entries, because they show what the cluster can do now. A
+// primary's own fast commits lower its entry too. With short turns, a Byzantine primary could otherwise keep `recent_`
+// high, and with it a single slow commit of a correct primary.
 void VotingTimes::add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms) {
     latest_ms_ = ms;
     recent_.add(ms, now_ms);
-    longest_ms_.at(primary.value) = std::max(longest_ms_.at(primary.value), ms);
+    RecentPeak& own = recent_of_.at(primary.value);
+    own.add(ms, now_ms);
+    longest_ms_.at(primary.value) = std::min(std::max(longest_ms_.at(primary.value), ms), own.value());
     for (std::uint64_t& each : longest_ms_) {
         each = std::min(each, recent_.value());
     }

@@ -224,14 +224,16 @@ class RecentPeak {
 // VotingTimes records how long blocks took from their proposal to their commit under each primary (protocol rule T8).
 class VotingTimes {
  public:
-    VotingTimes(std::size_t replicas, std::size_t faults) : longest_ms_(replicas, 0), faults_(faults) {}
+    VotingTimes(std::size_t replicas, std::size_t faults)
+        : longest_ms_(replicas, 0), recent_of_(replicas), faults_(faults) {}
     void add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms);
-    // Returns the longest time that f+1 primaries needed. One of them is correct, so Byzantine ones cannot raise it.
+    // Returns the longest time that f+1 primaries needed. At least one of them is correct.
     [[nodiscard]] std::uint64_t confirmed_ms() const { return confirmed_ms_; }
     [[nodiscard]] std::uint64_t latest_ms() const { return latest_ms_; }
 
  private:
     std::vector<std::uint64_t> longest_ms_;  // For each primary. No entry exceeds `recent_`.
+    std::vector<RecentPeak> recent_of_;      // For each primary, from its own turns only.
     std::size_t faults_;
     RecentPeak recent_;
     std::uint64_t confirmed_ms_ = 0, latest_ms_ = 0;

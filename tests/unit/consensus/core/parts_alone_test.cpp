@@ -80,6 +80,20 @@ TEST_F(PartAlone, a_long_stall_of_the_disk_is_not_repeated_as_a_wait_for_the_las
     EXPECT_LT(tick, setup.ticks_of(2'500));
 }
 
+// ---- Voting times
+
+TEST(VotingTimesAlone, a_slow_primary_cannot_preserve_one_slow_commit_of_a_correct_one) {
+    VotingTimes times(4, 1);
+    times.add(ReplicaId(1), 2'000, 0);
+    times.add(ReplicaId(0), 2'000, 0);
+    EXPECT_EQ(times.confirmed_ms(), 2'000U);
+    for (std::uint64_t turn = 1; turn <= 20; ++turn) {
+        const ReplicaId primary(static_cast<std::uint16_t>(turn % 4));
+        times.add(primary, primary.value == 0 ? 2'000 : 0, turn * 3'000);
+    }
+    EXPECT_EQ(times.confirmed_ms(), 0U);
+}
+
 // ---- Time
 
 // A cluster that was restored begins where the time of its backup ended (H1).
