@@ -34,7 +34,7 @@ constexpr std::uint64_t slow_lasts_ms = LeaderStats::window_ms * 11 / 10;
 // its own votes (T8).
 constexpr std::uint64_t progress_voting_times = 3;
 constexpr std::uint64_t fast_voting_ms = 100;  // The configured timeouts cover voting times up to this (T8).
-// A slow disk postpones deferred log records by at most this time, because receipts and lagging peers wait for them.
+// A slow disk postpones deferred log records by at most this time, because lagging peers wait for them.
 constexpr std::uint64_t slow_idle_ms_max = 2'000;
 
 std::uint64_t unless_fast(std::uint64_t voting_ms) {
@@ -62,8 +62,8 @@ std::uint64_t Pacemaker::slow_disk_ms() const {
     return setup_.options.adaptive && setup_.rules.has("T8-disk") ? unless_fast(2 * sync_ms_.value()) : 0;
 }
 
-// The local disk needs no confirmation, because no peer controls it. Any other cause of delay must have shown under f+1
-// primaries.
+// The local disk needs no confirmation, because others can lengthen a write only by its size. Any other cause of delay
+// must have shown under f+1 primaries.
 std::uint64_t Pacemaker::allowance_ms() const {
     const bool confirms = setup_.options.adaptive && setup_.rules.has("T8-votes");
     return std::max(slow_disk_ms(), confirms ? voting_times_.confirmed_ms() : 0);
@@ -137,7 +137,7 @@ std::uint64_t Pacemaker::message_delay_ms() const {
 
 // Each second with commits undoes one backoff step, so that a network attack cannot leave the timeouts inflated after
 // it stops (T6, pitfall 15). A step stays while the votes need it. A primary that merely delays its proposals does not
-// lengthen the votes, and so cannot keep the step.
+// lengthen the votes, and so cannot keep the step. One that delays the votes can, until its turn ends.
 void Pacemaker::decay_backoff(View view, std::uint64_t tick) {
     const std::uint64_t second = setup_.ticks_of(1'000);
     if (backoff_ == 0 || tick - last_backoff_decay_ < second || tick - last_commit_ >= second ||
