@@ -28,12 +28,15 @@ bool refuses_writes(const Json& row) {
     return row.contains("takes_writes") && row["takes_writes"] == false;
 }
 
+bool has_reason_named(const Json& row, const char* name) {
+    return std::ranges::any_of(list_in(row, "reasons"), [name](const Json& reason) {
+        return reason.is_object() && reason.contains("name") && reason["name"] == name;
+    });
+}
+
 // A replica whose clock disagrees with the primary's rejects its proposals, so it cannot replace a failed replica.
 bool has_clock_off(const Json& row) {
-    return std::ranges::any_of(list_in(row, "reasons"), [](const Json& reason) {
-        return reason.is_object() && reason.contains("name") &&
-               (reason["name"] == "clock" || reason["name"] == "clocks");
-    });
+    return has_reason_named(row, "clock") || has_reason_named(row, "clocks");
 }
 
 // Returns true if w replicas, so at least one honest one, report that they work with this replica. If fewer than w
@@ -75,18 +78,22 @@ ClusterHealth cluster_health(const consensus::Quorum& quorum, const Json& rows,
                              const std::vector<std::uint16_t>& convicted) {
     ClusterHealth health;
     health.convicted = convicted;
-    std::size_t reliable = 0;
+    std::size_t reliable = 0, see_clocks_split = 0;
     for (const Json& row : rows) {
         if (takes_part(row, rows, quorum)) {
             ++health.taking_part;
             health.refusing += refuses_writes(row) ? 1 : 0;
             health.clocks_off += has_clock_off(row) ? 1 : 0;
+            see_clocks_split += has_reason_named(row, "clocks") ? 1 : 0;
             const bool is_convicted = std::ranges::any_of(convicted, [&](std::uint16_t id) { return row["id"] == id; });
             reliable += refuses_writes(row) || has_clock_off(row) || is_convicted ? 0 : 1;
         }
     }
     // A client abandons a write when more than n - q replicas refuse it.
-    health.writes_commit = health.taking_part >= quorum.q && health.refusing <= quorum.n - quorum.q;
+    const bool quorum_takes_writes = health.taking_part >= quorum.q && health.refusing <= quorum.n - quorum.q;
+    // More than n - q replicas include a correct one, so Byzantine replicas cannot fake a split.
+    health.clocks_split = quorum_takes_writes && see_clocks_split > quorum.n - quorum.q;
+    health.writes_commit = quorum_takes_writes && !health.clocks_split;
     const std::size_t faults_left = quorum.f - std::min(quorum.f, convicted.size());
     health.tolerates = health.writes_commit && reliable > quorum.q ? std::min(faults_left, reliable - quorum.q) : 0;
     return health;
@@ -108,8 +115,9 @@ std::string verdict(const ClusterHealth& health, const consensus::Quorum& quorum
                            further_faults(health.tolerates), health.taking_part, quorum.n, problems, parameters,
                            quorum.q);
     }
-    return fmt::format("NOT HEALTHY, writes cannot commit: {} of {} replicas take part{}, {}, quorum {}",
-                       health.taking_part, quorum.n, problems, parameters, quorum.q);
+    return fmt::format("NOT HEALTHY, writes {} commit: {} of {} replicas take part{}, {}, quorum {}",
+                       health.clocks_split ? "may not" : "cannot", health.taking_part, quorum.n, problems, parameters,
+                       quorum.q);
 }
 
 }  // namespace loyal::cli

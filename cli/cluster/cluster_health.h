@@ -16,6 +16,7 @@ namespace loyal::cli {
 
 struct ClusterHealth {
     bool writes_commit = false;
+    bool clocks_split = false;             // True if `writes_commit` is false only because too few clocks agree.
     std::size_t taking_part = 0;           // Number of replicas that participate in consensus.
     std::size_t refusing = 0;              // Number of participating replicas that refuse writes.
     std::size_t clocks_off = 0;            // Number of participating replicas whose clocks disagree with the others'.

@@ -98,6 +98,10 @@ Alert outage_alert(const Json& status, const consensus::Quorum& quorum) {
         std::count_if(rows.begin(), rows.end(), [](const Json& row) { return row["reachable"] == true; });
     if (static_cast<std::size_t>(reachable) < quorum.q) {
         alert.text = "Too few replicas respond. If they are running, check this machine's connection to them.";
+    } else if (status["taking_part"] >= quorum.q && replicas_reporting(status, "clocks") > quorum.n - quorum.q) {
+        alert.title = "Writes may not commit";
+        alert.text = "Too few of the replicas' clocks agree.";
+        alert.remedy = "runbooks/clock.md";
     } else if (status["taking_part"] >= quorum.q) {
         alert.text = "Too many replicas refuse writes because they are out of disk space.";
         alert.remedy = "runbooks/disk-full.md";

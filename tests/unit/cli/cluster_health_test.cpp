@@ -66,6 +66,17 @@ TEST(ClusterHealth, a_replica_whose_clock_disagrees_counts_as_a_fault) {
     }
 }
 
+TEST(ClusterHealth, no_commit_is_promised_while_the_clocks_are_split) {
+    Json rows = answers(4);
+    const Json split = {{"name", "clocks"}, {"hinders", "nothing"}};
+    rows[0]["reasons"].push_back(split);
+    EXPECT_TRUE(cluster_health(four, rows).writes_commit) << "one replica may lie";
+    rows[1]["reasons"].push_back(split);
+    EXPECT_FALSE(cluster_health(four, rows).writes_commit);
+    EXPECT_EQ(cluster_health(four, rows).tolerates, 0U);
+    EXPECT_THAT(verdict_of(rows), StartsWith("NOT HEALTHY, writes may not commit: 4 of 4"));
+}
+
 TEST(ClusterHealth, healthy_is_said_only_when_everybody_takes_part) {
     Json rows = answers(4);
     EXPECT_EQ(verdict_of(rows), "healthy: 4 replicas, byzantine fault model, tolerates 1 faulty, quorum 3");

@@ -92,6 +92,14 @@ TEST_F(ConsoleStatus, a_replicas_text_is_only_quoted_and_is_escaped_and_bounded)
     EXPECT_EQ(alerts_for(status_document(cluster_, responses(lie, lie))).at(0)["basis"], "agreed");
 }
 
+TEST_F(ConsoleStatus, split_clocks_are_named_as_the_cause_of_an_outage) {
+    Json report = honest();
+    report["reasons"] = Json::array({{{"name", "clocks"}, {"hinders", "nothing"}, {"text", "x"}}});
+    const Json alert = alerts_for(status_document(cluster_, responses(report, report))).at(0);
+    EXPECT_EQ(alert["title"], "Writes may not commit");
+    EXPECT_EQ(alert["remedy"], "operate/runbooks/clock.md");
+}
+
 TEST_F(ConsoleStatus, a_title_names_a_quota_or_a_throttled_party_only_if_enough_replicas_report_it) {
     Json report = honest();
     report.update(Json::parse(R"json({
