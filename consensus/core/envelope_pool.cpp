@@ -188,7 +188,10 @@ void EnvelopePool::grant_priority() {
 
 void EnvelopePool::remove(Place place) {
     const Envelope& envelope = place->envelope;
-    wasted_relays_ += place->at_leader_tick && !place->in_chain ? 1U : 0U;
+    if (place->at_leader_tick && !place->in_chain) {
+        ++wasted_relays_.envelopes;
+        wasted_relays_.bytes += envelope.bytes.size();
+    }
     dequeue(place);
     by_digest_.erase(envelope.digest);
     const auto session = by_session_.find({envelope.client, envelope.session});

@@ -148,7 +148,10 @@ class EnvelopePool {
     // Returns the size of the requests that the primary was given and has not proposed yet.
     [[nodiscard]] std::size_t left_out_bytes() const;
     // Counts the envelopes that the primary was given, and that became obsolete before they were proposed.
-    [[nodiscard]] std::uint64_t wasted_relays() const { return wasted_relays_; }
+    struct Wasted {
+        std::uint64_t envelopes = 0, bytes = 0;
+    };
+    [[nodiscard]] Wasted wasted_relays() const { return wasted_relays_; }
     // Records the result of repeating the admission checks for a pending request. A rejected request is removed from
     // the pool.
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);
@@ -230,7 +233,8 @@ class EnvelopePool {
     std::map<ReplicaId, Share> relayed_;
     std::map<ReplicaId, RelayQueue> relay_queues_;
     std::vector<CrowdedOut> crowded_out_;
-    std::uint64_t blocks_executed_ = 0, wasted_relays_ = 0;
+    Wasted wasted_relays_;
+    std::uint64_t blocks_executed_ = 0;
     std::uint64_t numbers_ = 0;
 };
 

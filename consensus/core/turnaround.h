@@ -6,7 +6,7 @@
 // from the current round trips and voting times, which grow with the distance and the load, and not from a setting.
 //
 // Clients cannot inflate the measurement, because it starts at the relay, and because the time to transfer, verify and
-// execute the blocks ahead of the request is deducted. So is the time to verify relays that a client made obsolete.
+// execute the blocks ahead of the request is deducted. So is that of the relays that a client made obsolete.
 #pragma once
 
 #include <cstdint>
@@ -57,7 +57,7 @@ class Turnaround {
         std::uint64_t excused_us = 0, bytes = 0;
     };
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
-    void excuse_wasted_relays(const EnvelopePool& pool);
+    void excuse_wasted_relays(const EnvelopePool& pool, Instant now);
     void judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
@@ -65,9 +65,11 @@ class Turnaround {
     const Distances& distances_;
     ReplicaId primary_;
     std::deque<Sample> open_;  // The relayed envelopes that are not proposed yet, oldest first.
-    // Running totals: the time that no primary could have saved, and the size of the accepted blocks.
+    // Running totals: the time that no primary could have saved, and the size of the accepted blocks and wasted relays.
     std::uint64_t excused_us_ = 0, bytes_ = 0;
-    std::uint64_t wasted_relays_ = 0;  // The pool's count that `excused_us_` includes.
+    std::optional<EnvelopePool::Wasted> wasted_;  // The pool's counts when they were last read in this turn.
+    // The size of the wasted relays that may still be in transit to the primary, and the tick of its last update.
+    std::uint64_t wasted_in_transit_ = 0, wasted_tick_ = 0;
     // The block whose voting time is being measured, with the time at which it was accepted.
     std::optional<std::pair<Height, Instant>> voting_;
     std::uint64_t last_voting_ms_ = 0;

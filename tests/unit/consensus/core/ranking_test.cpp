@@ -79,30 +79,64 @@ TEST(Turnaround, occasional_pauses_do_not_replace_a_primary) {
     EXPECT_EQ(timed.highest_view(), View(0));
 }
 
-// The delay of the relays stands for the primary's time to verify those that the client made obsolete.
+// The rivals of these tests are in session 1. A real primary would reject their relays, so the network drops them. The
+// delay of the other relays stands for the time that the rivals took.
+void delay_relays_behind_rivals(TimedCluster& timed, std::uint64_t delay_ms) {
+    timed.network = [delay_ms](const Packet& packet) -> std::optional<std::uint64_t> {
+        const auto* relay = std::get_if<Relay>(&packet.message);
+        if (relay != nullptr && relay->envelope.session == SessionId(1)) {
+            return std::nullopt;
+        }
+        return relay != nullptr ? delay_ms : 0;
+    };
+}
+
+void submit_to_backups(TimedCluster& timed, const std::string& text, std::uint64_t seq, std::uint64_t session) {
+    const Envelope envelope = timed.cluster.envelope(text, seq, session);
+    for (const std::size_t backup : {1UL, 2UL, 3UL}) {
+        timed.cluster.submit(backup, envelope);
+    }
+}
+
+// The sample is taken only if the rivals leave one of the 16 places for open samples.
 TEST(Turnaround, relays_that_a_client_makes_obsolete_are_not_blamed_on_the_primary) {
-    const auto is_replaced = [](std::uint64_t rivals_per_tick) {
+    const auto is_replaced = [](std::uint64_t rivals) {
         TimedCluster timed(shape_of({}, {}));
-        timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Relay>(packet) ? 30 : 0); };
-        const auto submit_to_backups = [&](std::uint64_t seq) {
-            for (const std::size_t backup : {1UL, 2UL, 3UL}) {
-                timed.cluster.submit(backup, "B", seq);
+        delay_relays_behind_rivals(timed, 20);
+        for (std::uint64_t round = 0; round < 20 && timed.highest_view() == View(0); ++round) {
+            for (std::uint64_t i = 1; i <= rivals; ++i) {
+                submit_to_backups(timed, "B", round * rivals + i, 1);
             }
-        };
-        for (std::uint64_t tick = 0, seq = 0; tick < 300 && timed.highest_view() == View(0); ++tick) {
-            const std::uint64_t first = seq + 1;
-            for (std::uint64_t i = 0; i <= rivals_per_tick; ++i) {
-                submit_to_backups(++seq);
+            timed.run(100);
+            submit_to_backups(timed, "sample", round + 1, 2);
+            for (std::uint64_t i = 1; i <= rivals; ++i) {
+                timed.cluster.submit(0, "A", round * rivals + i, 1);
             }
-            timed.run(timed.cluster.tick_ms);
-            for (std::uint64_t rival = first; rival < seq; ++rival) {
-                timed.cluster.submit(0, "A", rival);
-            }
+            timed.run(100);
         }
         return timed.highest_view() > View(0);
     };
     EXPECT_TRUE(is_replaced(0));
-    EXPECT_FALSE(is_replaced(15));
+    EXPECT_FALSE(is_replaced(12));
+}
+
+TEST(Turnaround, a_large_obsolete_relay_that_is_still_in_transit_is_not_blamed_on_the_primary) {
+    const auto is_replaced = [](std::size_t rival_bytes) {
+        TimedCluster timed(shape_of({}, {}));
+        timed.cluster.probe_bytes_per_ms = 1'250;
+        delay_relays_behind_rivals(timed, 50);
+        for (std::uint64_t seq = 1; seq <= 20 && timed.highest_view() == View(0); ++seq) {
+            submit_to_backups(timed, std::string(rival_bytes, 'B'), seq, 1);
+            timed.run(100);
+            timed.cluster.submit(0, "A", seq, 1);
+            timed.run(10);
+            submit_to_backups(timed, "sample", seq, 2);
+            timed.run(90);
+        }
+        return timed.highest_view() > View(0);
+    };
+    EXPECT_TRUE(is_replaced(1));
+    EXPECT_FALSE(is_replaced(110'000));
 }
 
 // No round trip has been measured here, so only the voting time shows that the whole network is slow.
