@@ -24,6 +24,10 @@ constexpr std::chrono::milliseconds released_reads_max{500};
 constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{400};
 constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
 
+// What a relay costs this replica and the primary. The primary cannot charge the client, because a faulty peer could
+// then run up a correct client's debt with copies.
+constexpr CpuTime relay_cost{150'000};
+
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.
 bool is_short(const consensus::Persist& persist) {
     return persist.records.size() <= short_write_records &&
@@ -39,6 +43,8 @@ bool is_short(const consensus::Persist& persist) {
 void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
     if (std::holds_alternative<consensus::Blocks>(frame.message())) {
         answers_.queued(to, frame.bytes());
+    } else if (const auto* relay = std::get_if<consensus::Relay>(&frame.message())) {
+        charge_client(relay->envelope.client, 0, relay_cost);
     }
     transport_.send(to, frame);
 }
