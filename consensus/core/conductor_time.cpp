@@ -44,6 +44,7 @@ void Core::Conductor::on_tick() {
 // A backup replica relays a client's envelope to the primary if it is not proposed within order_latency_ms (C2). Only
 // then do the progress and fairness timeouts (T1, T5) start for that envelope (pitfall 23).
 void Core::Conductor::relay_envelopes() {
+    proposals_.carried(distances_.expected_bytes_per_ms(voter_.leader()) * setup_.options.tick_ms);
     if (!voter_.in_view() || setup_.leads(voter_.entered()) || proposals_.pool().size() == 0) {
         return;
     }

@@ -191,6 +191,7 @@ void EnvelopePool::remove(Place place) {
     if (place->at_leader_tick && !place->in_chain) {
         ++wasted_relays_.envelopes;
         wasted_relays_.bytes += envelope.bytes.size();
+        obsolete_bytes_ += envelope.bytes.size();
     }
     dequeue(place);
     by_digest_.erase(envelope.digest);
@@ -292,7 +293,7 @@ bool EnvelopePool::needs_readmission(const Entry& entry, std::uint64_t tick, con
 // and are not in a block.
 std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t tick, const RelayPolicy& policy) {
     std::vector<Place> chosen;
-    Share open;
+    Share open{0, obsolete_bytes_};
     std::size_t operations = 0;
     const auto reserve = [&](Place place) {
         open.add(place->envelope);
@@ -360,7 +361,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
 }
 
 bool EnvelopePool::relay_newest(std::uint64_t tick) {
-    Share open;
+    Share open{0, obsolete_bytes_};
     std::size_t operations = 0;
     for (const Entry& entry : entries_) {
         if (entry.held_back) {
@@ -382,7 +383,7 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
 }
 
 std::size_t EnvelopePool::left_out_bytes() const {
-    std::size_t bytes = 0;
+    std::size_t bytes = obsolete_bytes_;
     for (const Entry& entry : entries_) {
         bytes += entry.at_leader_tick && !entry.in_chain ? entry.envelope.bytes.size() : 0;
     }
@@ -482,6 +483,7 @@ void EnvelopePool::clear_in_chain() {
 void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
     relay_queues_.clear();
     relayed_.clear();
+    obsolete_bytes_ = 0;
     block_turns_ = {};
     relay_turns_ = {};
     next_in_line_.reset();

@@ -145,13 +145,17 @@ class EnvelopePool {
     // Marks the newest request as forwarded to the primary without the usual wait, so that it can serve as a sample of
     // the primary's speed. Returns false if that would exceed the relay quota or overtake a waiting request.
     [[nodiscard]] bool relay_newest(std::uint64_t tick);
-    // Returns the size of the requests that the primary was given and has not proposed yet.
+    // Returns the size of the requests that the primary was given and has not proposed yet, including obsolete ones
+    // that may still be in transit.
     [[nodiscard]] std::size_t left_out_bytes() const;
     // Counts the envelopes that the primary was given, and that became obsolete before they were proposed.
     struct Wasted {
         std::uint64_t envelopes = 0, bytes = 0;
     };
     [[nodiscard]] Wasted wasted_relays() const { return wasted_relays_; }
+    // Records that the connection to the primary has had the time to carry `bytes`. Until then, obsolete relays keep
+    // their bytes of the relay quota, because later relays wait behind them.
+    void carried(std::size_t bytes) { obsolete_bytes_ -= std::min(obsolete_bytes_, bytes); }
     // Records the result of repeating the admission checks for a pending request. A rejected request is removed from
     // the pool.
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);
@@ -234,6 +238,7 @@ class EnvelopePool {
     std::map<ReplicaId, RelayQueue> relay_queues_;
     std::vector<CrowdedOut> crowded_out_;
     Wasted wasted_relays_;
+    std::size_t obsolete_bytes_ = 0;
     std::uint64_t blocks_executed_ = 0;
     std::uint64_t numbers_ = 0;
 };

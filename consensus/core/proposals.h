@@ -117,6 +117,7 @@ class Proposals {
     void readmitted(const Readmitted& verdict, std::uint64_t tick) {
         pool_.readmitted(verdict.envelope, verdict.accepted, tick);
     }
+    void carried(std::size_t bytes) { pool_.carried(bytes); }
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- Block and view events

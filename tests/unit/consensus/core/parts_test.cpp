@@ -379,6 +379,26 @@ TEST(Pool, a_relayed_envelope_is_never_evicted) {
     }
 }
 
+TEST(Pool, an_obsolete_relay_keeps_its_bytes_of_the_quota_until_it_has_had_the_time_to_arrive) {
+    EnvelopePool pool;
+    std::size_t relayed_bytes = 0;
+    std::uint64_t seq = 0;
+    for (bool is_relayed = true; is_relayed && seq < 20;) {
+        const Envelope large = of_client(1, ++seq, 1'000'000);
+        ASSERT_TRUE(pool.add(large, 10 * seq, false));
+        is_relayed = !pool.to_relay(10 * seq + 9, {5, 1'000}).relay.empty();
+        if (is_relayed) {
+            relayed_bytes += large.bytes.size();
+            pool.executed(block_with({of_client(1, seq)}));
+        }
+    }
+    EXPECT_LE(relayed_bytes, EnvelopePool::relayed_bytes_max);
+    EXPECT_EQ(pool.left_out_bytes(), relayed_bytes);
+    EXPECT_EQ(pool.left_out_since(), std::nullopt) << "an envelope that waits for the quota starts no timer";
+    pool.carried(1'000'000);
+    EXPECT_EQ(pool.to_relay(10 * seq + 10, {5, 1'000}).relay.size(), 1U);
+}
+
 TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
     EnvelopePool pool(100'000);
     for (std::uint64_t seq = 1; pool.add(of_client(1, seq), 0, true, member_at(3)); ++seq) {
