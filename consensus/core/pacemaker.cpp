@@ -34,6 +34,8 @@ constexpr std::uint64_t slow_lasts_ms = LeaderStats::window_ms * 11 / 10;
 // its own votes (T8).
 constexpr std::uint64_t progress_voting_times = 3;
 constexpr std::uint64_t fast_voting_ms = 100;  // The configured timeouts cover voting times up to this (T8).
+// For longer than this, only votes that were slow under f+1 primaries keep the timeouts long (T6, T8).
+constexpr std::uint64_t backoff_kept_ms_max = 30'000;
 // A slow disk postpones deferred log records by at most this time, because lagging peers wait for them.
 constexpr std::uint64_t slow_idle_ms_max = 2'000;
 
@@ -137,7 +139,7 @@ std::uint64_t Pacemaker::message_delay_ms() const {
 
 // Each second with commits undoes one backoff step, so that a network attack cannot leave the timeouts inflated after
 // it stops (T6, pitfall 15). A step stays while the votes need it. A primary that merely delays its proposals does not
-// lengthen the votes, and so cannot keep the step. One that delays the votes can, until its turn ends.
+// lengthen the votes, and so cannot keep the step. One that delays the votes can, but only early in its turn.
 void Pacemaker::decay_backoff(View view, std::uint64_t tick) {
     const std::uint64_t second = setup_.ticks_of(1'000);
     if (backoff_ == 0 || tick - last_backoff_decay_ < second || tick - last_commit_ >= second ||
@@ -146,7 +148,9 @@ void Pacemaker::decay_backoff(View view, std::uint64_t tick) {
     }
     const std::uint64_t needed_ms =
         std::min(progress_voting_times * voting_times_.latest_ms(), setup_.options.progress_max_ms);
-    if (progress_ms(view, backoff_ - 1) >= needed_ms || !setup_.rules.has("T6-keep")) {
+    const bool has_led_long =
+        !setup_.crash_mode && tenure_began_ && setup_.ms_of(tick - *tenure_began_) >= backoff_kept_ms_max;
+    if (progress_ms(view, backoff_ - 1) >= needed_ms || has_led_long || !setup_.rules.has("T6-keep")) {
         --backoff_;
         last_backoff_decay_ = tick;
     }

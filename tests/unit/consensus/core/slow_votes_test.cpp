@@ -95,6 +95,15 @@ TEST(SlowVotes, a_commit_does_not_undo_the_doubling_that_it_needed) {
     expect_rule_matters(keeps_timing_out, {"T6-keep"});
 }
 
+TEST(SlowVotes, a_primary_that_delays_the_votes_cannot_keep_the_doublings_for_ever) {
+    TimedCluster timed(with_turns_of(0, {"T8-votes", "T3"}));
+    timed.load = {0, 1, everybody};
+    timed.network = [](const Packet& packet) { return std::optional<std::uint64_t>(is<Vote>(packet) ? 700 : 0); };
+    timed.run(15'000);
+    const View view = timed.highest_view();
+    EXPECT_TRUE(timed.run_until([&] { return timed.highest_view() > view; }, 40'000));
+}
+
 TEST(SlowVotes, slow_votes_under_one_primary_lengthen_no_timeout) {
     TimedCluster timed(with_turns_of(3'000));
     timed.load = {0, 1, everybody};
