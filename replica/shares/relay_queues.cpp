@@ -57,10 +57,10 @@ void RelayQueues::screen_backlog(Queue& queue, const Payer& payer) {
     ScreenTask task;
     std::size_t bytes = 0;
     for (Relay& relay : queue.relays) {
-        bytes += relay.frame.size();
-        if (bytes > screened_bytes_max) {
-            break;
+        if (bytes + relay.frame.size() > screened_bytes_max) {
+            continue;
         }
+        bytes += relay.frame.size();
         if (!std::exchange(relay.is_decoded, true)) {
             auto message = wire::decode_peer(context_, relay.frame);  // The verifier reports a malformed frame.
             if (auto* decoded = message ? std::get_if<consensus::Relay>(&*message) : nullptr) {

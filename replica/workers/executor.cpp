@@ -373,13 +373,16 @@ void Executor::handle(AdmitTask& task) {
     finish(AdmitDone{task.link, std::move(task.envelope), std::move(result)});
 }
 
-// An error marks nothing, so the envelope's real admission check reports it.
+// An error marks nothing, so the envelope's real admission check reports it. What does not fit one slice is left to a
+// later task.
 void Executor::handle(ScreenTask& task) {
+    const auto end = std::chrono::steady_clock::now() + requests_slice;
     for (const std::shared_ptr<ScreenedEnvelope>& each : task.envelopes) {
-        if (!failed_) {
-            const Result<kvstore::AdmissionResult> result = machine_.admit(each->envelope);
-            each->is_obsolete = result && result->verdict != kvstore::Admission::admit;
+        if (failed_ || std::chrono::steady_clock::now() > end) {
+            return;
         }
+        const Result<kvstore::AdmissionResult> result = machine_.admit(each->envelope);
+        each->is_obsolete = result && result->verdict != kvstore::Admission::admit;
     }
 }
 
