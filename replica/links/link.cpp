@@ -19,9 +19,8 @@ namespace asio = boost::asio;
 constexpr std::size_t read_bytes = std::size_t{64} << 10U;
 // A client's bytes are decrypted in parts of this size, because a read can hold thousands of frames.
 constexpr std::size_t decrypted_bytes_max = std::size_t{4} << 10U;
-// The costs of a response, and of reading a socket, most of which arise outside the turns of the connection's
-// principal.
-constexpr CpuTime sent_frame_cost{2'000}, sent_byte_cost{2}, received_byte_cost{1};
+// The costs of a response, most of which arise outside the turns of the connection's principal.
+constexpr CpuTime sent_frame_cost{2'000}, sent_byte_cost{2};
 constexpr std::size_t write_bytes_max = std::size_t{256} << 10U;  // Limit of one batched write.
 constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest write buffer that is kept for reuse.
 // A host that disappears is detected after about 6 s: by TCP keepalive if the connection is idle, and

@@ -17,6 +17,9 @@ namespace loyal::replica {
 
 using CpuTime = std::chrono::nanoseconds;
 
+// The cost of reading a socket, which arises outside the turns of the connection's principal.
+inline constexpr CpuTime received_byte_cost{1};
+
 // Returns the CPU time that the calling thread has used. Unlike elapsed time, it does not grow while the thread is
 // preempted.
 [[nodiscard]] inline CpuTime thread_cpu_time() {

@@ -5,8 +5,6 @@
 namespace loyal::replica {
 namespace {
 
-// About what the peer has paid to have a relay read and decrypted. That charge moves to its relays.
-constexpr CpuTime received_relay_byte_cost{2};
 constexpr std::chrono::milliseconds screening_interval{2};
 // One screening covers the oldest relays up to this size, because the event loop decodes and hashes them.
 constexpr std::size_t screened_bytes_max = std::size_t{256} << 10U;
@@ -20,7 +18,8 @@ bool RelayQueues::post(consensus::ReplicaId peer, Bytes frame, Handler handle) {
         return false;
     }
     const Payer payer = scheduler_.payer(relays_of(peer));
-    const CpuTime receiving = received_relay_byte_cost * static_cast<std::int64_t>(frame.size());
+    // The peer has paid this to have the relay read. That charge moves to its relays.
+    const CpuTime receiving = received_byte_cost * static_cast<std::int64_t>(frame.size());
     payer.account->spend(receiving);
     scheduler_.payer(consensus::Principal::member(peer)).account->spend(-receiving);
     queue.bytes += frame.size();
