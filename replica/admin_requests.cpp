@@ -15,6 +15,15 @@ bool may_send(const kvstore::ClientRecord& client, const faults::ControlCommand&
                                                                  : kvstore::is_operator_or_approver(client);
 }
 
+// Any approver can send `step-clock` as often as it likes, so only one that moves the clock is recorded.
+bool is_audited(const faults::ControlCommand& command, const Node& node) {
+    if (std::holds_alternative<faults::StepClock>(command)) {
+        const ClockStep step = node.clock_step();
+        return step == ClockStep::on_command || step == ClockStep::automatic;
+    }
+    return !std::holds_alternative<faults::EvidenceList>(command);
+}
+
 Result<std::string> step_clock_on_command(Node& node) {
     if (node.clock_step() == ClockStep::unconfirmed) {
         return fail(Errc::invalid_argument,
@@ -77,7 +86,7 @@ void AdminRequests::control(LinkId link, const consensus::ClientId& client, cons
         return refuse(link, request.nonce, wire::RefusalCode::not_allowed,
                       "fault injection and tracing require a cluster created with --experiments");
     }
-    if (!std::holds_alternative<faults::EvidenceList>(*command)) {
+    if (is_audited(*command, node_)) {
         audit_.served(caller_of(clients_, link, client), "order", request.command);
     }
     const Result<std::string> done = run(*command);

@@ -35,3 +35,4 @@ def test_a_long_step_needs_a_quorum_and_the_command_and_a_short_one_only_the_quo
     soon(lambda: "OK" in cluster.loyal("put after 2", None), "a write after the automatic step")
     soon(lambda: not any("clock" in each for each in alarms(cluster)), "the end of the clock alarms")
     assert "kept" in cluster.loyal("--timeout 60s get leased")
+    assert [log.read_text().count('"order":"step-clock"') for log in logs] == [1] * 4, "only a step is audited"
