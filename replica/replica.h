@@ -188,6 +188,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
     void on_executor_result(ExecutorResult result);
     void on_read(LinkId link, const consensus::ClientId& client, wire::Read request);
+    void on_admit_done(AdmitDone done);
     void on_read_done(ReadDone done);
     void on_served(ServedRange range);
     void on_keeper_event(KeeperEvent event);

@@ -22,6 +22,9 @@ constexpr std::size_t check_here_bytes_max = 1024;
 constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
 // A longer result of a read is hashed and sent in a turn of its client.
 constexpr std::size_t short_result_bytes = std::size_t{8} << 10U;
+// So is a reply with more cached outcomes than this, which is estimated per outcome until then.
+constexpr std::ptrdiff_t short_reply_outcomes = 8;
+constexpr CpuTime cached_outcome_cost{1'000};
 // The core verifies a vote only when it needs it, outside the sender's turn, so every vote is charged this on arrival.
 constexpr CpuTime vote_cost{10'000};
 
@@ -270,12 +273,7 @@ void Replica::on_executor_result(ExecutorResult result) {
         clock_monitor_.executed(*block);
         node_.executed(*block);
     } else if (auto* admission = std::get_if<AdmitDone>(&result)) {
-        kvstore::AdmissionResult checked =
-            std::move(admission->result).value_or(kvstore::AdmissionResult{kvstore::Admission::unavailable, {}});
-        if (node_.accepts(checked) && !count_pending(admission->link, *admission->envelope, checked.scans)) {
-            checked.verdict = kvstore::Admission::busy;
-        }
-        node_.admitted(admission->link, std::move(admission->envelope), checked);
+        on_admit_done(std::move(*admission));
     } else if (auto* answer = std::get_if<ReadDone>(&result)) {
         if (!answer->charge || !answer->answer || answer->answer->result.size() <= short_result_bytes) {
             return on_read_done(std::move(*answer));
@@ -297,6 +295,29 @@ void Replica::on_executor_result(ExecutorResult result) {
     } else if (const auto* failed = std::get_if<StateFailed>(&result)) {
         storage_.state_damaged(failed->error.message);
     }
+}
+
+void Replica::on_admit_done(AdmitDone done) {
+    kvstore::AdmissionResult checked =
+        std::move(done.result).value_or(kvstore::AdmissionResult{kvstore::Admission::unavailable, {}});
+    if (node_.accepts(checked) && !count_pending(done.link, *done.envelope, checked.scans)) {
+        checked.verdict = kvstore::Admission::busy;
+    }
+    if (const std::ptrdiff_t outcomes = std::ssize(checked.replies.outcomes); outcomes > short_reply_outcomes) {
+        if (clients_.find(done.link) != nullptr) {
+            const ChargePtr held = charge(done.link, done.envelope->bytes.size(), cached_outcome_cost * outcomes);
+            auto reply = [this, held, link = done.link, envelope = std::move(done.envelope),
+                          cached = std::move(checked), started = workers_.executors_started]() mutable {
+                if (started == workers_.executors_started) {
+                    begin_input();
+                    node_.admitted(link, std::move(envelope), cached);
+                }
+            };
+            return scheduler_.post_result(held->payer(), std::move(reply));
+        }
+        checked.replies.outcomes.clear();  // No client connection is waiting for them.
+    }
+    node_.admitted(done.link, std::move(done.envelope), checked);
 }
 
 void Replica::on_read_done(ReadDone done) {

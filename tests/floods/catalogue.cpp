@@ -408,13 +408,21 @@ Variants variants(Of<wire::Submit> /*type*/) {
         }
         return frames;
     };
+    // Each repetition of an executed envelope gets all its cached outcomes. The envelope is too large to be admitted on
+    // the event loop.
+    const Prepare retries = [](const Sender& s) {
+        const Envelope executed = s.envelope(puts(most, 16));
+        (void)s.execute(executed);
+        return only(Submit{executed}, any_response);
+    };
     return {"submit",
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
             {{"batch", [](const Sender& s) { return envelopes<Submit>(s, puts(most, 0), 500); }},
              {"scans", [](const Sender& s) { return envelopes<Submit>(s, Operations(most, sorted_range()), 500); }},
              {"copies", copies},
-             {"rivals", rivals}}};
+             {"rivals", rivals},
+             {"retries", retries}}};
 }
 
 Variants variants(Of<wire::Read> /*type*/) {

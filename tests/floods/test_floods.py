@@ -65,6 +65,10 @@ def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_en
     assert max(flood.growth("loyal_view_changes_total")) <= arena.age_s() // TENURE_S
 
 
+def test_a_client_pays_for_the_cached_replies_to_its_retries(clusters):
+    assert clusters.measure("submit.retries", "one", 0.7).charged_share >= 0.75
+
+
 def hello(cluster, role, caller):
     """Returns the first frame of a handshake (crypto/link.cpp). It needs only the public cluster file, and makes a
     replica compute a shared secret and a signature."""
