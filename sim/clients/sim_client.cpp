@@ -455,7 +455,7 @@ void SimClient::write_ended(const Call& call, const Operation& operation, const 
         return ended(call, false, "not applied");
     }
     ++counters_.done;
-    if (auto finding = context_.world.chain().acknowledged(id_, session_id_, call.mark, operation, result.outcome)) {
+    if (auto finding = context_.world.chain().acknowledged(id_, result.session, call.mark, operation, result.outcome)) {
         context_.world.violation(fmt::format("client {}, {}: {}", index_, call.op.who, *finding));
     }
     const bool applied = was_applied(operation, result.outcome);
