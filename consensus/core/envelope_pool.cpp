@@ -222,6 +222,7 @@ void EnvelopePool::executed(const Block& block, bool by_sequence) {
                 place->open.reset(seq - mine.seq0.value);
             }
             if (place->open.none()) {
+                place->in_chain = place->in_chain || mine.digest == done.digest;  // The block may have been fetched.
                 finished.push_back(place);
             }
         }
