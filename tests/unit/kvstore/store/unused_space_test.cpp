@@ -112,6 +112,7 @@ TEST_F(UnusedSpace, includes_the_blocks_beyond_the_end_of_the_file) {
         GTEST_SKIP() << "this file system cannot preallocate";
     }
     for (bool is_first = true; must(store_->clear_unused_space(is_first)); is_first = false) {
+        write("kept-value", 2);
     }
     EXPECT_LT(allocated(), extra / 2);
     ASSERT_TRUE(preallocate());
