@@ -232,8 +232,8 @@ class Arenas:
             self.at_end.close()
             arena = Arena(self.folder, self.at_end, self.kinds[name], self.programs, self.tool)
         outcome = arena.measure(name, mode, seconds, with_times)
-        # A claim to recover, a spent fetch budget and scans that are still pending would distort the next flood.
-        has_aftermath = name in ("recover.amnesiac", "fetch.large", "submit.scans")
+        # A claim to recover, a spent fetch budget, pending scans and a ban would distort the next flood.
+        has_aftermath = name in ("recover.amnesiac", "fetch.large", "submit.scans") or name.endswith(".invalid")
         self.arena = arena if outcome.is_harmless() and not has_aftermath else None
         return outcome
 

@@ -6,6 +6,7 @@
 #include "consensus/view_change_safety.h"
 #include "crypto/random.h"
 #include "kvstore/transfer/tree_parts.h"
+#include "wire/keepalive.h"
 
 namespace loyal::floods {
 namespace {
@@ -49,6 +50,21 @@ Frames padded(const Message& message) {
     }
     frame.resize(limits::frame_bytes_max);
     return {{std::move(frame)}};
+}
+
+// Replicas do not count keepalives as frames, so every eighth frame is `counted`.
+template <class Message>
+Frames keepalives(const Message& counted, const Bytes& keepalive) {
+    Frames frames = only(counted);
+    frames.all.resize(8, keepalive);
+    return frames;
+}
+
+// Returns an envelope whose only flaw is its signature.
+Envelope forged(const Envelope& envelope) {
+    Bytes bytes(envelope.bytes.begin(), envelope.bytes.end());
+    bytes.at(bytes.size() - 32) ^= 1U;
+    return must(parse_envelope(std::make_shared<const Bytes>(std::move(bytes))));
 }
 
 // Returns distinct envelopes of `operations`: `per_second` for each second of the flood, but at most 256 MiB.
@@ -97,10 +113,14 @@ StateRequest values_request(const Sender& sender) {
 }
 
 // Returns a block for the next view that the sender leads. Its height is random, so that no two runs equivocate.
-BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t value_bytes) {
+BlockPtr own_block(const Sender& sender, std::size_t envelope_count, std::size_t value_bytes,
+                   bool forges_last = false) {
     std::vector<Envelope> content;
     while (content.size() < envelope_count) {
         content.push_back(sender.envelope(puts(1, value_bytes)));
+    }
+    if (forges_last) {
+        content.back() = forged(content.back());
     }
     const auto body = std::make_shared<const Bytes>(make_body(content));
     Header header;
@@ -223,8 +243,12 @@ Variants variants(Of<Propose> /*type*/) {
             [](const Sender& s) {
                 return only(Propose{own_block(s, most, limits::body_bytes_max / most - 200), {}});
             },
-            {{"signatures", [](const Sender& s) {
+            {{"signatures",
+              [](const Sender& s) {
                   return only(Propose{own_block(s, most, 0), {}});
+              }},
+             {"invalid", [](const Sender& s) {
+                  return only(Propose{own_block(s, most, 0, true), {}});
               }}}};
 }
 
@@ -338,10 +362,12 @@ Variants variants(Of<ClockProbe> /*type*/) {
 }
 
 Variants variants(Of<ClockAnswer> /*type*/) {
-    return {"clock_answer", [](const Sender&) { return only(ClockAnswer{}); },
+    return {"clock_answer",
+            [](const Sender&) { return only(ClockAnswer{}); },
             [](const Sender&) {
                 return padded(ClockAnswer{1, 2, 3});
-            }};
+            },
+            {{"keepalive", [](const Sender&) { return keepalives(ClockAnswer{}, wire::peer_keepalive()); }}}};
 }
 
 Variants variants(Of<Echo> /*type*/) {
@@ -385,6 +411,20 @@ Variants variants(Of<StateChunk> /*type*/) {
 
 // ---- Messages of a client
 
+// Each replica gets another envelope for the same operation, so executing one makes the relays of the others obsolete.
+Frames rivals(const Sender& sender, std::size_t value_bytes, double per_second, std::size_t window) {
+    Frames frames{
+        .all = {}, .window = window, .rivals = std::vector<std::vector<Bytes>>(sender.cluster.replicas.size())};
+    while (static_cast<double>(frames.all.size()) < per_second * sender.seconds) {
+        const Envelope first = sender.envelope(puts(1, value_bytes));
+        frames.all.push_back(frame_of(wire::Submit{first}));
+        for (std::size_t i = 0; i < frames.rivals.size(); ++i) {
+            frames.rivals[i].push_back(frame_of(wire::Submit{sender.rival_of(first, i)}));
+        }
+    }
+    return frames;
+}
+
 Variants variants(Of<wire::Submit> /*type*/) {
     using wire::Submit;
     constexpr std::size_t most = limits::envelope_ops_max;
@@ -393,19 +433,6 @@ Variants variants(Of<wire::Submit> /*type*/) {
     const Prepare copies = [](const Sender& s) {
         Frames frames = envelopes<Submit>(s, puts(1, 0), 4000);
         frames.window = 56;
-        return frames;
-    };
-    // Each replica gets another envelope for the same operation, so executing one makes the relays of the others
-    // obsolete.
-    const Prepare rivals = [](const Sender& s) {
-        Frames frames{.all = {}, .window = 56, .rivals = std::vector<std::vector<Bytes>>(s.cluster.replicas.size())};
-        while (static_cast<double>(frames.all.size()) < 2000 * s.seconds) {
-            const Envelope first = s.envelope(puts(1, 0));
-            frames.all.push_back(frame_of(Submit{first}));
-            for (std::size_t i = 0; i < frames.rivals.size(); ++i) {
-                frames.rivals[i].push_back(frame_of(Submit{s.rival_of(first, i)}));
-            }
-        }
         return frames;
     };
     // Each repetition of an executed envelope gets all its cached outcomes. The envelope is too large to be admitted on
@@ -421,7 +448,9 @@ Variants variants(Of<wire::Submit> /*type*/) {
             {{"batch", [](const Sender& s) { return envelopes<Submit>(s, puts(most, 0), 500); }},
              {"scans", [](const Sender& s) { return envelopes<Submit>(s, Operations(most, sorted_range()), 500); }},
              {"copies", copies},
-             {"rivals", rivals},
+             {"rivals", [](const Sender& s) { return rivals(s, 0, 2000, 56); }},
+             {"large_rivals", [](const Sender& s) { return rivals(s, 30'000, 400, 56); }},
+             {"invalid", [](const Sender& s) { return only(Submit{forged(s.envelope(puts(1, 0)))}); }},
              {"retries", retries}}};
 }
 
@@ -430,6 +459,8 @@ Variants variants(Of<wire::Read> /*type*/) {
             [](const Sender&) { return only(read_of({bytes_of(small_key)}), any_response); },
             [](const Sender&) { return only(read_of(seeded_range()), large_response); },
             {{"value", [](const Sender&) { return only(read_of({bytes_of(large_key)}), large_response); }},
+             {"keepalive",
+              [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
              {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }}}};
 }
 

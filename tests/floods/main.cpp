@@ -227,7 +227,7 @@ void run_flood(const Flood& flood, const std::vector<std::string>& words) {
         const Sender sender{cluster, replica_key ? &*replica_key : nullptr, client_keys[i],
                             seconds / static_cast<double>(prepared.size())};
         prepared[i] = flood.prepare(sender);
-        if (i == 0) {
+        if (i == 0 && !flood.name.ends_with(".invalid")) {
             check_frames(flood, sender, prepared[i]);
         }
         for (const config::ReplicaEntry* replica : sender.targets()) {

@@ -44,7 +44,8 @@ def test_flood(clusters, name):
     for mode in MODES if os.environ.get("LOYAL_LONG") else [rotated]:
         outcome = clusters.measure(name, mode, 0.7)
         print(mode, outcome)
-        assert outcome.arrived and not outcome.invalid and not outcome.crashed
+        assert outcome.arrived and not outcome.crashed
+        assert bool(outcome.invalid) == name.endswith(".invalid")
         assert outcome.view_changes <= outcome.planned_view_changes
         assert outcome.failures == 0
         assert math.isfinite(outcome.p99_ms), "the honest client completed no operation"
@@ -63,6 +64,20 @@ def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_en
     flood = Flood([TOOL, name, arena.cluster.folder, "one", 5, *arena.keys], "client", arena.ports, at_end)
     rig.soon(lambda: min(flood.growth("loyal_envelopes_admitted_total")) >= 5000, "the flood")
     assert max(flood.growth("loyal_view_changes_total")) <= arena.age_s() // TENURE_S
+
+
+@pytest.mark.parametrize("name", ["heartbeat.small", "relay.batch"])
+def test_a_primary_that_floods_is_replaced(tmp_path, at_end, name):
+    """The primary has no CPU limit. The flood takes over its connections, and then the real one is stopped."""
+    arena = Arena(tmp_path / "cluster", at_end, "client", rig.PROGRAMS, TOOL)
+    del arena.pids[0], arena.ports[0]
+    words = [TOOL, name, arena.cluster.folder, "one", 3, *arena.keys, arena.cluster.folder / "keys/replica-0.key"]
+    flood = Flood(words, "replica", arena.ports, at_end)
+    arena.cluster.loyal("cluster down --only 0")
+    assert flood.arrives()
+    steady = arena.honest(STEADY, 2, Outcome(), arena.memory_mib())
+    assert steady["ops"] > 0 and steady["errors"] == 0
+    assert max(flood.growth("loyal_view_changes_total")) <= 1 + arena.age_s() // TENURE_S
 
 
 def test_a_client_pays_for_the_cached_replies_to_its_retries(clusters):
