@@ -21,7 +21,7 @@ constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
 constexpr std::chrono::milliseconds released_reads_max{500};
 // What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
 // envelopes, so it cannot be measured for one client.
-constexpr CpuTime envelope_cost{20'000}, envelope_byte_cost{15}, work_unit_cost{400};
+constexpr CpuTime envelope_cost{80'000}, envelope_byte_cost{15}, work_unit_cost{400};
 constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
 
 // What a relay costs this replica and the primary. The primary cannot charge the client, because a faulty peer could
