@@ -282,7 +282,10 @@ void Scheduler::review(Clock::time_point now) {
                 account->cpu_limit = allowed;
             }
         }
-        account->worker_pace = hooks_.is_needed(party) ? 1 : std::min(1.0, account->cpu_limit.value_or(1));
+        // The pace itself can keep a client far from its limit, which must not release its backlog.
+        const bool is_paced_client = slack_ && base && party.kind == Party::Kind::client;
+        const double pace = is_paced_client ? *base * *slack_ : account->cpu_limit.value_or(1);
+        account->worker_pace = hooks_.is_needed(party) ? 1 : std::min(1.0, pace);
         const Seconds cost(slack_ ? account->cores / std::max(account->requests_per_s, 1.0) : 0);
         account->request_cost = std::min(std::chrono::duration_cast<CpuTime>(cost), queued_work_max);
     }

@@ -28,6 +28,8 @@ constexpr std::chrono::milliseconds long_write{100}, look_at_keeper_every{5};
 // A backlog of reads or admission checks delays a block by about this long, plus one of them.
 constexpr std::chrono::milliseconds requests_slice{1};
 constexpr std::chrono::milliseconds copy_quota_use_every{200};
+// What it costs to read, hash, encrypt and send a byte of a result.
+constexpr CpuTime answer_byte_cost{4};
 // A party's single-key reads do not wait behind its scans.
 enum ReadLane : std::uint8_t { lookup_lane, scan_lane, history_lane };
 
@@ -153,8 +155,11 @@ void Executor::run() {
     name_this_thread("executor");
     std::chrono::steady_clock::time_point next_quota_copy;
     while (!queue_.stopped()) {
+        end_rests(std::chrono::steady_clock::now());
         const bool is_idle = !admissions_.has_ready() && !(reads_.has_ready() && may_serve_reads());
-        std::deque<ExecutorTask> tasks = queue_.take_until(is_idle ? next_freeze() : std::chrono::steady_clock::now());
+        const auto deadline = is_idle ? next_freeze() : std::chrono::steady_clock::now();
+        std::deque<ExecutorTask> tasks =
+            queue_.take_until(resting_.empty() ? deadline : std::min(deadline, resting_.begin()->first));
         const std::lock_guard machine(machine_mutex_);
         const auto begin = std::chrono::steady_clock::now();
         for (ExecutorTask& task : tasks) {
@@ -184,7 +189,7 @@ void Executor::take_task(ExecutorTask& task) {
         return admissions_.push({principal}, std::move(task));
     }
     if (const auto* read = std::get_if<ReadTask>(&task)) {
-        const Flow flow{principal, is_short(*read) ? lookup_lane : scan_lane};
+        const Flow flow = flow_of(*read);
         reads_.push(flow, std::move(task));
     } else if (std::holds_alternative<ChangesTask>(task)) {
         reads_.push({principal, history_lane}, std::move(task));
@@ -226,7 +231,30 @@ void Executor::serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::
     }
 }
 
+Flow Executor::flow_of(const ReadTask& task) const {
+    return {principal_of(task.charge), is_short(task) ? lookup_lane : scan_lane};
+}
+
+// The size of a result is unknown until it is read, so a party can queue far more work than it has reserved. Its CPU
+// limit therefore applies to that backlog too.
+void Executor::rest_after(const ReadTask& task, std::size_t answer_bytes) {
+    const double pace = task.charge && !here_ ? task.charge->payer().account->worker_pace.load() : 1;
+    if (pace < 1 && answer_bytes > short_answer_bytes) {
+        const auto rest =
+            std::chrono::duration_cast<CpuTime>(answer_byte_cost * (static_cast<double>(answer_bytes) / pace));
+        reads_.block(flow_of(task), true);
+        resting_.emplace(std::chrono::steady_clock::now() + rest, flow_of(task));
+    }
+}
+
+void Executor::end_rests(std::chrono::steady_clock::time_point until) {
+    while (!resting_.empty() && resting_.begin()->first <= until) {
+        reads_.block(resting_.extract(resting_.begin()).mapped(), false);
+    }
+}
+
 void Executor::refuse_waiting_tasks() {
+    end_rests(std::chrono::steady_clock::time_point::max());
     const char* why = "this replica is shutting down; try again";
     for (FairQueue<ExecutorTask>* tasks : {&admissions_, &reads_}) {
         while (tasks->has_ready()) {
@@ -393,7 +421,9 @@ void Executor::handle(ReadTask& task) {
         state_failed("cannot read the state", answer.error());
         answer = tl::unexpected(recovering());
     }
-    answer_bytes_.fetch_add(answer ? answer->result.size() : 0, std::memory_order_relaxed);
+    const std::size_t bytes = answer ? answer->result.size() : 0;
+    answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+    rest_after(task, bytes);
     finish(ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge)});
 }
 

@@ -11,6 +11,7 @@
 // writing. An I/O error makes the process exit.
 #pragma once
 
+#include <map>
 #include <mutex>
 #include <thread>
 #include <variant>
@@ -172,6 +173,9 @@ class Executor {
         return answer_bytes_.load(std::memory_order_relaxed) <= limits::read_answers_bytes_max;
     }
     void serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::duration slice);
+    [[nodiscard]] Flow flow_of(const ReadTask& task) const;
+    void rest_after(const ReadTask& task, std::size_t answer_bytes);
+    void end_rests(std::chrono::steady_clock::time_point until);
     void refuse_waiting_tasks();
     // Precondition: `machine_mutex_` is held.
     void copy_quota_use() const;
@@ -212,6 +216,8 @@ class Executor {
     ExecutorOptions options_;
     WorkQueue<ExecutorTask> queue_;
     FairQueue<ExecutorTask> admissions_, reads_;  // Only the executor thread uses these queues.
+    // The blocked flows of `reads_`, by the time at which they resume. Only the executor thread uses it.
+    std::multimap<std::chrono::steady_clock::time_point, Flow> resting_;
     // Number of submitted tasks that an inline task must not overtake: those in `queue_`, and admission checks.
     std::atomic<std::size_t> unfinished_{0};
     std::atomic<std::size_t> waiting_blocks_{0};

@@ -170,6 +170,35 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     EXPECT_EQ(results.size() + rig.results.take().size(), flood + 2) << "every read gets a response";
 }
 
+TEST(ExecutorTest, a_party_with_a_cpu_limit_rests_after_each_large_result) {
+    ExecutorRig rig;
+    kvstore::test::Submission submission;
+    submission.operations = {kvstore::test::put("key", std::string(500'000, 'v'))};
+    rig.execute({kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms)});
+    const auto read_twice = [&](std::uint64_t link, char client, double pace) {
+        const ChargePtr charge = charge_to(client);
+        charge->payer().account->worker_pace = pace;
+        for (int i = 0; i < 2; ++i) {
+            ReadTask task{link, kvstore::test::client_of(client), {}, Height(0), charge};
+            task.request.query = kvstore::test::get("key");
+            rig.executor.submit(std::move(task));
+        }
+    };
+    read_twice(1, 'r', 1e-6);
+    read_twice(2, 'a', 0.5);
+    std::map<std::uint64_t, int> answered;
+    for (const ExecutorResult& result : rig.waiter.collect(rig.results, 4)) {
+        if (const auto* read = std::get_if<ReadDone>(&result)) {
+            ++answered[read->link];
+        }
+    }
+    EXPECT_EQ(answered, (std::map<std::uint64_t, int>{{1, 1}, {2, 2}}));
+    rig.executor.stop();
+    const std::vector<ExecutorResult> rest = rig.results.take();
+    ASSERT_EQ(rest.size(), 1U);
+    EXPECT_FALSE(std::get<ReadDone>(rest[0]).answer) << "the resting read is refused at shutdown";
+}
+
 TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
     ExecutorRig rig;
     rig.disk.read_takes = 2ms;
