@@ -52,6 +52,8 @@ struct Account {
     const std::shared_ptr<Usage> of_kind;  // The sum over all parties of the same kind.
     // The fraction of a core to which a worker thread slows down the party's long tasks. It is 1 without a CPU limit.
     std::atomic<double> worker_pace{1};
+    // The executor refuses the party's reads that it queued before this time. No other thread uses it.
+    std::chrono::steady_clock::time_point reads_refused_before;
 
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.

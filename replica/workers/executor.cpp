@@ -30,6 +30,7 @@ constexpr std::chrono::milliseconds requests_slice{1};
 constexpr std::chrono::milliseconds copy_quota_use_every{200};
 // What it costs to read, hash, encrypt and send a byte of a result.
 constexpr CpuTime answer_byte_cost{4};
+constexpr std::chrono::milliseconds paced_backlog_max{300};
 // A party's single-key reads do not wait behind its scans.
 enum ReadLane : std::uint8_t { lookup_lane, scan_lane, history_lane };
 
@@ -188,7 +189,8 @@ void Executor::take_task(ExecutorTask& task) {
     if (std::holds_alternative<AdmitTask>(task) || std::holds_alternative<ScreenTask>(task)) {
         return admissions_.push({principal}, std::move(task));
     }
-    if (const auto* read = std::get_if<ReadTask>(&task)) {
+    if (auto* read = std::get_if<ReadTask>(&task)) {
+        read->queued = std::chrono::steady_clock::now();
         const Flow flow = flow_of(*read);
         reads_.push(flow, std::move(task));
     } else if (std::holds_alternative<ChangesTask>(task)) {
@@ -236,14 +238,16 @@ Flow Executor::flow_of(const ReadTask& task) const {
 }
 
 // The size of a result is unknown until it is read, so a party can queue far more work than it has reserved. Its CPU
-// limit therefore applies to that backlog too.
+// limit therefore applies to that backlog too, and the part that has waited for long is refused.
 void Executor::rest_after(const ReadTask& task, std::size_t answer_bytes) {
     const double pace = task.charge && !here_ ? task.charge->payer().account->worker_pace.load() : 1;
     if (pace < 1 && answer_bytes > short_answer_bytes) {
         const auto rest =
             std::chrono::duration_cast<CpuTime>(answer_byte_cost * (static_cast<double>(answer_bytes) / pace));
+        const auto now = std::chrono::steady_clock::now();
         reads_.block(flow_of(task), true);
-        resting_.emplace(std::chrono::steady_clock::now() + rest, flow_of(task));
+        resting_.emplace(now + rest, flow_of(task));
+        task.charge->payer().account->reads_refused_before = now - paced_backlog_max;
     }
 }
 
@@ -415,6 +419,10 @@ void Executor::handle(ScreenTask& task) {
 }
 
 void Executor::handle(ReadTask& task) {
+    if (!here_ && task.charge && task.queued < task.charge->payer().account->reads_refused_before) {
+        const char* why = "this client or its organization has too many large reads queued; try again";
+        return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why)});
+    }
     Result<kvstore::ReadAnswer> answer = failed_ ? Result<kvstore::ReadAnswer>(tl::unexpected(recovering()))
                                                  : machine_.read(task.client, task.request.query);
     if (!answer && answer.error().code == Errc::corrupted) {

@@ -48,6 +48,8 @@ struct ReadTask {
     wire::Read request;
     consensus::Height lock;
     ChargePtr charge = nullptr;
+    std::chrono::steady_clock::time_point queued =
+        std::chrono::steady_clock::time_point::max();  // Set by the executor.
 };
 struct ChangesTask {
     consensus::ClientId client;

@@ -199,6 +199,29 @@ TEST(ExecutorTest, a_party_with_a_cpu_limit_rests_after_each_large_result) {
     EXPECT_FALSE(std::get<ReadDone>(rest[0]).answer) << "the resting read is refused at shutdown";
 }
 
+TEST(ExecutorTest, a_backlog_of_large_reads_that_a_cpu_limit_holds_up_is_refused) {
+    ExecutorRig rig;
+    kvstore::test::Submission submission;
+    submission.operations = {kvstore::test::put("key", std::string(100'000, 'v'))};
+    rig.execute({kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms)});
+    const ChargePtr charge = charge_to('r');
+    charge->payer().account->worker_pace = 0.004;  // A rest of 100 ms.
+    constexpr std::size_t backlog = 40;
+    for (std::size_t i = 0; i < backlog; ++i) {
+        ReadTask task{1, kvstore::test::client_of('r'), {}, Height(0), charge};
+        task.request.query = kvstore::test::get("key");
+        rig.executor.submit(std::move(task));
+    }
+    const auto results = rig.waiter.collect(rig.results, 1 + backlog);
+    ASSERT_EQ(results.size(), 1 + backlog);
+    EXPECT_TRUE(std::get<ReadDone>(results[1]).answer);
+    const auto is_refused = [](const ExecutorResult& result) {
+        const auto* read = std::get_if<ReadDone>(&result);
+        return read != nullptr && !read->answer;
+    };
+    EXPECT_GE(std::ranges::count_if(results, is_refused), 20);
+}
+
 TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
     ExecutorRig rig;
     rig.disk.read_takes = 2ms;
