@@ -88,6 +88,7 @@ Replica::Replica(ReplicaOptions options, Host& host, HostServices& services, Ope
                ClientEvents{
                    [this](Link& link, const consensus::ClientId& client) {
                        spdlog::debug("event=client_up link={} address={}", link.id(), link.remote());
+                       link.exempt_from_pause(true);  // Until it sends more than an operator's requests.
                        node_.client_connected(link.id(), client);
                    },
                    [this](Link& link, const consensus::ClientId& client, Bytes&& frame) {

@@ -33,6 +33,10 @@ bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
            answer->result.front() == static_cast<std::uint8_t>(kvstore::Status::denied);
 }
 
+bool is_from_operator(const wire::ClientMessage& request) {
+    return std::holds_alternative<wire::StatusRequest>(request) || std::holds_alternative<wire::Control>(request);
+}
+
 bool take_one(std::size_t& left) {
     const bool any = left > 0;
     left -= any ? 1 : 0;
@@ -204,6 +208,11 @@ void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
 }
 
 void Replica::on_client_result(const consensus::ClientId& client, VerifyResult result) {
+    // An operator must be able to ask why the log or the executor has fallen behind, although that pauses the clients.
+    const auto* message = std::get_if<wire::ClientMessage>(&result.outcome);
+    if (Link* link = message != nullptr && is_from_operator(*message) ? nullptr : clients_.find(result.link)) {
+        link->exempt_from_pause(false);
+    }
     if (auto* envelope = std::get_if<EnvelopeVerified>(&result.outcome)) {
         if (node_.standing().is_guest()) {
             return;  // A learner or removed member serves no client operations (G9, G10).
@@ -220,9 +229,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult r
 }
 
 void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request) {
-    const bool is_operators =
-        std::holds_alternative<wire::StatusRequest>(request) || std::holds_alternative<wire::Control>(request);
-    if (node_.standing().is_guest() && !is_operators) {
+    if (node_.standing().is_guest() && !is_from_operator(request)) {
         return;
     }
     if (auto* read_request = std::get_if<wire::Read>(&request)) {

@@ -213,7 +213,7 @@ void Link::on_read(std::size_t bytes) {
 
 // A client that does not read its responses gets no new ones while its party is above its share of them.
 bool Link::is_stalled() const {
-    return paused_ || waits_to_receive_ || is_behind_with_party();
+    return (paused_ && !is_exempt_) || waits_to_receive_ || is_behind_with_party();
 }
 
 void Link::continue_input() {

@@ -110,6 +110,8 @@ class Link : public std::enable_shared_from_this<Link> {
 
     // Pauses or resumes receiving, whatever the share of the connection's party.
     void pause(bool paused);
+    // While a connection is exempt, pause() has no effect on it. It may be made exempt only before its first input.
+    void exempt_from_pause(bool is_exempt) { is_exempt_ = is_exempt; }
 
     [[nodiscard]] std::uint64_t id() const { return id_; }
     [[nodiscard]] const Payer& payer() const { return payer_; }
@@ -212,7 +214,8 @@ class Link : public std::enable_shared_from_this<Link> {
     // The injected rate limit, or 0. The timer expires when the bytes that are being written have taken their time.
     std::uint64_t bytes_per_s_ = 0;
     boost::asio::steady_timer rate_timer_;
-    bool paused_ = false;        // True while reading is paused by pause().
+    bool paused_ = false;  // True while reading is paused by pause().
+    bool is_exempt_ = false;
     bool has_received_ = false;  // True once the remote side has sent a byte.
     bool reading_ = false;
     bool writing_ = false;

@@ -296,6 +296,18 @@ TEST(DiskFault, a_slow_disk_makes_writes_slow) {
     EXPECT_EQ(cluster.get("k"), "2");
 }
 
+TEST(DiskFault, a_replica_whose_disk_hangs_reports_that_although_it_has_paused_its_clients) {
+    ClusterOfProcesses cluster({"--experiments"});
+    cluster.up({"--only", "0,1,2"});
+    const auto victim = cluster.start_loyald(3);
+    ASSERT_TRUE(eventually([&] { return cluster.caught_up(3); }));
+    ASSERT_EQ(cluster.loyal({"disk", "3", "slow", "60s"}).exit, 0);
+    for (int block = 0; block < 80; ++block) {  // A backlog of 64 log writes pauses the clients.
+        ASSERT_EQ(cluster.loyal({"put", "k", "v"}).exit, 0);
+    }
+    EXPECT_TRUE(eventually([&] { return cluster.loyal({"status"}).out.find("the disk hangs") != std::string::npos; }));
+}
+
 TEST(DiskFault, a_failing_sync_ends_the_replica_with_the_exit_code_of_io) {
     ClusterOfProcesses cluster({"--experiments"});
     cluster.up({"--only", "0,1,2"});
