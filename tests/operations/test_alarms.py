@@ -321,7 +321,10 @@ def test_throttled(governed, tmp_path, at_end):
                     admin.folder / f"watch-{number}.log", at_end)
     kind, name = ("organization", "org-d") if governed else ("client", "greedy")
     rig.soon(lambda: f"sustained throttling of {kind} {name}" in cluster.follow("throttled.md", "Diagnose"), "f+1")
-    assert name in [labels.get("name") for labels in cluster.raises("LoyalThrottled")]
+    # Those need not include the monitored replica, which throttles only while something displaces the connections.
+    firing = f'ALERTS{{alertname="LoyalThrottled", alertstate="firing", name="{name}"}}'
+    rig.soon(lambda: cluster.follow("throttled.md", "Diagnose") and cluster.monitor.query(firing), "LoyalThrottled")
+    cluster.raises("LoyalThrottled")
     assert cluster.monitor.query(dashboard_queries()["Throttled parties"][0])
     assert "healthy: 4 replicas" in cluster.admin.loyal("status")
     cluster.follow("throttled.md", "Remove an organization" if governed else "Remove a client", ORG=name, CLIENT=name)
