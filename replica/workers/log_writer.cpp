@@ -28,7 +28,7 @@ Result<void> on_log_disk(const Work& work) {
 }  // namespace
 
 LogWriter::LogWriter(kvstore::ConsensusLog& log, Inbox<consensus::PersistId>& durable, DiskSpace& room)
-    : log_(log), durable_(durable), room_(room), thread_([this] { run(); }), stand_in_([this] { stand_in(); }) {}
+    : log_(log), durable_(durable), room_(room), thread_([this] { run(); }) {}
 
 LogWriter::~LogWriter() {
     stop();
@@ -44,6 +44,8 @@ void LogWriter::stop() {
     queue_.stop();
     if (thread_.joinable()) {
         thread_.join();
+    }
+    if (stand_in_.joinable()) {
         stand_in_.join();
     }
 }
@@ -152,6 +154,9 @@ bool LogWriter::end_inline(const std::vector<consensus::Persist>& group, bool is
 void LogWriter::stand_in_with(std::function<bool()> run_loop_once) {
     const std::lock_guard lock(mutex_);
     run_loop_once_ = std::move(run_loop_once);
+    if (!stand_in_.joinable() && !stopping_) {
+        stand_in_ = std::thread([this] { stand_in(); });
+    }
 }
 
 void LogWriter::stand_in() {
