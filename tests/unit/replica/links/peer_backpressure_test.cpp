@@ -38,7 +38,9 @@ TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_othe
 TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
     for (const bool mutant : {false, true}) {
         PeerTransportOptions options;
-        options.silence_max = 500ms;
+        // Keepalives come every third of this. Each one restarts the kernel's probe timer of 200 ms, which must expire
+        // once for the mutant's timeout to apply.
+        options.silence_max = 1'500ms;
         start(options);
         options.must_read = mutant;
         dial(options);
@@ -48,7 +50,7 @@ TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
         }
         caller_->transport.flush();
         const auto lost = [&] { return std::count(caller_->downs.begin(), caller_->downs.end(), 3) > 0; };
-        EXPECT_EQ(until(lost, mutant ? 20s : 2s), mutant);
+        EXPECT_EQ(until(lost, mutant ? 20s : 4s), mutant);
         callee_->transport.pause_all(false);
         if (!mutant) {
             EXPECT_TRUE(until([&] { return callee_->got.size() == 8; })) << "and goes on where it was";
