@@ -22,6 +22,7 @@ using test::Waiter;
 class TestDisk final : public kvstore::Store {
  public:
     Result<std::unique_ptr<kvstore::ReadTxn>> begin_read() override {
+        ++reads;
         const std::lock_guard allowed(reads_gate);
         std::this_thread::sleep_for(read_takes.load());
         if (damaged) {
@@ -45,7 +46,7 @@ class TestDisk final : public kvstore::Store {
     std::uint64_t used_bytes() const override { return store_->used_bytes(); }
 
     std::atomic<bool> full{false}, damaged{false};
-    std::atomic<int> attempts{0}, writes{0}, syncs{0};
+    std::atomic<int> reads{0}, attempts{0}, writes{0}, syncs{0};
     std::atomic<std::chrono::milliseconds> write_takes{0ms}, read_takes{0ms};
     std::mutex reads_gate;  // reads wait while a test holds it
 
@@ -150,7 +151,12 @@ TEST(ExecutorTest, a_backlog_of_scans_delays_neither_blocks_nor_other_clients) {
     constexpr std::size_t flood = limits::party_inputs_max;
     {
         const std::lock_guard closed(rig.disk.reads_gate);
-        for (std::size_t i = 0; i < flood; ++i) {
+        const int before = rig.disk.reads;
+        scan(1, 'r');
+        while (rig.disk.reads == before) {  // The executor then takes all later tasks together.
+            std::this_thread::yield();
+        }
+        for (std::size_t i = 1; i < flood; ++i) {
             scan(1, 'r');
         }
         scan(2, 'a');
