@@ -21,11 +21,11 @@ class DiskCall {
 
     // Of nested calls on one thread, only the outermost is recorded.
     explicit DiskCall(Target target = Target::data) noexcept {
-        if (depth_++ > 0) {
+        if (depth++ > 0) {
             return;
         }
         const Clock::rep value = (Clock::now().time_since_epoch().count() + 1) * targets + static_cast<int>(target);
-        for (std::atomic<Clock::rep>& slot : slots_) {
+        for (std::atomic<Clock::rep>& slot : slots) {
             if (Clock::rep unused = 0; slot.compare_exchange_strong(unused, value, std::memory_order_relaxed)) {
                 slot_ = &slot;
                 return;
@@ -33,7 +33,7 @@ class DiskCall {
         }
     }
     ~DiskCall() {
-        --depth_;
+        --depth;
         if (slot_ != nullptr) {
             slot_->store(0, std::memory_order_relaxed);
         }
@@ -44,7 +44,7 @@ class DiskCall {
     // Returns the pending calls of all threads of this process.
     [[nodiscard]] static std::vector<Pending> pending() {
         std::vector<Pending> calls;
-        for (const std::atomic<Clock::rep>& slot : slots_) {
+        for (const std::atomic<Clock::rep>& slot : slots) {
             if (const Clock::rep value = slot.load(std::memory_order_relaxed); value != 0) {
                 calls.push_back(
                     {static_cast<Target>(value % targets), Clock::time_point(Clock::duration(value / targets))});
@@ -56,8 +56,8 @@ class DiskCall {
  private:
     static constexpr Clock::rep targets = 3;
     // Each slot holds a call's start time and target, or 0. A replica has fewer threads than slots.
-    static inline std::array<std::atomic<Clock::rep>, 16> slots_{};
-    static inline thread_local unsigned depth_ = 0;
+    static inline std::array<std::atomic<Clock::rep>, 16> slots{};
+    static inline thread_local unsigned depth = 0;
     std::atomic<Clock::rep>* slot_ = nullptr;
 };
 

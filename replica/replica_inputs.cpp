@@ -458,6 +458,7 @@ void Replica::write_here() {
         return;
     }
     std::vector<consensus::Persist> group = std::exchange(to_write_here_, {});
+    const consensus::PersistId id = group.back().id;
     const LogWriter::Inline result = workers_.log_writer.write_here(group);
     if (result == LogWriter::Inline::refused) {
         to_write_here_ = std::move(group);
@@ -466,7 +467,6 @@ void Replica::write_here() {
     if (result != LogWriter::Inline::written) {
         return;
     }
-    const consensus::PersistId id = group.back().id;
     stage_times_.persisted(id);
     begin_input();
     if (ticker_.is_due()) {

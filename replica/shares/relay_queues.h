@@ -17,6 +17,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "consensus/messages.h"
 #include "replica/shares/scheduler.h"
 #include "replica/shares/screen_task.h"
 
