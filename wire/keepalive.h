@@ -21,7 +21,7 @@ namespace loyal::wire {
 [[nodiscard]] Bytes replica_keepalive();
 
 // SilenceDetector decides when the other side of a connection has been silent for too long. It measures time in
-// checks, which its owner makes about once a second while it waits for input. A pause of the own process therefore
+// checks, which its owner makes about once a second while it waits for input. A pause of this process therefore
 // counts as one check.
 class SilenceDetector {
  public:

@@ -33,7 +33,7 @@ TEST_F(TransportTest, a_peer_gains_no_share_by_reconnecting_and_holds_up_no_othe
     EXPECT_EQ(throttled[0].principal, consensus::Principal::member(ReplicaId(1)));
 }
 
-// Its window is closed, which a time-out of unacknowledged data would count as silence. Neither side receives a
+// Its window is closed, which a timeout of unacknowledged data would count as silence. Neither side receives a
 // message for longer than the limit of rule W4, and only the busy side's keepalives arrive.
 TEST_F(TransportTest, a_peer_that_is_too_busy_to_read_keeps_its_link) {
     for (const bool mutant : {false, true}) {
