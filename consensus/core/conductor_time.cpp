@@ -23,7 +23,7 @@ void Core::Conductor::on_tick() {
         relay_envelopes();
         check_leader();
         const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
-        if (for_timeout || for_sample) {
+        if (for_timeout || for_sample || proposals_.pool().waits_behind_obsolete()) {
             send_padded_probes();
         }
         check_view_change_timer();

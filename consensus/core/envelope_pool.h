@@ -156,6 +156,10 @@ class EnvelopePool {
     // Records that the connection to the primary has had the time to carry `bytes`. Until then, obsolete relays keep
     // their bytes of the relay quota, because later relays wait behind them.
     void carried(std::size_t bytes) { obsolete_bytes_ -= std::min(obsolete_bytes_, bytes); }
+    // Returns true if an envelope waits for the relay quota while obsolete relays hold a noticeable part of it.
+    [[nodiscard]] bool waits_behind_obsolete() const {
+        return !relay_turns_.empty() && obsolete_bytes_ >= relayed_bytes_max / relayed_envelopes_max;
+    }
     // Records the result of repeating the admission checks for a pending request. A rejected request is removed from
     // the pool.
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);

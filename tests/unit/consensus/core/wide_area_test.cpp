@@ -270,5 +270,21 @@ TEST(WideArea, a_slow_transfer_is_tolerated_only_if_the_other_connections_are_sl
     EXPECT_LT(lasts_while_sending_ms(1'000'000), 2'000U);
 }
 
+// At the lowest rate, the obsolete relays would hold up the next one for 5 s, during which no timer runs.
+TEST(WideArea, obsolete_relays_hold_the_quota_only_briefly_on_a_fast_network) {
+    TimedCluster timed(Shape{});
+    std::uint64_t relayed = 0;
+    timed.network = [&](const Packet& packet) {
+        const auto* relay = std::get_if<Relay>(&packet.message);
+        relayed = relay != nullptr ? std::max(relayed, relay->envelope.seq0.value) : relayed;
+        return relay != nullptr ? std::nullopt : std::optional(0UL);
+    };
+    for (std::uint64_t seq = 1; seq <= 5; ++seq) {
+        timed.cluster.submit(1, std::string(1'040'000, 'x'), seq);
+        ASSERT_TRUE(timed.run_until([&] { return relayed == seq; }, 1'000)) << seq;
+        timed.cluster.submit(0, "supersedes it", seq);
+    }
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test::wide_area
