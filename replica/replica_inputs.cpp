@@ -334,6 +334,9 @@ void Replica::on_read_done(ReadDone done) {
     if (!done.answer && done.answer.error().code == Errc::io) {
         alarms_.set("state", "cannot read the state store: " + done.answer.error().message);
     }
+    if (done.is_throttled) {
+        throttled(done.charge->payer().principal, consensus::Resource::reads);
+    }
     if (const auto* client = is_denial(done.answer) ? clients_.client_of(done.link) : nullptr) {
         services_.audit().denied(caller_of(clients_, done.link, *client), "", done.request.query);
     }

@@ -421,7 +421,8 @@ void Executor::handle(ScreenTask& task) {
 void Executor::handle(ReadTask& task) {
     if (!here_ && task.charge && task.queued < task.charge->payer().account->reads_refused_before) {
         const char* why = "this client or its organization has too many large reads queued; try again";
-        return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why)});
+        return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why),
+                               std::move(task.charge), true});
     }
     Result<kvstore::ReadAnswer> answer = failed_ ? Result<kvstore::ReadAnswer>(tl::unexpected(recovering()))
                                                  : machine_.read(task.client, task.request.query);

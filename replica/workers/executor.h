@@ -72,6 +72,7 @@ struct ReadDone {
     consensus::Height lock;
     Result<kvstore::ReadAnswer> answer;
     ChargePtr charge = nullptr;
+    bool is_throttled = false;  // True if the read was refused because of its party's CPU limit.
 };
 struct ChangesDone {
     std::uint64_t ticket = 0;

@@ -223,7 +223,7 @@ TEST(ExecutorTest, a_backlog_of_large_reads_that_a_cpu_limit_holds_up_is_refused
     EXPECT_TRUE(std::get<ReadDone>(results[1]).answer);
     const auto is_refused = [](const ExecutorResult& result) {
         const auto* read = std::get_if<ReadDone>(&result);
-        return read != nullptr && !read->answer;
+        return read != nullptr && !read->answer && read->is_throttled && read->charge;
     };
     EXPECT_GE(std::ranges::count_if(results, is_refused), 20);
 }
