@@ -22,6 +22,7 @@
 #include "crypto/identity.h"
 #include "replica/admin_requests.h"
 #include "replica/alarms.h"
+#include "replica/awaited_requests.h"
 #include "replica/clock.h"
 #include "replica/clock_monitor.h"
 #include "replica/counted_verifier.h"
@@ -264,6 +265,7 @@ class Replica final : private NodePort, private WatchScheduler {
     Transport& transport_;
 
     Batch batch_;
+    AwaitedRequests awaited_;
     // True if the event loop ran an executor task itself and has yet to collect the result. The flag is needed because
     // such a result, unlike one from the executor thread, does not wake the loop.
     bool executed_here_ = false;

@@ -91,6 +91,9 @@ void Replica::verify(VerifyTask task, const Payer& payer) {
     task.charge = std::make_shared<const Charge>(
         payer, task.frame.size(),
         is_from_peer ? wire::peer_frame_cost(task.frame) : wire::client_frame_cost(task.frame));
+    if (!is_from_peer && node_.standing().primary == self_) {
+        awaited_.add(task.charge, task.frame.size());
+    }
     workers_.pool.submit(std::move(task));
 }
 
@@ -430,7 +433,11 @@ bool Replica::run_loop_once() {
     if (!batch_.open) {
         loop_.run_one();
     } else if (!take_one(batch_.turns_left) || loop_.poll_one() == 0) {
-        end_batch();
+        if (const auto deadline = awaited_.wait_until(std::chrono::steady_clock::now())) {
+            loop_.run_one_until(*deadline);
+        } else {
+            end_batch();
+        }
     }
     return true;
 }

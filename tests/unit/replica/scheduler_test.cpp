@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/limits.h"
+#include "replica/awaited_requests.h"
 #include "replica/shares/cpu_limits.h"
 #include "replica/shares/pending_writes.h"
 #include "replica/shares/relay_queues.h"
@@ -424,6 +425,44 @@ TEST_F(SchedulerTest, relays_that_the_executor_finds_obsolete_are_dropped_before
     }
     ASSERT_TRUE(until([&] { return !handled.empty() && handled.back() == 40; }));
     EXPECT_EQ(handled, (std::vector<std::uint64_t>{1, 10, 20, 30, 40}));
+}
+
+class AwaitedRequestsTest : public ::testing::Test {
+ protected:
+    ChargePtr arrives(std::size_t bytes = 100) {
+        auto charge = std::make_shared<const Charge>(payer_, bytes, CpuTime());
+        awaited_.add(charge, bytes);
+        return charge;
+    }
+
+    Payer payer_{key_in("a", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    AwaitedRequests awaited_;
+    AwaitedRequests::Clock::time_point now_;
+};
+
+TEST_F(AwaitedRequestsTest, a_batch_waits_only_for_the_requests_that_arrived_before_its_end) {
+    EXPECT_FALSE(awaited_.wait_until(now_));
+    ChargePtr early = arrives();
+    EXPECT_EQ(awaited_.wait_until(now_), now_ + AwaitedRequests::wait_max);
+    const ChargePtr late = arrives();
+    early = nullptr;
+    EXPECT_FALSE(awaited_.wait_until(now_));
+}
+
+TEST_F(AwaitedRequestsTest, a_request_delays_one_batch_and_only_until_the_deadline) {
+    const ChargePtr stuck = arrives();
+    const auto deadline = awaited_.wait_until(now_);
+    ASSERT_TRUE(deadline);
+    EXPECT_EQ(awaited_.wait_until(now_ + 1ms), deadline);
+    EXPECT_FALSE(awaited_.wait_until(*deadline));
+    EXPECT_FALSE(awaited_.wait_until(*deadline));
+}
+
+TEST_F(AwaitedRequestsTest, long_requests_and_backlogs_are_not_awaited) {
+    const ChargePtr long_one = arrives(AwaitedRequests::request_bytes_max + 1);
+    const Charge backlog(payer_, 0, CpuTime(), AwaitedRequests::party_inputs_max);
+    const ChargePtr behind_backlog = arrives();
+    EXPECT_FALSE(awaited_.wait_until(now_));
 }
 
 }  // namespace
