@@ -1,9 +1,14 @@
 #include "replica/slowness_monitor.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
-#include <fstream>
+#include <array>
+#include <cstdlib>
 
 #include "base/connection_estimate.h"
+#include "base/files.h"
 
 namespace loyal::replica {
 namespace {
@@ -50,12 +55,15 @@ void SlownessMonitor::voted(const consensus::Vote& vote, consensus::Height highe
 }
 
 SlownessMonitor::ThreadTimes SlownessMonitor::main_thread() {
-    ThreadTimes times;
-    std::ifstream file("/proc/self/schedstat");
-    if (!(file >> times.ran_ns >> times.waited_ns)) {
+    // The scheduler asks 40 times a second, and opening the file costs far more than reading it.
+    static const FileHandle file(::open("/proc/self/schedstat", O_RDONLY | O_CLOEXEC));
+    std::array<char, 64> text{};
+    if (::pread(file.get(), text.data(), text.size() - 1, 0) <= 0) {
         return {};
     }
-    return times;
+    char* rest = nullptr;
+    const std::uint64_t ran_ns = std::strtoull(text.data(), &rest, 10);
+    return {ran_ns, std::strtoull(rest, nullptr, 10)};
 }
 
 void SlownessMonitor::look(const Durations& syncs, const ThreadTimes& loop, Time now) {
