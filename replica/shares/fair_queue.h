@@ -77,7 +77,7 @@ class FairQueue {
  private:
     static constexpr std::size_t lane_level = 3, leaf_level = 4;
     // A node keeps this many children even if they are idle, so that a few busy principals cause no allocations.
-    static constexpr std::size_t kept_children = 8;
+    static constexpr std::size_t kept_children = 32;
     // A newcomer starts at most this far ahead of the principals that are being served, however long they were busy.
     static constexpr std::int64_t head_start_max_ns = 20'000'000;
     using Name = std::pair<std::uint64_t, std::uint64_t>;
