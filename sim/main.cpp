@@ -171,6 +171,7 @@ int swarm(Arguments arguments) {
                report.failures.empty() ? "PASS" : "FAIL", report.ran, seconds(),
                static_cast<double>(report.ran) / seconds(), report.failures.size(), summary(report.totals),
                milliseconds(report.totals.recovery_us));
+    fmt::print("an operation used at most {:.0f} % of its latency bound\n", 100 * report.totals.latency_share);
     if (const Endurance::Longest& steady = report.totals.steady; options.mix.kind == MixKind::steady) {
         fmt::print(
             "under steady load: longest time without a vote {:.1f} ms, slowest request {:.1f} ms, at most {} correct "

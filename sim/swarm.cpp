@@ -165,6 +165,7 @@ void add(RunNumbers& total, const RunNumbers& one) {
     total.virtual_us += one.virtual_us;
     total.recovery_us = std::max(total.recovery_us, one.recovery_us);
     total.slowest_us = std::max(total.slowest_us, one.slowest_us);
+    total.latency_share = std::max(total.latency_share, one.latency_share);
     total.events += one.events;
     total.messages += one.messages;
     total.blocks += one.blocks;

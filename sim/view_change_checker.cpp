@@ -2,85 +2,50 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/connection_estimate.h"
 
 namespace loyal::sim {
-namespace {
 
-constexpr TimeUs quick_us = 2 * ms;  // a tenth of the smallest expected order latency that a seed draws
-
-// True for faults whose only effects are a crash, Byzantine behaviour, a client's requests, or the same delay on
-// all disks.
-bool keeps_timing_assumptions(const PlannedFault& planned) {
-    if (const auto* own = std::get_if<SimFault>(&planned.what)) {
-        using Kind = SimFault::Kind;
-        static const std::set<Kind> harmless{
-            Kind::crash_midway, Kind::crash_in_sync, Kind::crash_for_good,  Kind::fail_sync,      Kind::crash_entering,
-            Kind::cut_client,   Kind::heal_clients,  Kind::hostile_episode, Kind::remove_hostile, Kind::upgrade};
-        return harmless.contains(own->kind);
-    }
-    const auto& order = std::get<faults::Order>(planned.what);
-    if (const auto* machine = std::get_if<faults::Machine>(&order.what)) {
-        return machine->kind == faults::Machine::Kind::kill || machine->kind == faults::Machine::Kind::start;
-    }
-    const auto& fault = std::get<faults::Fault>(order.what);
-    const auto* disk = std::get_if<faults::Disk>(&fault);
-    if (disk != nullptr && disk->kind == faults::Disk::Kind::slow) {
-        return order.who.everybody();
-    }
-    return std::holds_alternative<faults::Lies>(fault) || std::holds_alternative<faults::Mend>(fault) ||
-           (disk != nullptr && disk->kind == faults::Disk::Kind::fail_sync);
-}
-
-}  // namespace
-
-bool ViewChangeChecker::is_healthy(const Scenario& s) {
-    const LinkQuality& links = s.quality;
-    return s.scheming == Scheming::none && links.loss_ppm + links.slow_ppm + links.corrupt_ppm == 0 &&
-           links.delay_min_us + links.delay_spread_us <= quick_us &&
-           s.disk.sync_min_us + s.disk.sync_spread_us <= quick_us && s.wall_off_ms == 0;
-}
-
-ViewChangeChecker::ViewChangeChecker(const Scenario& scenario)
-    : geography_(scenario.geography),
+ViewChangeChecker::ViewChangeChecker(const Scenario& scenario, const Disturbances& disturbances)
+    : disturbances_(disturbances),
+      geography_(scenario.geography),
       block_bytes_(scenario.workload.bytes_in_flight()),
+      rotation_us_(scenario.core.recovery_rotation_ms * ms),
+      recover_lasts_us_(12 * (scenario.core.heartbeat_ms + scenario.core.tick_ms) * ms + disturbances.round_trip_us()),
       quorum_(scenario.quorum()),
-      judges_(scenario.judges_view_changes && is_healthy(scenario) && scenario.traitors.size() <= quorum_.fb) {
-    for (const std::uint16_t traitor : scenario.traitors) {
-        faulty_.emplace(traitor);
-    }
-}
+      judges_(scenario.judges_view_changes && scenario.traitors.size() <= quorum_.fb) {}
 
-void ViewChangeChecker::injected(const PlannedFault& fault) {
-    judges_ = judges_ && keeps_timing_assumptions(fault);
-}
-
-void ViewChangeChecker::crashed(consensus::ReplicaId replica) {
-    faulty_.insert(replica);
-    judges_ = judges_ && faulty_.size() <= quorum_.f;
-}
-
-void ViewChangeChecker::sent(const consensus::PeerMessage& message) {
+void ViewChangeChecker::sent(consensus::ReplicaId from, const consensus::PeerMessage& message, TimeUs now) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         if ((propose->block->header.flags & consensus::flag_end) != 0) {
             rotated_.insert(propose->block->header.view);
         }
     } else if (const auto* begin = std::get_if<consensus::NewView>(&message)) {
         begun_.insert(begin->view);
-    } else if (const auto* recover = std::get_if<consensus::Recover>(&message)) {
-        // A4: the cluster rotates for any replica that claims to have lost its votes, then or seconds later.
-        judges_ = judges_ && recover->nonce == 0;
-        is_recovering_ = is_recovering_ || recover->nonce != 0;
+    } else if (const auto* recover = std::get_if<consensus::Recover>(&message); recover && recover->nonce != 0) {
+        primaries_[from].recovers_until = now + recover_lasts_us_;
+    }
+}
+
+void ViewChangeChecker::requested(consensus::View view, TimeUs now) {
+    if (view > requested_.rbegin()->first) {
+        requested_.emplace(view, now);
     }
 }
 
 // Returns the time that `primary` needs to send a block to all peers and to receive the votes of a quorum.
-std::uint64_t ViewChangeChecker::block_ms(consensus::ReplicaId primary, std::size_t bytes, bool faulty_vote) const {
+std::uint64_t ViewChangeChecker::block_ms(const Turn& turn, consensus::ReplicaId primary, std::size_t bytes,
+                                          bool faulty_vote) const {
     std::vector<std::uint64_t> round_trips;
     for (consensus::ReplicaId voter; voter.value < quorum_.n; voter = voter.next()) {
-        if (faulty_vote || !faulty_.contains(voter)) {
+        if (faulty_vote || !disturbances_.is_faulty(voter.value, turn.began, turn.left)) {
             round_trips.push_back(geography_->round_trip_ms(primary.value, voter.value));
         }
+    }
+    if (round_trips.size() < quorum_.q) {
+        return 0;
     }
     const std::uint64_t rate = geography_->bytes_per_s(primary.value);
     return nth_smallest(round_trips, quorum_.q) + (rate == 0 ? 0 : bytes * (quorum_.n - 1) * 1'000 / rate);
@@ -88,29 +53,54 @@ std::uint64_t ViewChangeChecker::block_ms(consensus::ReplicaId primary, std::siz
 
 // A primary is clearly more distant if a block takes it more than 1.5 times as long as the (f+1)-th best replica,
 // either with or without the votes of the faulty replicas. The block may be the largest one or an empty one.
-bool ViewChangeChecker::is_distant(consensus::ReplicaId primary) const {
+bool ViewChangeChecker::is_distant(const Turn& turn) const {
     const auto is_slower = [&](std::size_t bytes, bool faulty_vote) {
         std::vector<std::uint64_t> times;
         for (consensus::ReplicaId id; id.value < quorum_.n; id = id.next()) {
-            times.push_back(block_ms(id, bytes, faulty_vote));
+            times.push_back(block_ms(turn, id, bytes, faulty_vote));
         }
-        return 2 * times[primary.value] > 3 * nth_smallest(times, quorum_.f + 1);
+        return 2 * times[turn.primary.value] > 3 * nth_smallest(times, quorum_.f + 1);
     };
     return geography_ && (is_slower(block_bytes_, true) || is_slower(block_bytes_, false) || is_slower(0, true) ||
                           is_slower(0, false));
 }
 
-void ViewChangeChecker::count_end(consensus::ReplicaId primary) {
-    ++(rotated_.contains(view_)    ? ends_.rotated
-       : !begun_.contains(view_)   ? ends_.skipped
-       : faulty_.contains(primary) ? ends_.faulty
-       : is_recovering_            ? ends_.recovery
-       : is_distant(primary)       ? ends_.distant
-                                   : ends_.correct);
-    is_recovering_ = false;
+// While a replica sends RECOVER, a view may end once it has lasted for recovery_rotation_ms (A4). So may the views of
+// the next two rounds, in which the sender's turns may also be skipped (L4).
+bool ViewChangeChecker::is_for_recovery(const Turn& turn, TimeUs now) {
+    for (auto& [id, sender] : primaries_) {
+        if (sender.recovers_until && *sender.recovers_until >= turn.left) {
+            short_below_ = view_.plus(2 * quorum_.n);
+            sender.barred_below = std::max(sender.barred_below, view_.plus(quorum_.n));
+        }
+    }
+    return view_ < short_below_ && 10 * (now - turn.began) >= 9 * rotation_us_;
 }
 
-Finding ViewChangeChecker::entered(consensus::View view) {
+// Counts the way in which the current view has ended. Returns false if the view change was needless.
+bool ViewChangeChecker::is_justified(const Turn& turn, TimeUs now) {
+    Primary& primary = primaries_[turn.primary];
+    const bool is_barred = view_ < primary.barred_below &&
+                           turn.left - turn.began <= disturbances_.write_us(block_bytes_) + recover_lasts_us_;
+    const bool is_rotated = rotated_.contains(view_), for_recovery = is_for_recovery(turn, now);
+    const bool is_faulty = disturbances_.is_faulty(turn.primary.value, turn.began, turn.left);
+    const bool is_far = is_distant(turn);
+    ++(is_rotated                ? ends_.rotated
+       : !begun_.contains(view_) ? ends_.skipped
+       : is_faulty               ? ends_.faulty
+       : for_recovery            ? ends_.recovery
+       : is_far                  ? ends_.distant
+                                 : ends_.correct);
+    const bool has_failed = is_faulty || disturbances_.explains(turn.began, turn.left);
+    if (has_failed) {  // After each further failure, 1, 3, 7 and then 15 turns are skipped (L3).
+        const std::uint64_t turns = (1U << std::min<std::uint64_t>(primary.failures++, 4)) - 1;
+        primary.barred_below = std::max(primary.barred_below, view_.plus(turns * quorum_.n + 1));
+    }
+    return is_rotated || has_failed || for_recovery || is_far || is_barred;
+}
+
+Finding ViewChangeChecker::entered(consensus::View view, TimeUs now) {
+    requested(view, now);
     // After a membership change, or with too many Byzantine replicas, the view number can jump too far to be counted.
     constexpr std::uint64_t counted_views_max = 1'000;
     if (!judges_ && view > view_.plus(counted_views_max)) {
@@ -118,12 +108,12 @@ Finding ViewChangeChecker::entered(consensus::View view) {
     }
     Finding finding;
     for (; view_ < view && !finding; view_ = view_.next()) {
-        const consensus::ReplicaId primary = consensus::leader_of(view_, quorum_.n);
-        count_end(primary);
-        if (judges_ && !faulty_.contains(primary) && !rotated_.contains(view_) && !is_distant(primary)) {
+        const Turn turn{consensus::leader_of(view_, quorum_.n), requested_.lower_bound(view_)->second,
+                        requested_.upper_bound(view_)->second};
+        if (!is_justified(turn, now) && judges_) {
             judges_ = false;  // one finding per run
             finding = fmt::format("VIEW CHANGE: correct primary {} of view {} was replaced on a good network",
-                                  primary.value, view_.value);
+                                  turn.primary.value, view_.value);
         }
     }
     return finding;

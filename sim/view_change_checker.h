@@ -1,18 +1,18 @@
 // ViewChangeChecker: checks that, apart from planned rotations, only a faulty primary or a bad network causes a view
 // change. In particular, neither a client nor up to f faulty backup replicas may cause one.
 //
-// The check applies only while the run keeps to the timing assumptions: a fast network, fast disks, correct clocks, no
-// pauses, and at most f replicas that are Byzantine or have crashed. After the first fault outside these assumptions
-// any later timeout may be legitimate, so only the looser bounds of the Endurance checker apply.
+// Each excuse covers only its own time (see disturbances.h): a disturbance excuses the views that overlap it,
+// and a RECOVER excuses only the view changes that rules A4 and L4 allow.
 //
 // The delays and rates of a geography are within the assumptions. A primary that is clearly more distant than the
 // others may be replaced or skipped. A fault that delays all disks equally is within the assumptions too (T8).
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "sim/checkers/signing_ledger.h"
-#include "sim/scenario.h"
+#include "sim/disturbances.h"
 
 namespace loyal::sim {
 
@@ -20,45 +20,59 @@ namespace loyal::sim {
 struct ViewEnds {
     std::uint64_t rotated = 0;   // The primary proposed the last block of its turn.
     std::uint64_t skipped = 0;   // The primary never began the view.
-    std::uint64_t recovery = 0;  // A correct primary was replaced in a view in which a replica sent RECOVER.
-    std::uint64_t faulty = 0;    // The primary was Byzantine or had crashed.
+    std::uint64_t recovery = 0;  // A correct primary was replaced for a replica that sent RECOVER.
+    std::uint64_t faulty = 0;    // The primary was Byzantine or was unable to lead.
     std::uint64_t distant = 0;   // The primary was clearly more distant than the others.
     std::uint64_t correct = 0;   // Any other primary was replaced.
 };
 
 class ViewChangeChecker {
  public:
-    explicit ViewChangeChecker(const Scenario& scenario);
+    ViewChangeChecker(const Scenario& scenario, const Disturbances& disturbances);
 
-    void injected(const PlannedFault& fault);
-    void crashed(consensus::ReplicaId replica);
     // Notes a consensus message that was sent. Call it for the messages of all replicas.
-    void sent(const consensus::PeerMessage& message);
+    void sent(consensus::ReplicaId from, const consensus::PeerMessage& message, TimeUs now);
+    // Notes the highest view that a correct replica has requested. A view is judged by the time of the first request to
+    // leave it, because that request stays valid (V1).
+    void requested(consensus::View view, TimeUs now);
     // Checks that the view changes leading up to `view` were justified. Call it with the current view of a correct
     // replica.
-    [[nodiscard]] Finding entered(consensus::View view);
+    [[nodiscard]] Finding entered(consensus::View view, TimeUs now);
 
     [[nodiscard]] bool judges() const { return judges_; }
+    [[nodiscard]] consensus::View view() const { return view_; }
     [[nodiscard]] const ViewEnds& ends() const { return ends_; }
-    // Returns true if the network is fast and reliable apart from its geography, and the disks and clocks are healthy.
-    [[nodiscard]] static bool is_healthy(const Scenario& scenario);
 
  private:
-    [[nodiscard]] std::uint64_t block_ms(consensus::ReplicaId primary, std::size_t bytes, bool faulty_vote) const;
-    [[nodiscard]] bool is_distant(consensus::ReplicaId primary) const;
-    void count_end(consensus::ReplicaId primary);
+    struct Turn {
+        consensus::ReplicaId primary;
+        TimeUs began = 0, left = 0;  // When a correct replica first requested the view, and a later one.
+    };
+    struct Primary {
+        std::optional<TimeUs> recovers_until;  // The time until which its peers act on its last RECOVER.
+        std::uint64_t failures = 0;
+        consensus::View barred_below;  // Its turns may be skipped below this view (L3, L4).
+    };
+    [[nodiscard]] std::uint64_t block_ms(const Turn& turn, consensus::ReplicaId primary, std::size_t bytes,
+                                         bool faulty_vote) const;
+    [[nodiscard]] bool is_distant(const Turn& turn) const;
+    [[nodiscard]] bool is_for_recovery(const Turn& turn, TimeUs now);
+    [[nodiscard]] bool is_justified(const Turn& turn, TimeUs now);
 
+    const Disturbances& disturbances_;
     std::optional<faults::Geography> geography_;
     std::size_t block_bytes_;  // The size of the largest blocks that the workload causes.
+    TimeUs rotation_us_, recover_lasts_us_;
     ViewEnds ends_;
     std::set<consensus::View> begun_{consensus::View()};  // Views for which a NEW-VIEW was sent.
-    bool is_recovering_ = false;                          // True if a RECOVER was sent in the current view.
     consensus::Quorum quorum_;
     bool judges_;
-    std::set<consensus::ReplicaId> faulty_;
+    std::map<consensus::ReplicaId, Primary> primaries_;
     // Views that ended with a planned rotation of the primary rather than a suspected failure.
     std::set<consensus::View> rotated_;
-    consensus::View view_;  // Highest view that a correct replica has entered.
+    std::map<consensus::View, TimeUs> requested_{{consensus::View(), 0}};
+    consensus::View view_;         // Highest view that a correct replica has entered.
+    consensus::View short_below_;  // Turns below this view may end after recovery_rotation_ms (L4).
 };
 
 }  // namespace loyal::sim

@@ -101,7 +101,7 @@ World::World(Scenario scenario, const RunOptions& options)
       wall_off_ms_(scenario_.wall_off_ms),
       tree_(membership_.first_block()),
       chain_(membership_.first_block(), is_off(scenario_.state_rules_off, "H5-margin") ? 0 : limits::lease_margin_ms),
-      traffic_(scenario_.n, scenario_.judges_traffic && ViewChangeChecker::is_healthy(scenario_) &&
+      traffic_(scenario_.n, scenario_.judges_traffic && Disturbances::is_healthy(scenario_) &&
                                 !scenario_.is_reconfigurable() && !options.throttles),
       endurance_(scenario_),
       greedy_key_(greedy_key_seed) {
@@ -315,6 +315,7 @@ void World::count(RunNumbers& numbers) const {
     numbers.unsafe = failure_ && !only_slow_ ? 1 : 0;
     numbers.steady = endurance_.longest();
     numbers.view_ends = view_changes_.ends();
+    numbers.latency_share = latency_.closest();
     numbers.traffic = traffic_.numbers();
     numbers.catch_up_us = catch_up_us_;
     for (const Host& host : hosts_) {
@@ -421,6 +422,8 @@ void World::recover() {
     adversary_.leave();
     heal_all();
     network_.set_quality(scenario_.calm);
+    note_disturbances();
+    disturbances_.healed();
     for (Host& host : hosts_) {
         host.process.end_faults();
         host.process.resume();
@@ -552,8 +555,8 @@ bool World::awaits_hostile_envelopes() const {
         return host.is_correct() && host.up() && host.process.node().stance().pending_envelopes > 0;
     };
     const TimeUs progress_us = std::max(scenario_.core.progress_min_ms, 8 * scenario_.core.order_latency_ms) * ms;
-    return hostile_ && view_changes_.judges() && scheduler_.now() < scenario_.faults_end_us + 6 * progress_us &&
-           std::any_of(hosts_.begin(), hosts_.end(), waits);
+    return hostile_ && view_changes_.judges() && !disturbances_.explains(0, now()) &&
+           now() < scenario_.faults_end_us + 6 * progress_us && std::any_of(hosts_.begin(), hosts_.end(), waits);
 }
 
 // Returns true if a correct replica has not yet noticed that its state is wrong. It notices at the next checkpoint,

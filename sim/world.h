@@ -22,6 +22,7 @@
 #include "sim/clients/sim_client.h"
 #include "sim/endurance.h"
 #include "sim/host.h"
+#include "sim/latency_checker.h"
 #include "sim/network.h"
 #include "sim/view_change_checker.h"
 #include "sim/witness.h"
@@ -34,7 +35,8 @@ struct RunNumbers {
     TimeUs virtual_us = 0;
     // Virtual time that the cluster took to recover: from the end of fault injection to the end of the run.
     TimeUs recovery_us = 0;
-    TimeUs slowest_us = 0;  // The longest latency that any client operation had in the run.
+    TimeUs slowest_us = 0;     // The longest latency that any client operation had in the run.
+    double latency_share = 0;  // The largest share of its latency bound that an operation used.
     std::uint64_t events = 0;
     std::uint64_t messages = 0;
     TimeUs delay_max_us = 0;  // The longest network delay that any message experienced in the run.
@@ -248,6 +250,7 @@ class World final : private ClientWorld {
     void check_view(consensus::View entered);
     void check_traffic();
     void check_waits();
+    void note_disturbances();
     void check_leases(const consensus::Header& header);
     void note_clock(const Host& host);
     void report(const Finding& finding);
@@ -345,7 +348,9 @@ class World final : private ClientWorld {
     ChainChecker chain_;
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};
-    ViewChangeChecker view_changes_{scenario_};
+    Disturbances disturbances_{scenario_};
+    ViewChangeChecker view_changes_{scenario_, disturbances_};
+    LatencyChecker latency_{scenario_, disturbances_};
     TrafficChecker traffic_;
     Endurance endurance_;
     struct LoneClock {

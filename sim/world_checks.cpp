@@ -70,7 +70,7 @@ void World::on_crashed(Host& host) {
     host.record.put_back = host.record.put_back || host.record.unaware;  // it forgot what the echo told it
     host.record.views.reset();
     host.record.rogue_links.clear();
-    view_changes_.crashed(name_of(host));
+    disturbances_.crashed(host.number);
     traffic_.stop_judging();
     for (ProcessIndex other = 0; other < addresses_; ++other) {
         peer_links_[std::min(other, host.address)][std::max(other, host.address)].reset();
@@ -125,6 +125,7 @@ void World::on_committed(const consensus::Block& block, const kvstore::ExecutedB
         epoch_ends_.emplace(result.governance->epoch().value, result.governance->last);
     }
     endurance_.committed(block, scheduler_.now());
+    disturbances_.committed(block.header, now());
     traffic_.committed(block);
     report(changes_.committed(result, chain_.model()));
     check_leases(block.header);
@@ -164,6 +165,7 @@ void World::on_installed(Host& host, const consensus::Recovered& recovered) {
     if (is_current_member(host)) {
         endurance_.installed(host.process.id());
     }
+    disturbances_.installed(host.number, recovered.voting.entered);
     host.record.diverged = false;
     observe(Observer::Happening::note, host, fmt::format("installed the state of height {}", recovered.executed.value));
     if (auto finding = host.record.signatures.recovered(recovered)) {
@@ -212,6 +214,8 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
     if (host.is_correct()) {
         note_clock(host);
         check_step(host, status);
+        disturbances_.requested(status.promised);
+        view_changes_.requested(status.promised, now());
         check_view(status.entered);
     }
 }
@@ -237,7 +241,11 @@ void World::check_step(const Host& host, const consensus::CoreState& status) {
 }
 
 void World::check_view(consensus::View entered) {
-    Finding finding = view_changes_.entered(entered);
+    if (entered <= view_changes_.view()) {
+        return;
+    }
+    note_disturbances();
+    Finding finding = view_changes_.entered(entered, now());
     if (!finding) {
         return;
     }
@@ -256,16 +264,46 @@ void World::check_traffic() {
     }
 }
 
-void World::check_waits() {
-    if (!scenario_.judges_waits || failure_) {
-        return;
+void World::note_disturbances() {
+    const std::size_t n = membership_.replicas.size();
+    const ReplicaId next = consensus::leader_of(disturbances_.requested(), n);
+    // A membership change lasts until every correct member and every client has learned of it.
+    bool is_disturbed = drops || parts || is_changing() ||
+                        std::ranges::any_of(client_memberships_, [this](const consensus::Membership& known) {
+                            return known.epoch() < membership_.epoch();
+                        });
+    std::vector<Disturbances::Member> members;
+    for (ReplicaId index; index.value < n; index = index.next()) {
+        const Host& host = member_at(index);
+        Disturbances::Member& member = members.emplace_back(
+            Disturbances::Member{host.number, !host.is_correct(), false, index == primary() || index == next});
+        if (host.up()) {
+            const consensus::CoreState status = host.process.node().stance();
+            member.is_able = !host.process.paused() && !host.is_deceived() && !status.amnesiac &&
+                             status.state_lost.empty() && host.process.log_is_whole() && host.is_member();
+            member.executed = host.process.executed();
+            member.entered = status.entered;
+            member.promised = status.promised;
+            member.wall_ms = host.process.paused() ? 0 : host.process.node().standing().wall_ms;
+            is_disturbed = is_disturbed || (host.is_correct() && host.membership.epoch() < membership_.epoch());
+        }
     }
-    const TimeUs wait_max = request_wait_max(scenario_);
-    for (std::size_t i = 0; i < clients_.size(); ++i) {
-        if (now() - clients_[i]->waits_since().value_or(now()) > wait_max) {
+    disturbances_.observe(members, chain_.height(), is_disturbed, now());
+}
+
+void World::check_waits() {
+    note_disturbances();
+    const TimeUs throttled_until = options_.throttles ? scenario_.faults_end_us : 0;
+    for (std::size_t i = 0; i < clients_.size() && !failure_; ++i) {
+        const TimeUs since = clients_[i]->waits_since().value_or(now());
+        Finding finding = latency_.waits(i, since, throttled_until, now());
+        if (!finding && scenario_.judges_waits && now() - since > request_wait_max(scenario_)) {
+            finding = fmt::format("LIVENESS: a request of client {} has been pending for more than {} ms", i,
+                                  request_wait_max(scenario_) / ms);
+        }
+        if (finding) {
             only_slow_ = true;
-            return violation(fmt::format("LIVENESS: a request of client {} has been pending for more than {} ms; {}", i,
-                                         wait_max / ms, lagging()));
+            violation(fmt::format("{}; {}", *finding, lagging()));
         }
     }
 }
@@ -280,7 +318,7 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
                vote != nullptr && vote->voter == from.process.id() && is_current_member(from)) {
         endurance_.voted(*vote);
     }
-    view_changes_.sent(message);
+    view_changes_.sent(name_of(from), message, now());
     if (!from.is_correct()) {
         return;
     }

@@ -122,11 +122,12 @@ void World::apply(std::size_t index) {
             options_.observer->injected(scheduler_.now(), index, victim);
         }
     };
-    view_changes_.injected(scenario_.plan[index]);
+    note_disturbances();  // This fault may end one that began after the last tick.
     traffic_.stop_judging();
     if (const auto* own = std::get_if<SimFault>(&scenario_.plan[index].what)) {
         trace_.event(sim::name_of(own->kind), own->a, own->b, static_cast<std::uint64_t>(own->arg));
         observe_injection(ReplicaId(own->a));
+        disturbances_.injected(scenario_.plan[index], {own->a});
         return apply(*own);
     }
     const auto& order = std::get<faults::Order>(scenario_.plan[index].what);
@@ -135,6 +136,9 @@ void World::apply(std::size_t index) {
     const Traced words = traced(order);
     trace_.event(words.what, first.value, 0, static_cast<std::uint64_t>(words.detail));
     observe_injection(first);
+    std::vector<std::size_t> numbers(victims.size());
+    std::ranges::transform(victims, numbers.begin(), &Host::number);
+    disturbances_.injected(scenario_.plan[index], numbers);
     apply(order, victims);
 }
 
@@ -407,6 +411,7 @@ void World::cut_off_one() {
     }
     const auto set = [this, victim = backups[random_.below(backups.size())]](bool away) {
         trace_.event(away ? "cut off" : "back", victim->number);
+        disturbances_.cut_off(victim->number, away);
         endurance_.away(victim->process.id(), away);
         for (ProcessIndex other = 0; other < addresses_; ++other) {
             cut(other, victim->address, away);

@@ -313,6 +313,7 @@ void World::rogue_send(ReplicaId to, const consensus::ClientId& from, const wire
     }
     scheduler_.after(network_.quality().delay_min_us,
                      [this, &host = member_at(to), from, frame = wire::encode(message)] {
+                         latency_.rogue_request(frame.size(), now());
                          auto decoded = wire::decode_client(frame);
                          if (!host.is_member() || !decoded) {
                              return;

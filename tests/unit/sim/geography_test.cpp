@@ -167,14 +167,16 @@ TEST_F(GeographyTest, only_a_clearly_more_distant_primary_may_be_replaced) {
     const auto replaced = [](const std::string& geography) {
         std::set<std::uint64_t> excused;
         for (std::uint64_t view = 0; view < 4; ++view) {
-            ViewChangeChecker checker(measurement(geography, 2).apply(1));
+            const Scenario scenario = measurement(geography, 2).apply(1);
+            const Disturbances disturbances(scenario);
+            ViewChangeChecker checker(scenario, disturbances);
             for (std::uint64_t earlier = 0; earlier < view; ++earlier) {
                 auto last = std::make_shared<consensus::Block>();
                 last->header.view = consensus::View(earlier);
                 last->header.flags = consensus::flag_end;
-                checker.sent(consensus::Propose{last, {}});
+                checker.sent({}, consensus::Propose{last, {}}, 0);
             }
-            if (!checker.entered(consensus::View(view + 1))) {
+            if (!checker.entered(consensus::View(view + 1), 0)) {
                 excused.insert(view);
             }
         }

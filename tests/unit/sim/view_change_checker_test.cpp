@@ -1,52 +1,180 @@
+// Tests of the two checks that take their excuses from Disturbances: needless view changes, and latency.
 #include "sim/view_change_checker.h"
 
 #include <gmock/gmock.h>
 
 #include "planned.h"
+#include "sim/latency_checker.h"
 
 namespace loyal::sim {
 namespace {
 
-class ViewChangeCheckerTest : public ::testing::Test {
+// Four replicas with the default timers, except that no timeout exceeds 2 s.
+class ServiceChecksTest : public ::testing::Test {
  protected:
-    ViewChangeCheckerTest() { scenario_.judges_view_changes = true; }
-    [[nodiscard]] static std::string enter(ViewChangeChecker& checker, std::uint64_t view) {
-        return checker.entered(consensus::View(view)).value_or("");
+    static Scenario judged_scenario() {
+        Scenario scenario;
+        scenario.judges_view_changes = true;
+        scenario.core.progress_max_ms = 2'000;
+        return scenario;
+    }
+    void pass(TimeUs time) {
+        for (const TimeUs end = now_ + time; now_ < end;) {
+            now_ += 10 * ms;
+            for (Disturbances::Member& member : members_) {
+                member.leads = views_.view().value % members_.size() == member.host;
+            }
+            record_.observe(members_, {}, false, now_);
+        }
+    }
+    void disturb(TimeUs time) {
+        record_.injected({0, SimFault{SimFault::Kind::partition}}, {});
+        pass(time);
+        record_.injected(planned(0, "net", "heal"), {});
+    }
+    void crash(std::size_t host) {
+        record_.crashed(host);
+        members_[host].is_able = false;
+    }
+    void recover(std::uint16_t replica) { views_.sent(consensus::ReplicaId(replica), consensus::Recover{1}, now_); }
+    [[nodiscard]] std::string enter(std::uint64_t view) {
+        record_.requested(consensus::View(view));
+        return views_.entered(consensus::View(view), now_).value_or("");
+    }
+    [[nodiscard]] static auto blames(std::uint64_t view) {
+        return testing::HasSubstr("correct primary " + std::to_string(view % 4) + " of view " + std::to_string(view));
+    }
+    // Returns how long an operation that began at `since` may still wait, in ms.
+    [[nodiscard]] std::uint64_t patience_ms(TimeUs since) {
+        const TimeUs begin = now_;
+        while (!latency_.waits(0, since, 0, now_) && now_ < begin + 100 * second) {
+            pass(10 * ms);
+        }
+        return (now_ - begin) / ms;
+    }
+    [[nodiscard]] static auto between(std::uint64_t least, std::uint64_t most) {
+        return testing::AllOf(testing::Ge(least), testing::Le(most));
     }
 
-    Scenario scenario_;
+    Scenario scenario_ = judged_scenario();
+    Disturbances record_{scenario_};
+    ViewChangeChecker views_{scenario_, record_};
+    LatencyChecker latency_{scenario_, record_};
+    std::vector<Disturbances::Member> members_{{0}, {1}, {2}, {3}};
+    TimeUs now_ = 0;
 };
 
-TEST_F(ViewChangeCheckerTest, a_correct_primary_must_not_be_replaced) {
-    ViewChangeChecker checker(scenario_);
-    checker.injected({0, SimFault{SimFault::Kind::hostile_episode}});
-    checker.crashed(consensus::ReplicaId(2));
-    EXPECT_EQ(enter(checker, 0), "");
-    EXPECT_THAT(enter(checker, 1), testing::HasSubstr("correct primary 0 of view 0"));
+TEST_F(ServiceChecksTest, a_faulty_backup_or_client_excuses_no_view_change) {
+    record_.injected({0, SimFault{SimFault::Kind::hostile_episode}}, {0});
+    record_.injected(planned(0, "pause", "2 700ms"), {2});
+    crash(2);
+    pass(100 * ms);
+    EXPECT_EQ(enter(0), "");
+    EXPECT_THAT(enter(1), blames(0));
 }
 
-TEST_F(ViewChangeCheckerTest, a_faulty_primary_excuses_only_its_own_view) {
-    scenario_.traitors = {0};
-    ViewChangeChecker checker(scenario_);
-    EXPECT_THAT(enter(checker, 2), testing::HasSubstr("correct primary 1 of view 1"));
+TEST_F(ServiceChecksTest, a_byzantine_primary_excuses_only_its_own_view) {
+    members_[0].is_byzantine = true;
+    pass(100 * ms);
+    EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ViewChangeCheckerTest, a_planned_rotation_is_allowed) {
-    ViewChangeChecker checker(scenario_);
+TEST_F(ServiceChecksTest, a_planned_rotation_is_allowed) {
     auto last = std::make_shared<consensus::Block>();
     last->header.flags = consensus::flag_end;
-    checker.sent(consensus::Propose{last, {}});
-    EXPECT_EQ(enter(checker, 1), "");
-    EXPECT_NE(enter(checker, 2), "");
+    views_.sent(consensus::ReplicaId(0), consensus::Propose{last, {}}, now_);
+    EXPECT_EQ(enter(1), "");
+    EXPECT_THAT(enter(2), blames(1));
 }
 
-TEST_F(ViewChangeCheckerTest, a_pause_or_more_than_f_crashes_excuse_everything) {
-    ViewChangeChecker paused(scenario_), crashed(scenario_);
-    paused.injected(planned(0, "pause", "0 700ms"));
-    EXPECT_EQ(enter(paused, 3), "");
-    crashed.crashed(consensus::ReplicaId(2));
-    crashed.crashed(consensus::ReplicaId(3));
-    EXPECT_EQ(enter(crashed, 1), "");
+TEST_F(ServiceChecksTest, a_disturbance_excuses_only_the_views_that_overlap_it) {
+    disturb(second);
+    EXPECT_EQ(enter(3), "");
+    pass(second);
+    EXPECT_EQ(enter(4), "");
+    EXPECT_THAT(enter(5), blames(4));
+}
+
+TEST_F(ServiceChecksTest, a_disturbance_excuses_no_timeout_after_its_aftermath) {
+    disturb(second);
+    pass(5 * second);
+    EXPECT_THAT(enter(1), blames(0));
+}
+
+TEST_F(ServiceChecksTest, a_request_to_leave_a_view_keeps_its_excuse) {
+    disturb(second);
+    views_.requested(consensus::View(1), now_);
+    pass(5 * second);
+    EXPECT_EQ(enter(1), "");
+}
+
+TEST_F(ServiceChecksTest, crashes_excuse_view_changes_only_until_the_replicas_are_back) {
+    crash(2);
+    crash(3);
+    pass(second);
+    EXPECT_EQ(enter(1), "");
+    members_[2].is_able = members_[3].is_able = true;
+    pass(second);
+    EXPECT_EQ(enter(2), "");
+    EXPECT_THAT(enter(3), blames(2));
+}
+
+TEST_F(ServiceChecksTest, a_replica_counts_as_faulty_until_the_view_after_its_state_transfer) {
+    record_.crashed(2);
+    record_.installed(2, consensus::View());
+    pass(10 * second);
+    EXPECT_TRUE(record_.had_faulty_replica(now_));
+    members_[2].entered = members_[2].promised = consensus::View(1);
+    pass(second);
+    EXPECT_FALSE(record_.had_faulty_replica(now_));
+}
+
+TEST_F(ServiceChecksTest, a_recovery_excuses_no_short_view) {
+    pass(10 * second);
+    recover(3);
+    EXPECT_EQ(enter(1), "");
+    pass(second);
+    recover(3);
+    EXPECT_THAT(enter(2), blames(1));
+}
+
+TEST_F(ServiceChecksTest, a_recovery_excuses_only_two_rounds_of_turns) {
+    pass(10 * second);
+    recover(3);
+    for (std::uint64_t view = 1; view <= 8; ++view) {
+        EXPECT_EQ(enter(view), "");
+        pass(10 * second);
+    }
+    EXPECT_THAT(enter(9), blames(8));
+}
+
+TEST_F(ServiceChecksTest, an_operation_on_a_healthy_cluster_gets_one_retry) {
+    EXPECT_THAT(patience_ms(0), between(400, 600));
+}
+
+TEST_F(ServiceChecksTest, a_faulty_primary_delays_only_the_operations_that_overlap_its_turn) {
+    members_[0].is_byzantine = true;
+    EXPECT_THAT(patience_ms(0), between(3'500, 4'000)) << "five timeouts of 500 ms, and three retries";
+    EXPECT_EQ(enter(1), "");
+    pass(second);
+    EXPECT_THAT(patience_ms(now_), between(1'200, 1'400));
+}
+
+TEST_F(ServiceChecksTest, view_changes_double_the_timeout_and_commits_undo_that) {
+    record_.requested(consensus::View(1));
+    EXPECT_EQ(record_.timeout_us(), second);
+    record_.requested(consensus::View(3));
+    EXPECT_EQ(record_.timeout_us(), 2 * second);
+    for (TimeUs at = second; at <= 3 * second; at += 100 * ms) {
+        record_.committed({}, at);
+    }
+    EXPECT_EQ(record_.timeout_us(), 500 * ms);
+}
+
+TEST_F(ServiceChecksTest, the_latency_bound_starts_when_a_disturbance_ends) {
+    disturb(50 * second);
+    EXPECT_THAT(patience_ms(0), between(7'000, 8'000)) << "two timeouts of 2 s, and the client's backoff";
+    EXPECT_THAT(patience_ms(now_), between(400, 600));
 }
 
 }  // namespace
