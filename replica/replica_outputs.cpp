@@ -179,8 +179,7 @@ void Replica::execute(consensus::BlockPtr block) {
 
 void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope) {
     if (!workers_.executor) {
-        workers_.executor_results.push(
-            AdmitDone{link, std::move(envelope), fail(Errc::unavailable, "this replica is recovering its state")});
+        workers_.executor_results.push(AdmitDone{link, std::move(envelope), tl::unexpected(recovering_error())});
         return;
     }
     const std::size_t bytes = envelope->bytes.size();
@@ -201,8 +200,7 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
         return;  // closed meanwhile
     }
     if (!workers_.executor) {
-        workers_.executor_results.push(
-            ReadDone{link, std::move(request), lock, fail(Errc::unavailable, "this replica is recovering its state")});
+        workers_.executor_results.push(ReadDone{link, std::move(request), lock, tl::unexpected(recovering_error())});
         return;
     }
     if (ExecutorTask task = ReadTask{link, *client, std::move(request), lock}; !execute_here(task)) {

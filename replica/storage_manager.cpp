@@ -46,12 +46,12 @@ void StorageManager::adopt_state() {
 // ---- Effects of the node
 
 void StorageManager::stable(consensus::Height checkpoint) {
-    log_release_.stable(checkpoint);
+    supervisor_.log_release().stable(checkpoint);
     workers_.background.submit(ReleaseBelow{checkpoint});
 }
 
 void StorageManager::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
-    log_release_.asked(to, request.checkpoint, monotonic_us() / 1'000);
+    supervisor_.log_release().asked(to, request.checkpoint, monotonic_us() / 1'000);
     serve_queue_.push(to, std::move(request));
     serve_waiting();
 }
@@ -81,24 +81,25 @@ void StorageManager::state_damaged(const std::string& why) {
 }
 
 void StorageManager::state_rebuilt(StateRebuilt rebuilt) {
-    rebuilt_ = std::move(rebuilt);
+    supervisor_.rebuilt(std::move(rebuilt));
     poll();
 }
 
 void StorageManager::poll() {
     serve_waiting();
     const consensus::CoreState now = node_.stance();
-    if (!now.state_lost.empty() && !std::exchange(loss_told_, true)) {
-        spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
-        // A repair in place writes to the active store. The executor's last results are still delivered.
-        if (workers_.executor) {
-            workers_.executor->abandon();
-            workers_.executor.reset();
-        }
-        workers_.background.submit(LoseState{now.state_loss});
-    }
-    if (!now.state_lost.empty() && !loss_recorded_) {
-        record_loss({now.state_lost, now.state_loss});
+    const auto followed =
+        supervisor_.follow_core({now.state_lost, now.state_loss}, folder_, data_.state.generation, [&] {
+            spdlog::warn("event=recovering why=\"{}\"", now.state_lost);
+            // A repair in place writes to the active store. The executor's last results are still delivered.
+            if (workers_.executor) {
+                workers_.executor->abandon();
+                workers_.executor.reset();
+            }
+            workers_.background.submit(LoseState{now.state_loss});
+        });
+    if (!followed) {
+        fatal(fatal_code_of(followed.error().code), followed.error().message);
     }
     // The log is never truncated above the height that the state on disk has reached (S5, D4).
     if (workers_.executor) {
@@ -107,30 +108,15 @@ void StorageManager::poll() {
     if (data_.log->wants_append() && workers_.log_writer.waiting() == 0) {
         workers_.log_writer.write({});
     }
-    if (rebuilt_ && !workers_.log_writer.waits_for_room()) {
-        install(*std::exchange(rebuilt_, std::nullopt));
+    if (auto rebuilt = supervisor_.take_rebuilt(workers_.log_writer.waits_for_room())) {
+        install(std::move(*rebuilt));
     }
 }
 
 void StorageManager::release_log() {
     const bool roomy = !disk_watch_.refuses_writes() && disk_use_.log_bytes < config::log_quota_of(cluster_) / 2;
-    // A peer that keeps fetching an old checkpoint must not hold up an erasure.
-    const bool keeps_for_peers = roomy && !is_erasing_;
-    const consensus::Height below = log_release_.below(consensus::Height(workers_.executor->durable_height()),
-                                                       keeps_for_peers, monotonic_us() / 1'000);
-    if (below > log_released_) {
-        log_released_ = below;
-        data_.log->release_below(below);
-    }
-}
-
-// On a full disk the next poll() tries again.
-void StorageManager::record_loss(const consensus::StateLost& loss) {
-    const Result<void> marked = StateRecovery::record_loss(folder_, data_.state.generation, loss);
-    if (!marked && marked.error().code != Errc::disk_full) {
-        fatal(fatal_code_of(marked.error().code), "cannot mark the state as unusable: " + marked.error().message);
-    }
-    loss_recorded_ = marked.has_value();
+    const consensus::Height durable(workers_.executor->durable_height());
+    supervisor_.release_log(*data_.log, {durable, roomy, is_erasing_}, monotonic_us() / 1'000);
 }
 
 // Waits until all pending log writes are durable and the node has been notified of them.
@@ -159,7 +145,6 @@ void StorageManager::install(StateRebuilt rebuilt) {
         evidence_.replace(std::move(*found));
     }
     adopt_state();
-    loss_told_ = loss_recorded_ = false;
     ++installs_;
     alarms_.clear("state");
     spdlog::info("event=state_installed checkpoint={} generation={} executed={} committed={}", checkpoint.value,

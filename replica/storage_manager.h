@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 
-#include "kvstore/transfer/log_release.h"
 #include "kvstore/transfer/serve_queue.h"
 #include "replica/alarms.h"
 #include "replica/disk/data_folder.h"
@@ -16,6 +15,7 @@
 #include "replica/evidence_store.h"
 #include "replica/links/client_links.h"
 #include "replica/node/node.h"
+#include "replica/node/state_upkeep.h"
 #include "replica/report.h"
 #include "replica/workers.h"
 
@@ -60,7 +60,6 @@ class StorageManager {
 
  private:
     void adopt_state();
-    void record_loss(const consensus::StateLost& loss);
     void install(StateRebuilt rebuilt);
     void drain_log();
     void release_log();
@@ -77,15 +76,10 @@ class StorageManager {
     const StorageHooks hooks_;
     StateFolder folder_;
 
-    // The result of a finished state transfer, kept here until the log is writable and the state can be installed.
-    std::optional<StateRebuilt> rebuilt_;
-    bool loss_told_ = false;      // True once the background thread has been notified that the state is lost.
-    bool loss_recorded_ = false;  // True once the loss of the state has been recorded in the data directory.
+    StateSupervisor supervisor_;
     std::uint64_t installs_ = 0;
 
     kvstore::ServeQueue serve_queue_;
-    kvstore::LogRelease log_release_;
-    consensus::Height log_released_;
     bool is_erasing_ = false;       // True while a round of erasure is in progress.
     bool log_damage_told_ = false;  // True if the last call to Node::log_damaged() reported at least one corrupt block.
     kvstore::LogRepairs log_repairs_;

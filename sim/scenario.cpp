@@ -21,6 +21,7 @@ enum Stream : std::uint64_t {
     model_shape_stream = 5,
     state_format_stream = 2903,
     clocks_stream = 6,
+    flush_stream = 4605,
     endurance_stream = 7,
     newcomer_stream = 8,
     hostile_stream = 9,
@@ -116,6 +117,9 @@ void shape_machines(Scenario& s, Random& random) {
     s.disk.sync_spread_us = random.between(50, slow_disk ? 20'000 : 1'500);
     s.disk.write_back_us = random.between(5, 200) * ms;
     s.disk.write_back_synced = random.one_in(3);
+    Random flushes(s.seed, flush_stream);
+    s.disk.write_back_bytes = flushes.one_in(4) ? std::size_t{256} << flushes.below(6) : 0;
+    s.disk.poll_us = flushes.one_in(2) ? s.disk.poll_us : 0;
     s.execute_us = random.between(1, random.one_in(8) ? 3'000 : 60);
     s.batch_us = random.between(0, 100);
 }

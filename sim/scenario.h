@@ -138,8 +138,10 @@ struct ClockShape {
 };
 struct DiskShape {
     TimeUs sync_min_us = 100, sync_spread_us = 400;
-    TimeUs write_back_us = 50'000;  // Interval at which in-memory state changes are written to the state store.
+    TimeUs write_back_us = 50'000;  // Age at which in-memory state changes are flushed to the state store.
     bool write_back_synced = false;
+    std::size_t write_back_bytes = 0;  // Size at which they are flushed, or 0 for the limits of loyald.
+    TimeUs poll_us = 45'000;           // Interval at which a replica looks for a lost state and truncates its log.
 };
 // The share of each operation type in the workload, in percent. The remainder are single-key reads.
 struct OperationMix {

@@ -125,6 +125,9 @@ Result<void> SimReplica::activate(std::uint64_t generation) {
 
 Result<void> SimReplica::mark_lost(std::uint64_t generation, const consensus::StateLost& loss) {
     LOYAL_ASSERT(generation == active_generation_, "only the active generation is marked");
+    if (kv_store_->faults().full_ppm > 0 && random_.one_in(2)) {
+        return fail(Errc::disk_full, "simulated disk: no space for the mark");
+    }
     state_mark_ = loss;
     return {};
 }
@@ -158,25 +161,35 @@ bool SimReplica::disk_may_fail() const {
     return disk_fails_ || disk_touched_;
 }
 
-void SimReplica::state_failed(const char* what, const Error& error) {
-    if (error.code != Errc::corrupted || !disk_may_fail()) {
-        return disk_failed(what, error);
-    }
-    if (!loss_) {
-        lose_state({fmt::format("{}: {}", what, error.message)});
-        post([this, why = loss_->why] { node_->state_lost(why); });
+void SimReplica::check_explained(const char* what, const Error& error) {
+    if (!disk_may_fail()) {
+        context_.world.violation(fmt::format("replica {}: {}: {}", id_.value, what, error.message));
     }
 }
 
-void SimReplica::lose_state(consensus::StateLost loss) {
-    context_.trace.text([&] { return fmt::format("  replica {} loses its state: {}", id_.value, loss.why); });
-    recovery_->lose(loss.kind);
-    const Result<void> recorded = replica::StateRecovery::record_loss(*this, active_generation_, loss);
-    LOYAL_ASSERT(recorded.has_value(), "mark_lost does not fail");
-    loss_ = std::move(loss);
-    frozen_.reset();
-    ++generation_;
-    state_.machine.reset();
+void SimReplica::upkeep_failed(const Error& error) {
+    check_explained("upkeep", error);
+}
+
+void SimReplica::state_corrupt(const Error& error) {
+    check_explained("executor", error);
+    if (!std::exchange(executor_failed_, true)) {
+        damage_found(error.message);
+    }
+}
+
+void SimReplica::damage_found(const std::string& why) {
+    deliver([this, why] {
+        if (node_->stance().state_lost.empty()) {
+            node_->state_lost(why);
+            poll_state();
+        }
+    });
+}
+
+void SimReplica::exit_with(const Error& error) {
+    executor_failed_ = true;
+    disk_failed("state", error);
 }
 
 // After a failed write the process exits (protocol.md D4), and the data of the failed sync may or may not be on disk. A
@@ -222,64 +235,43 @@ void SimReplica::end_process() {
 
 // ---- Writing back
 
-void SimReplica::write_back() {
-    freeze();
-    after(context_.scenario.disk.write_back_us, [this] { write_back(); });
-}
-
-void SimReplica::freeze() {
-    const bool at_checkpoint =
-        state_.machine && state_.machine->freeze_due();  // the log is cut only below what is durable
-    if (!state_.machine || frozen_ || !state_.machine->freeze()) {
-        return;
-    }
-    const bool synced = context_.scenario.disk.write_back_synced || random_.one_in(8) || at_checkpoint;
-    frozen_ = synced ? kvstore::Durability::synced : kvstore::Durability::lazy;
-    ++generation_;
-    after(context_.scenario.disk.sync_min_us + random_.below(2 * ms), [this, written = generation_] {
-        if (written == generation_) {
-            write_frozen();
+void SimReplica::start_flush(kvstore::Durability durability) {
+    context_.trace.event(durability == kvstore::Durability::synced ? "flush-synced" : "flush-lazy", id_.value,
+                         state_.machine->executed().value);
+    after(context_.scenario.disk.sync_min_us + random_.below(2 * ms), [this, durability, generation = generation_] {
+        if (generation == generation_) {
+            run_step([&] { flush(durability, false); });
         }
     });
 }
 
-// A generation ends at each checkpoint (S3). False: the disk is not ready for that, or the state is gone.
-bool SimReplica::freeze_if_due() {
-    if (!state_.machine || !state_.machine->freeze_due()) {
-        return true;
+void SimReplica::flush(kvstore::Durability durability, bool is_retry) {
+    // Independent failures of single commits would rarely outlast the driver's immediate retry.
+    const DiskFaults faults = kv_store_->faults();
+    if (faults.full_ppm > 0 && random_.one_in(2)) {
+        kv_store_->set_faults({.full_ppm = 1'000'000});
     }
-    if (frozen_) {
-        write_frozen();
-    }
-    freeze();
-    return state_.machine && !state_.machine->freeze_due();
-}
-
-void SimReplica::write_frozen() {
-    if (!state_.machine || !frozen_) {
-        return;
-    }
-    const kvstore::Durability durability = *frozen_;
-    const auto done = state_.machine->write_frozen(durability);
-    if (!done && done.error().code == Errc::disk_full && disk_may_fail()) {
-        // Nothing of it was written: no more is taken in, and it is tried again until there is room.
+    const replica::Flushed result = driver_->flush(durability, is_retry);
+    kv_store_->set_faults(faults);
+    if (result == replica::Flushed::no_space) {
+        check_explained("flush", {Errc::disk_full, "the disk is full"});
         set_full(true);
-        after(context_.scenario.disk.write_back_us, [this, written = generation_] {
-            if (written == generation_) {
-                write_frozen();
-            }
-        });
-        return;
+        if (!state_.machine->may_thaw()) {
+            context_.trace.event("flush-waits", id_.value);
+            return after(context_.scenario.disk.write_back_us, [this, durability, generation = generation_] {
+                if (generation == generation_) {
+                    run_step([&] { flush(durability, true); });
+                }
+            });
+        }
+        context_.trace.event("thaw", id_.value);
+    } else if (result == replica::Flushed::whole) {
+        syncs_ += durability == kvstore::Durability::synced ? 1 : 0;
+        set_full(false);
+        background_soon();  // a checkpoint may be due
     }
-    if (!done) {
-        return state_failed("state", done.error());
-    }
-    syncs_ += durability == kvstore::Durability::synced ? 1 : 0;
-    state_.machine->drop_frozen();
-    frozen_.reset();
-    set_full(false);
-    release_log();
-    background_soon();  // a checkpoint may be due
+    flushed_ = result;
+    wake_executor();
 }
 
 void SimReplica::set_full(bool full) {

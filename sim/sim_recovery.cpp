@@ -1,5 +1,5 @@
-// The background work of SimReplica. It schedules checkpoints and scrubs, and drives the production StateRecovery, as
-// StateKeeper does on loyald's background thread.
+// The background work of SimReplica. It paces the production StateUpkeep and StateRecovery, as StateKeeper does in
+// loyald, and polls the StateSupervisor, as StorageManager does.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -16,6 +16,20 @@ constexpr TimeUs background_us = 500;  // between two steps of background work
 constexpr std::size_t records_a_step = 256;
 constexpr int fetch_steps_a_turn = 64;
 constexpr TimeUs recovery_poll_us = 10 * ms;
+
+// Keeps the proportions of loyald's limits: format 3 takes larger and rarer batches, and the overlay holds a few.
+replica::FlushLimits flush_limits_of(const DiskShape& disk) {
+    replica::FlushLimits limits;
+    limits.freeze_ms = disk.write_back_us / ms;
+    limits.tree_freeze_ms = 2 * limits.freeze_ms;
+    limits.sync_every = disk.write_back_synced ? 1 : limits.sync_every;
+    if (disk.write_back_bytes != 0) {
+        limits.freeze_bytes = disk.write_back_bytes;
+        limits.tree_freeze_bytes = 2 * disk.write_back_bytes;
+        limits.overlay_bytes_max = 4 * disk.write_back_bytes;
+    }
+    return limits;
+}
 
 }  // namespace
 
@@ -45,16 +59,28 @@ void SimReplica::start_recovery() {
     replica::StateStorage& storage = *this;
     replica::RecoveryListener& listener = *this;
     recovery_.emplace(std::move(options), *log_, storage, listener);
+    replica::UpkeepListener& upkeep_listener = *this;
+    upkeep_.emplace(*recovery_, upkeep_listener,
+                    context_.membership.state_formats().newest() == kvstore::StateFormat::tree);
     adopt_state();
-    if (loss_) {
-        lose_state(*loss_);
-    }
 }
 
 void SimReplica::adopt_state() {
-    // The core has these roots in Recovered.
-    roots_told_ = state_.checkpoints ? state_.checkpoints->roots() : std::vector<kvstore::StateRoot>();
-    recovery_->adopt(state_.generation, state_.store, std::move(state_.checkpoints));
+    if (state_.machine) {
+        replica::ExecutionPort& port = *this;
+        driver_.emplace(*state_.machine, port, flush_limits_of(context_.scenario.disk));
+        wake_executor();  // The replay may have left changes to flush.
+    }
+    upkeep_->adopt(state_.generation, state_.store, std::move(state_.checkpoints));
+}
+
+void SimReplica::stop_executor() {
+    driver_.reset();
+    flushed_.reset();
+    freeze_timer_.reset();
+    blocks_.clear();
+    executor_failed_ = false;
+    ++generation_;
 }
 
 // ---- Checkpoints
@@ -72,58 +98,51 @@ void SimReplica::background() {
         background_scheduled_ = true;
         return after(paused_until_ - context_.scheduler.now(), [this] { background(); });
     }
-    bool more = false;
-    if (kvstore::Checkpoints* checkpoints = recovery_->maintained()) {
-        const auto worked = checkpoints->work(records_a_step);
-        if (!worked && worked.error().code == Errc::disk_full && disk_may_fail()) {
-            after(context_.scenario.disk.write_back_us, [this] { background_soon(); });
-        } else if (!worked) {
-            return state_failed("checkpoint", worked.error());
-        } else {
-            more = *worked;
-            tell_roots();
+    run_step([this] {
+        if (recovery_->lost() ? step_recovery() : keep_state()) {
+            background_soon();
         }
-    } else {
-        more = step_recovery();
-    }
-    if (more) {
-        background_soon();
-    }
+    });
 }
 
-void SimReplica::tell_roots() {
-    const std::vector<kvstore::StateRoot> roots = recovery_->maintained()->roots();
-    for (const kvstore::StateRoot& root : roots) {
-        if (std::find(roots_told_.begin(), roots_told_.end(), root) == roots_told_.end()) {
-            context_.trace.event("root", id_.value, root.height.value, brief(root.root));
-            context_.world.on_root(id_, root);
-            post([this, root] { node_->checkpoint_ready(root); });
-        }
+// Returns true if the next step is due now. After a failed step, the scrub's timer tries again.
+bool SimReplica::keep_state() {
+    if (const auto work = upkeep_->take_checkpoints(records_a_step); work != replica::StateUpkeep::Work::done) {
+        return work == replica::StateUpkeep::Work::more;
     }
-    roots_told_ = roots;
+    // Single records, as in loyald, make a pass span flushes. The timer completes the pass, because runs are short.
+    const bool completes_pass = std::exchange(scrub_due_, false);
+    for (bool goes_on = true; goes_on;) {
+        const auto step = upkeep_->scrub(completes_pass ? records_a_step : 1);
+        goes_on = completes_pass && step && !step->wrapped && !step->damage;
+    }
+    // The log's bytes are not erased here, so its truncated blocks count as erased.
+    const consensus::Height truncated(log_->first_height().value - 1);
+    const kvstore::Reclaimer::Clock::time_point now{std::chrono::microseconds(context_.scheduler.now())};
+    const bool has_more = upkeep_->usable() != nullptr && upkeep_->reclaim(truncated, now);
+    if (has_more) {
+        context_.trace.event("reclaim", id_.value);
+    }
+    return has_more;
 }
 
-// Scrubs the whole log and state in one go, which also finds corruption in records that no request reads.
+void SimReplica::root_ready(const kvstore::StateRoot& root) {
+    context_.trace.event("root", id_.value, root.height.value, brief(root.root));
+    context_.world.on_root(id_, root);
+    post([this, root] { node_->checkpoint_ready(root); });
+}
+
+// Scrubbing also finds corruption in records that no request reads.
 void SimReplica::scrub() {
     after(scrub_us, [this] { scrub(); });
     if (disk_touched_ && !paused()) {
         scrub_log();
     }
-    kvstore::Checkpoints* checkpoints = up() ? recovery_->maintained() : nullptr;
     // If no disk fault was injected, only a bug in the writer can corrupt data. That persists, so rarer scrubs are
     // enough.
-    const bool is_due = disk_touched_ || ++scrubs_ % untouched_scrub_every == 0;
-    if (checkpoints != nullptr && !paused() && is_due) {
-        for (bool wrapped = false; !wrapped;) {
-            const auto step = checkpoints->scrub(records_a_step);
-            if (!step) {
-                return state_failed("scrub", step.error());
-            }
-            if (step->damage) {
-                return state_failed("scrub", Error{Errc::corrupted, *step->damage});
-            }
-            wrapped = step->wrapped;
-        }
+    if (up() && (disk_touched_ || ++scrubs_ % untouched_scrub_every == 0)) {
+        scrub_due_ = true;
+        background_soon();
     }
 }
 
@@ -150,12 +169,9 @@ void SimReplica::stable(const consensus::Stable& stable) {
         return;
     }
     context_.trace.event("stable", id_.value, stable.checkpoint.height.value);
-    if (kvstore::Checkpoints* checkpoints = recovery_->maintained()) {
-        checkpoints->release_below(stable.checkpoint.height);
-        background_soon();
-    }
-    log_release_.stable(stable.checkpoint.height);
-    release_log();
+    supervisor_.log_release().stable(stable.checkpoint.height);
+    upkeep_->stable(stable.checkpoint.height);
+    background_soon();
 }
 
 std::string SimReplica::log_trouble() const {
@@ -167,26 +183,15 @@ std::string SimReplica::log_trouble() const {
                        log_->first_height().value, heights.empty() ? "holes" : "blocks", heights);
 }
 
-// The log may be truncated below a stable checkpoint once the state is durable up to that height (D4).
-void SimReplica::release_log() {
-    if (state_.machine) {
-        log_->release_below(log_release_.below(state_.machine->durable_height(), true, context_.scheduler.now_ms()));
-    }
-}
-
 // ---- Serving
 
 void SimReplica::serve_state(consensus::ReplicaId to, consensus::StateRequest request) {
     if (!alive_for_call()) {
         return;
     }
-    log_release_.asked(to, request.checkpoint, context_.scheduler.now_ms());
+    supervisor_.log_release().asked(to, request.checkpoint, context_.scheduler.now_ms());
     after(context_.scenario.execute_us, [this, to, request = std::move(request)] {
-        kvstore::ServedPart part = recovery_->serve(request);
-        if (part.error && (part.error->code == Errc::corrupted || !disk_may_fail())) {
-            state_failed("checkpoint", *part.error);
-        }
-        post([this, to, chunk = std::move(part.chunk)] { node_->state_served(to, chunk); });
+        post([this, to, chunk = upkeep_->serve(request)] { node_->state_served(to, chunk); });
     });
 }
 
@@ -251,31 +256,51 @@ void SimReplica::progress(const std::string& line, bool /*is_warning*/) {
     log(line);
 }
 
-// ---- Installing
+// ---- Losing a state and installing its replacement
+
+void SimReplica::poll_state() {
+    const consensus::CoreState core = node_->stance();
+    const auto followed = supervisor_.follow_core({core.state_lost, core.state_loss}, *this, active_generation_, [&] {
+        context_.trace.text(
+            [&] { return fmt::format("  replica {} loses its state: {}", id_.value, core.state_lost); });
+        stop_executor();
+        wake_executor();  // It refuses the requests that waited for a flush.
+        state_.machine.reset();
+        recovery_->lose(core.state_loss);
+    });
+    if (!followed) {
+        return disk_failed("state", followed.error());
+    }
+    if (driver_) {
+        const bool is_erasing = upkeep_->reclaimer().erasing().has_value();
+        supervisor_.release_log(*log_, {state_.machine->durable_height(), !full_, is_erasing},
+                                context_.scheduler.now_ms());
+    }
+}
 
 void SimReplica::rebuilt(replica::StateRebuilt state) {
-    rebuilt_ = std::move(state);
+    supervisor_.rebuilt(std::move(state));
     install_when_idle();
 }
 
-// Node::restart requires that the log and the executor owe the node no result.
+// Node::restart requires that the log owes the node no result. loyald blocks its event loop until then.
 void SimReplica::install_when_idle() {
     post([this] {
-        if (unanswered_persists_ == 0 && undelivered_ == 0 && (loss_ || jobs_.empty())) {
-            install();
+        poll_state();
+        if (auto state = supervisor_.take_rebuilt(unanswered_persists_ > 0)) {
+            install(std::move(*state));
         } else {
             after(background_us, [this] { install_when_idle(); });
         }
     });
 }
 
-void SimReplica::install() {
-    context_.trace.event("install", id_.value, rebuilt_->from.checkpoint.height.value);
-    jobs_.clear();
-    frozen_.reset();
-    ++generation_;
-    const auto recovered =
-        replica::StateRecovery::install(*std::exchange(rebuilt_, std::nullopt), state_, *log_, *this, this);
+void SimReplica::install(replica::StateRebuilt state) {
+    context_.trace.event("install", id_.value, state.from.checkpoint.height.value);
+    stop_executor();
+    requests_.clear();
+    ++installs_;
+    const auto recovered = replica::StateRecovery::install(std::move(state), state_, *log_, *this, this);
     if (dying_) {
         return;
     }
@@ -283,18 +308,13 @@ void SimReplica::install() {
     if (!recovered || !evidence) {
         return disk_failed("cannot install a state", recovered ? evidence.error() : recovered.error());
     }
-    loss_.reset();
     adopt_state();
     background_soon();
     context_.world.on_installed(id_, *recovered);
     node_->restart(*recovered, *evidence);
 }
 
-// Reacts when the core detects that its state differs from the certified one, or that it has fallen too far behind.
-void SimReplica::watch_state(const consensus::CoreState& status) {
-    if (!status.state_lost.empty() && !loss_) {
-        lose_state({status.state_lost, status.state_loss});
-    }
+void SimReplica::watch_log() {
     if (log_->wants_append() && to_sync_.empty() && syncing_.empty() && !append_scheduled_) {
         append_scheduled_ = true;
         after(context_.scenario.disk.write_back_us, [this] { append_nothing(); });

@@ -83,7 +83,6 @@ void SimReplica::start() {
     begin_clock();
     post([this] { node_->start(wall_us() / ms); });
     after(random_.below(context_.scenario.core.tick_ms * ms), [this] { tick(); });
-    after(context_.scenario.disk.write_back_us, [this] { write_back(); });
     after(scrub_us, [this] { scrub(); });
     background_soon();
 }
@@ -107,17 +106,17 @@ void SimReplica::crash() {
     ++incarnation_;
     signatures_before_ = signatures();
     node_.reset();
-    rebuilt_.reset();
+    stop_executor();
+    supervisor_ = {};
+    upkeep_.reset();
     recovery_.reset();
-    log_release_ = {};
-    frozen_.reset();
-    loss_.reset();
+    next_poll_ = 0;
     state_.close();
     log_.reset();
-    unanswered_persists_ = undelivered_ = 0;
+    unanswered_persists_ = 0;
     background_scheduled_ = append_scheduled_ = log_damage_told_ = recovery_step_scheduled_ = false;
     inbox_.clear();
-    jobs_.clear();
+    requests_.clear();
     to_sync_.clear();
     syncing_.clear();
     links_.clear();
@@ -294,6 +293,15 @@ void SimReplica::post(Job input) {
     schedule_wake();
 }
 
+void SimReplica::run_step(const Job& step) {
+    handling_ = true;
+    step();
+    handling_ = false;
+    if (dying_) {
+        crash();
+    }
+}
+
 void SimReplica::schedule_wake() {
     if (!wake_scheduled_ && !inbox_.empty() && !paused()) {
         wake_scheduled_ = true;
@@ -324,7 +332,7 @@ void SimReplica::wake() {
     }
     const consensus::CoreState status = node_->stance();
     context_.world.on_step(id_, status);
-    watch_state(status);
+    watch_log();
     if (status.halted && !told_) {
         context_.world.violation(fmt::format("replica {} halted: {}", id_.value, status.halt_reason));
     }
@@ -339,6 +347,10 @@ void SimReplica::tick() {
                 clock_kept_ = slewed_->record();
             }
             node_->tick();
+            if (const TimeUs now = context_.scheduler.now(); now >= next_poll_ && !dying_) {
+                next_poll_ = now + context_.scenario.disk.poll_us;
+                poll_state();
+            }
         });
     }
     after(context_.scenario.core.tick_ms * ms, [this] { tick(); });
@@ -515,10 +527,13 @@ void SimReplica::serve_committed(const consensus::ServeCommitted& request) {
 
 // ---- NodePort: the executor
 
-void SimReplica::submit(Job job) {
-    jobs_.push_back(std::move(job));
-    if (!executor_scheduled_) {
-        executor_scheduled_ = true;
+void SimReplica::submit(std::deque<Job>& queue, Job job) {
+    queue.push_back(std::move(job));
+    wake_executor();
+}
+
+void SimReplica::wake_executor() {
+    if (!std::exchange(executor_scheduled_, true)) {
         after(context_.scenario.execute_us, [this] { run_executor(); });
     }
 }
@@ -528,44 +543,71 @@ void SimReplica::run_executor() {
         return after(paused_until_ - context_.scheduler.now(), [this] { run_executor(); });
     }
     executor_scheduled_ = false;
-    const std::uint64_t life = incarnation_;
-    while (!jobs_.empty()) {
-        if (!freeze_if_due()) {  // waits for the disk; nothing else does
-            if (life == incarnation_ && !executor_scheduled_) {
-                executor_scheduled_ = true;
-                after(context_.scenario.disk.write_back_us, [this] { run_executor(); });
-            }
-            return;
-        }
-        const Job job = std::move(jobs_.front());
-        jobs_.pop_front();
+    run_step([this] { run_jobs(); });
+}
+
+// While the executor waits for a flush, it serves no requests either. The end of the flush wakes it.
+void SimReplica::run_jobs() {
+    const auto must_wait = [this] {
+        return driver_ && (driver_->is_overfull() || (!blocks_.empty() && driver_->awaits_checkpoint()));
+    };
+    const auto run_next = [](std::deque<Job>& queue) {
+        const Job job = std::move(queue.front());
+        queue.pop_front();
         job();
-        if (life != incarnation_) {
-            return;  // it ended of its disk
-        }
+    };
+    if (must_wait()) {
+        settle_flush();
+    }
+    while (!blocks_.empty() && !must_wait()) {
+        run_next(blocks_);
+        settle_flush();
+    }
+    if (must_wait()) {
+        return context_.trace.event(driver_->is_overfull() ? "overlay-full" : "awaits-flush", id_.value);
+    }
+    while (!requests_.empty()) {
+        run_next(requests_);
+    }
+    settle_flush();
+    if (const auto due = driver_ ? driver_->next_freeze_us() : std::nullopt;
+        due && (!freeze_timer_ || *due < *freeze_timer_)) {
+        freeze_timer_ = due;
+        after(*due - context_.scheduler.now(), [this, due] {
+            if (freeze_timer_ == due) {
+                freeze_timer_.reset();
+                wake_executor();
+            }
+        });
     }
 }
 
-// A result of the executor, to the node.
+void SimReplica::settle_flush() {
+    if (const auto result = std::exchange(flushed_, std::nullopt)) {
+        driver_->flushed(*result);
+    }
+    if (driver_) {
+        driver_->freeze_if_due();
+    }
+}
+
+// Passes a result of the executor to the node, unless the node restarts first.
 void SimReplica::deliver(Job result) {
-    ++undelivered_;
-    post([this, result = std::move(result)] {
-        --undelivered_;
-        result();
+    post([this, installs = installs_, result = std::move(result)] {
+        if (installs == installs_) {
+            result();
+        }
     });
 }
 
 void SimReplica::execute(consensus::BlockPtr block) {
-    if (!alive_for_call()) {
+    if (!alive_for_call() || !driver_) {
         return;
     }
-    submit([this, block = std::move(block), wanted = node_->watches().wanted()] {
-        if (!state_.machine) {
-            return;
-        }
-        auto result = state_.machine->execute(*block);
+    submit(blocks_, [this, block = std::move(block), wanted = node_->watches().wanted()] {
+        auto result = driver_->is_halted() ? std::nullopt : driver_->execute(*block, kvstore::Changes::listed, nullptr);
         if (!result) {
-            return state_failed("execute", result.error());
+            return;
         }
         context_.trace.event("executed", id_.value, block->header.height.value, brief(result->digest));
         context_.world.on_executed(id_, *block, *result);
@@ -583,15 +625,14 @@ void SimReplica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelo
     if (!alive_for_call()) {
         return;
     }
-    submit([this, link, envelope = std::move(envelope)] {
-        if (!state_.machine) {
-            return;
+    submit(requests_, [this, link, envelope = std::move(envelope)] {
+        auto result = driver_ ? driver_->admit(*envelope) : tl::unexpected(replica::recovering_error());
+        if (!result && driver_ && !has_failed()) {
+            check_explained("admit", result.error());
         }
-        auto result = state_.machine->admit(*envelope);
-        if (!result) {
-            return state_failed("admit", result.error());
-        }
-        deliver([this, link, envelope, done = std::move(*result)]() mutable {
+        deliver([this, link, envelope,
+                 done = std::move(result).value_or(
+                     kvstore::AdmissionResult{kvstore::Admission::unavailable, {}})]() mutable {
             if (is_throttling() && done.scans && !replica::relayed_by(link) && node_->accepts(done) &&
                 throttle_random_.one_in(2)) {
                 done.verdict = kvstore::Admission::busy;
@@ -607,18 +648,16 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
     if (!alive_for_call()) {
         return;
     }
-    submit([this, link, request = std::move(request), lock] {
-        if (!state_.machine) {
-            return;
-        }
+    submit(requests_, [this, link, request = std::move(request), lock] {
         const auto client = links_.find(link);
         if (client == links_.end()) {
             return;  // closed meanwhile
         }
-        Result<kvstore::ReadAnswer> answer = state_.machine->read(client->second, request.query);
+        auto answer =
+            driver_ ? driver_->read(client->second, request.query) : tl::unexpected(replica::recovering_error());
         if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument &&
             answer.error().code != Errc::unavailable) {
-            return state_failed("read", answer.error());
+            check_explained("read", answer.error());
         }
         deliver(
             [this, link, request, lock, answer = std::move(answer)] { node_->read_done(link, request, lock, answer); });
@@ -629,17 +668,18 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
     if (!alive_for_call()) {
         return;
     }
-    submit([this, link, ticket, query = std::move(query)] {
-        if (!state_.machine) {
-            return;
+    submit(requests_, [this, link, ticket, query = std::move(query)] {
+        if (!driver_) {
+            return deliver(
+                [this, ticket] { node_->changes_read(ticket, tl::unexpected(replica::recovering_error()), {}); });
         }
         const auto client = links_.find(link);
         const bool allowed =
             client != links_.end() && state_.machine->may_ask(client->second, kvstore::range_of(query));
         Result<kvstore::ChangePage> page =
-            allowed ? state_.machine->changes(query) : fail(Errc::permission, "no permission to read");
-        if (!page && page.error().code != Errc::permission) {
-            return state_failed("changes", page.error());
+            allowed ? driver_->changes(query) : fail(Errc::permission, "no permission to read");
+        if (!page && page.error().code != Errc::permission && !has_failed()) {
+            check_explained("changes", page.error());
         }
         deliver([this, ticket, page = std::move(page), revision = state_.machine->revision()] {
             node_->changes_read(ticket, page, revision);

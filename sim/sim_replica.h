@@ -1,8 +1,9 @@
-// SimReplica: one simulated replica process. It runs the production Node, ConsensusLog, StateMachine and StateRecovery
-// on a simulated disk, clock and event loop. Scheduled events take the place of loyald's threads:
+// SimReplica: one simulated replica process. It runs the production Node, ConsensusLog, StateMachine, StateDriver,
+// StateUpkeep, StateSupervisor and StateRecovery on a simulated disk, clock and event loop. Scheduled events take the
+// place of loyald's threads:
 // - Inputs collect in an inbox and are handled in batches.
 // - One log sync runs at a time, and writes all waiting log records.
-// - One executor runs these jobs in order: executing blocks, admitting client requests and serving reads.
+// - One executor executes the waiting blocks, and then admits client requests and serves reads.
 // - In-memory state changes are written to the state store in the background.
 // A crash discards everything that is not on the simulated disk.
 #pragma once
@@ -17,10 +18,11 @@
 
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
-#include "kvstore/transfer/log_release.h"
 #include "replica/node/node.h"
 #include "replica/node/slewed_clock.h"
+#include "replica/node/state_driver.h"
 #include "replica/node/state_recovery.h"
+#include "replica/node/state_upkeep.h"
 #include "sim/checkers/reference_model.h"
 #include "sim/clock.h"
 #include "sim/scenario.h"
@@ -91,6 +93,8 @@ class SimReplica final : private replica::NodePort,
                          private replica::WatchScheduler,
                          private replica::StateStorage,
                          private replica::RecoveryListener,
+                         private replica::ExecutionPort,
+                         private replica::UpkeepListener,
                          private replica::ExecutionWitness {
  public:
     SimReplica(consensus::ReplicaId id, const ReplicaContext& context, const SimSigner& signer, Random random);
@@ -234,6 +238,18 @@ class SimReplica final : private replica::NodePort,
     void rebuilt(replica::StateRebuilt state) override;
     void progress(const std::string& line, bool is_warning) override;
 
+    // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_disk.cpp.
+    [[nodiscard]] std::uint64_t monotonic_us() const override { return context_.scheduler.now(); }
+    [[nodiscard]] bool is_sparing() const override { return full_; }
+    [[nodiscard]] bool is_stopping() const override { return false; }
+    [[nodiscard]] bool has_failed() const override { return executor_failed_ || dying_; }
+    void start_flush(kvstore::Durability durability) override;
+    void state_corrupt(const Error& error) override;
+    void exit_with(const Error& error) override;
+    void root_ready(const kvstore::StateRoot& root) override;
+    void damage_found(const std::string& why) override;
+    void upkeep_failed(const Error& error) override;
+
     // Methods of the ExecutionWitness interface. Through them, the checkers also see the blocks that the replica
     // replays from its log.
     void begins_at(const kvstore::StateMachine& /*machine*/) override {}
@@ -246,6 +262,8 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] bool alive_for_call();
     void after(TimeUs delay, Job job);  // Schedules `job`, which is dropped if the process crashes first.
     void post(Job input);               // Adds an input to the inbox.
+    // Runs one step of a background thread. If the step makes the process exit, the crash follows the step.
+    void run_step(const Job& step);
     void schedule_wake();
     void wake();
     void tick();
@@ -253,13 +271,13 @@ class SimReplica final : private replica::NodePort,
     void merge_clock(const kvstore::ExecutedBlock& committed);
     void start_sync();
     void finish_sync();
-    void submit(Job job);  // Queues a job for the executor.
+    void submit(std::deque<Job>& queue, Job job);  // Queues a job for the executor.
     void deliver(Job result);
+    void wake_executor();
     void run_executor();
-    void write_back();  // Writes in-memory state changes to the simulated disk. It is implemented in sim_disk.cpp.
-    void freeze();
-    [[nodiscard]] bool freeze_if_due();
-    void write_frozen();
+    void run_jobs();
+    void settle_flush();
+    void flush(kvstore::Durability durability, bool is_retry);  // Implemented in sim_disk.cpp.
     void set_full(bool full);
     [[nodiscard]] bool is_throttling() const;
     [[nodiscard]] std::unique_ptr<faults::FaultModel> make_fault() const;
@@ -281,16 +299,13 @@ class SimReplica final : private replica::NodePort,
     [[nodiscard]] bool open_data();
     [[nodiscard]] bool open_log(bool lost);
     [[nodiscard]] Result<consensus::Recovered> recover_data();
-    // These functions handle a storage error. If the key-value state is corrupt, the replica discards it. Any other
-    // error makes the process exit. The simulated run fails if no injected disk fault explains the error.
-    void state_failed(const char* what, const Error& error);
+    // These functions handle a storage error. The simulated run fails if no injected disk fault explains the error.
+    void check_explained(const char* what, const Error& error);
     void disk_failed(const char* what, const Error& error);
     void log_unreadable(const Error& error);
     void end_process();
     [[nodiscard]] bool disk_may_fail() const;
     [[nodiscard]] bool open_state();
-    void lose_state(consensus::StateLost loss);
-    void release_log();
 
     // ---- Functions for checkpoints, checksum verification and state recovery (implemented in sim_recovery.cpp)
     [[nodiscard]] replica::StateOptions state_options() const;
@@ -298,13 +313,15 @@ class SimReplica final : private replica::NodePort,
     void adopt_state();
     void background_soon();
     void background();
-    void tell_roots();
+    [[nodiscard]] bool keep_state();
     void scrub();
     void scrub_log();
     [[nodiscard]] bool step_recovery();
+    void poll_state();
+    void stop_executor();
     void install_when_idle();
-    void install();
-    void watch_state(const consensus::CoreState& status);
+    void install(replica::StateRebuilt state);
+    void watch_log();
     void append_nothing();
     [[nodiscard]] bool holds_all(const ReferenceModel& model) const;
 
@@ -338,26 +355,25 @@ class SimReplica final : private replica::NodePort,
     // state machine, and the recovery procedure holds the checkpoints.
     replica::OpenState state_;
     std::optional<replica::StateRecovery> recovery_;
-    // A key-value state that recovery has finished rebuilding. It replaces the current state once the log and the
-    // executor are idle.
-    std::optional<replica::StateRebuilt> rebuilt_;
-    // Present while a batch of state changes is "frozen", that is, closed to further changes and waiting to be written
-    // to disk. The value says whether that write must be synced.
-    std::optional<kvstore::Durability> frozen_;
-    std::uint64_t generation_ = 0;
-    std::vector<kvstore::StateRoot> roots_told_;
-    std::optional<consensus::StateLost> loss_;
-    kvstore::LogRelease log_release_;
+    std::optional<replica::StateUpkeep> upkeep_;
+    replica::StateSupervisor supervisor_;
+    std::optional<replica::StateDriver> driver_;  // Nullopt while the state is lost.
+    std::optional<replica::Flushed> flushed_;     // The result of a flush, until the executor collects it.
+    std::optional<TimeUs> freeze_timer_;          // The earliest time at which a timer wakes the executor.
+    bool executor_failed_ = false, scrub_due_ = false;
+    TimeUs next_poll_ = 0;
+    // `generation_` cancels the flush of an executor that has stopped, and `installs_` discards its last results.
+    std::uint64_t generation_ = 0, installs_ = 0;
+    std::optional<consensus::StateLost> loss_;  // Why the state was unusable at the last start.
     bool recovery_step_scheduled_ = false;
     bool append_scheduled_ = false;
     bool log_damage_told_ = false;
     std::unique_ptr<replica::Node> node_;
-    // `unanswered_persists_` counts the log writes whose completion has not been reported to the replica's Node yet.
-    // `undelivered_` counts the executor's results that have not been passed to the Node yet.
-    std::size_t unanswered_persists_ = 0, undelivered_ = 0;
+    // Counts the log writes whose completion has not been reported to the replica's Node yet.
+    std::size_t unanswered_persists_ = 0;
     bool background_scheduled_ = false;
     std::vector<Job> inbox_;
-    std::deque<Job> jobs_;
+    std::deque<Job> blocks_, requests_;
     std::vector<consensus::Persist> to_sync_, syncing_;
     std::map<replica::LinkId, consensus::ClientId> links_;
     bool wake_scheduled_ = false, executor_scheduled_ = false, tick_posted_ = false, handling_ = false;

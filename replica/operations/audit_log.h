@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "crypto/link.h"
-#include "replica/node/execution_witness.h"
+#include "replica/node/open_state.h"
 #include "replica/operations/operations_report.h"
 
 namespace loyal::replica {

@@ -15,8 +15,6 @@
 namespace loyal::replica {
 namespace {
 
-// An unsynced flush can be lost in a power failure. Syncing every Nth flush bounds the replay at startup.
-constexpr std::uint64_t sync_every = 8;
 // Limits for tasks that run inline on the event loop; such a task costs about as much as a few signature checks.
 constexpr std::size_t short_task_bytes = 4U << 10U, short_block_operations = 4, short_answer_bytes = 32U << 10U;
 // Largest overlay that may be frozen (sorted) inline.
@@ -44,8 +42,8 @@ bool changes_single_keys(const consensus::Envelope& envelope) {
            });
 }
 
-Error recovering() {
-    return {Errc::unavailable, "this replica is recovering its state"};
+std::chrono::steady_clock::time_point steady_time_of(std::uint64_t monotonic_us) {
+    return std::chrono::steady_clock::time_point(std::chrono::microseconds(monotonic_us));
 }
 
 ChargePtr charge_of(const ExecutorTask& task) {
@@ -72,7 +70,7 @@ ExecutorOptions ExecutorOptions::for_disk(std::uint64_t total_bytes) {
     constexpr std::uint64_t parts = 256;
     ExecutorOptions options;
     options.short_tasks_here = takes(FastPath::work_on_loop);
-    for (std::size_t* bytes : {&options.freeze_bytes, &options.tree_freeze_bytes}) {
+    for (std::size_t* bytes : {&options.flush.freeze_bytes, &options.flush.tree_freeze_bytes}) {
         *bytes = static_cast<std::size_t>(std::clamp<std::uint64_t>(total_bytes / parts, 256U << 10U, *bytes));
     }
     return options;
@@ -85,7 +83,7 @@ Executor::Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<Exe
       results_(results),
       room_(room),
       options_(options),
-      last_freeze_(std::chrono::steady_clock::now()),
+      driver_(machine, *this, options.flush),
       durable_height_(machine.durable_height().value),
       writer_([this] { run_writer(); }),
       thread_([this] { run(); }) {}
@@ -139,15 +137,20 @@ void Executor::abandon() {
     stop();
 }
 
-// Corruption is repaired from the other replicas (docs/internals/storage.md). Any other error is fatal.
-void Executor::state_failed(const char* what, const Error& error) {
-    if (error.code != Errc::corrupted) {
-        fatal(fatal_code_of(error.code), std::string(what) + ": " + error.message);
-    }
+std::uint64_t Executor::monotonic_us() const {
+    const auto now = std::chrono::steady_clock::now().time_since_epoch();
+    return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
+}
+
+void Executor::state_corrupt(const Error& error) {
     if (!failed_.exchange(true)) {
         room_.tell();
-        results_.push(StateFailed{{error.code, std::string(what) + ": " + error.message}});
+        results_.push(StateFailed{error});
     }
+}
+
+void Executor::exit_with(const Error& error) {
+    fatal(fatal_code_of(error.code), error.message);
 }
 
 // Blocks overtake the history reads of watches too. WatchHub needs only that results arrive in the order in which they
@@ -172,7 +175,7 @@ void Executor::run() {
         serve(admissions_, slice);
         serve(reads_, slice);
         drop_written(false);
-        freeze_if_due();
+        driver_.freeze_if_due();
         if (begin >= next_quota_copy) {
             next_quota_copy = begin + copy_quota_use_every;
             copy_quota_use();
@@ -276,10 +279,8 @@ void Executor::refuse_waiting_tasks() {
 
 std::chrono::steady_clock::time_point Executor::next_freeze() {
     const std::lock_guard machine(machine_mutex_);
-    if (writing_ || failed_ || machine_.overlay_bytes() == 0) {
-        return std::chrono::steady_clock::time_point::max();
-    }
-    return std::max(freeze_deadline(), std::chrono::steady_clock::now());
+    const std::optional<std::uint64_t> due_us = driver_.next_freeze_us();
+    return due_us ? steady_time_of(*due_us) : std::chrono::steady_clock::time_point::max();
 }
 
 bool Executor::run_here(ExecutorTask& task) {
@@ -288,7 +289,7 @@ bool Executor::run_here(ExecutorTask& task) {
     }
     std::unique_lock machine(machine_mutex_, std::try_to_lock);
     const auto begin = std::chrono::steady_clock::now();
-    if (!machine || failed_ || no_room_ || begin < not_here_yet_ ||
+    if (!machine || driver_.is_halted() || begin < not_here_yet_ ||
         !std::visit([this](const auto& one) { return is_short(one); }, task)) {
         return false;
     }
@@ -322,8 +323,8 @@ bool Executor::run_here(ExecutorTask& task) {
 bool Executor::is_short(const ExecuteTask& task) const {
     const consensus::Block& block = *task.block;
     if (block.body->size() > short_task_bytes || machine_.freeze_due() ||
-        machine_.overlay_bytes() >= overlay_bytes_max() / 2 || machine_.has_work_behind(block.header.hlc) ||
-        (machine_.overlay_bytes() > short_freeze_bytes && is_freeze_due())) {
+        machine_.overlay_bytes() >= driver_.overlay_bytes_max() / 2 || machine_.has_work_behind(block.header.hlc) ||
+        (machine_.overlay_bytes() > short_freeze_bytes && driver_.is_freeze_due())) {
         return false;
     }
     std::size_t operations = 0;
@@ -350,58 +351,49 @@ void Executor::finish(ExecutorResult result) {
     }
 }
 
-std::size_t Executor::overlay_bytes_max() const {
-    if (options_.overlay_bytes_max != 0) {
-        return options_.overlay_bytes_max;
-    }
-    return limits::overlay_bytes_max * (machine_.format() == kvstore::StateFormat::tree ? 2 : 1);
-}
-
 void Executor::handle(ExecuteTask& task) {
-    freeze_at_checkpoint();
-    if (no_room_ || failed_) {
+    while (driver_.awaits_checkpoint()) {
+        drop_written(true);
+        driver_.freeze_if_due();
+    }
+    if (driver_.is_halted()) {
         return;  // the log has it
     }
     const auto begin = std::chrono::steady_clock::now();
     const std::size_t bytes_before = machine_.overlay_bytes();
-    Result<kvstore::ExecutedBlock> executed = execute_before(options_.witness, machine_, *task.block, task.changes);
+    std::optional<kvstore::ExecutedBlock> executed = driver_.execute(*task.block, task.changes, options_.witness);
     if (!executed) {
-        state_failed("cannot execute a committed block", executed.error());
         return;
     }
-    last_executed_ = std::chrono::steady_clock::now();
-    execute_durations_.add(last_executed_ - begin);
+    execute_durations_.add(std::chrono::steady_clock::now() - begin);
     finish(std::move(*executed));
     may_thaw_ = machine_.may_thaw();
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
     slow_down(bytes_before);
     drop_written(false);
-    freeze_if_due();
-    while (writing_ && machine_.overlay_bytes() > overlay_bytes_max()) {
-        drop_written(true);  // the disk is slower than the cluster: execution waits, nothing else does
-        freeze_if_due();
+    driver_.freeze_if_due();
+    while (driver_.is_overfull()) {
+        drop_written(true);  // the disk is slower than the cluster: execution waits
+        driver_.freeze_if_due();
     }
 }
 
 // Does not throttle while the writer waits for disk space, because one of the next blocks may be the compaction that
 // frees it.
 void Executor::slow_down(std::size_t bytes_before) {
-    if (!writing_ || here_ || stopping_ || written_.size() > 0 || shortage_.is_there()) {
+    if (!driver_.is_flushing() || here_ || stopping_ || written_.size() > 0 || shortage_.is_there()) {
         return;
     }
     const std::size_t bytes = machine_.overlay_bytes();
     const BlocksLeft left{bytes - std::min(bytes, bytes_before), bytes - std::min(bytes, frozen_bytes_),
-                          overlay_bytes_max(), machine_.executed().value, options_.checkpoints};
-    std::this_thread::sleep_until(last_block_ + block_spacing(std::chrono::steady_clock::now() - last_freeze_, left));
+                          driver_.overlay_bytes_max(), machine_.executed().value, options_.checkpoints};
+    const auto writing_for = std::chrono::steady_clock::now() - steady_time_of(driver_.last_freeze_us());
+    std::this_thread::sleep_until(last_block_ + block_spacing(writing_for, left));
     last_block_ = std::chrono::steady_clock::now();
 }
 
 void Executor::handle(AdmitTask& task) {
-    Result<kvstore::AdmissionResult> result =
-        failed_ ? Result<kvstore::AdmissionResult>(tl::unexpected(recovering())) : machine_.admit(*task.envelope);
-    if (!result && result.error().code == Errc::corrupted) {
-        state_failed("cannot read the state", result.error());
-    }
+    Result<kvstore::AdmissionResult> result = driver_.admit(*task.envelope);
     finish(AdmitDone{task.link, std::move(task.envelope), std::move(result)});
 }
 
@@ -424,12 +416,7 @@ void Executor::handle(ReadTask& task) {
         return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why),
                                std::move(task.charge), true});
     }
-    Result<kvstore::ReadAnswer> answer = failed_ ? Result<kvstore::ReadAnswer>(tl::unexpected(recovering()))
-                                                 : machine_.read(task.client, task.request.query);
-    if (!answer && answer.error().code == Errc::corrupted) {
-        state_failed("cannot read the state", answer.error());
-        answer = tl::unexpected(recovering());
-    }
+    Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request.query);
     const std::size_t bytes = answer ? answer->result.size() : 0;
     answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
     rest_after(task, bytes);
@@ -442,77 +429,27 @@ void Executor::handle(ChangesTask& task) {
             task.ticket, fail(Errc::permission, "this client does not have permission to read these keys"), {}, task});
         return;
     }
-    Result<kvstore::ChangePage> page =
-        failed_ ? Result<kvstore::ChangePage>(tl::unexpected(recovering())) : machine_.changes(task.query);
-    if (!page && page.error().code == Errc::corrupted) {
-        state_failed("cannot read the state", page.error());
-        page = tl::unexpected(recovering());
-    }
+    Result<kvstore::ChangePage> page = driver_.changes(task.query);
     finish(ChangesDone{task.ticket, std::move(page), machine_.revision()});
 }
 
-// When disk space is low, a compaction must reach the store soon, so the short interval applies to both formats.
-std::chrono::steady_clock::time_point Executor::freeze_deadline() const {
-    const std::chrono::milliseconds soon(options_.freeze_ms);
-    if (machine_.format() != kvstore::StateFormat::tree || sparing_) {
-        return last_freeze_ + soon;
-    }
-    return std::min(last_executed_ + soon, last_freeze_ + std::chrono::milliseconds(options_.tree_freeze_ms));
-}
-
-bool Executor::is_freeze_due() const {
-    const std::size_t bytes = machine_.overlay_bytes();
-    const bool is_tree = machine_.format() == kvstore::StateFormat::tree;
-    return machine_.freeze_due() || bytes >= (is_tree ? options_.tree_freeze_bytes : options_.freeze_bytes) ||
-           (bytes > 0 && std::chrono::steady_clock::now() >= freeze_deadline());
-}
-
-void Executor::freeze_if_due() {
-    if (!writing_ && !no_room_ && !failed_ && is_freeze_due()) {
-        freeze();
-    }
-}
-
-void Executor::freeze() {
-    last_freeze_ = std::chrono::steady_clock::now();
-    const bool at_checkpoint = machine_.freeze_due();  // the log is cut only below what is durable
-    if (machine_.freeze()) {
-        writing_ = true;
-        frozen_bytes_ = machine_.overlay_bytes();
-        to_write_.push(++generations_ % sync_every == 0 || at_checkpoint);
-    }
-}
-
-// A generation ends exactly at a checkpoint: the next block waits until the one before it is written.
-void Executor::freeze_at_checkpoint() {
-    while (!no_room_ && !failed_ && machine_.freeze_due()) {
-        drop_written(true);
-        freeze_if_due();
-    }
+void Executor::start_flush(kvstore::Durability durability) {
+    frozen_bytes_ = machine_.overlay_bytes();
+    to_write_.push(durability);
 }
 
 void Executor::drop_written(bool wait) {
-    if (!writing_ || (!wait && written_.size() == 0)) {
+    if (!driver_.is_flushing() || (!wait && written_.size() == 0)) {
         return;
     }
     awaits_writer_ = wait;
-    const std::deque<Written> written = written_.take();
+    const std::deque<Flushed> written = written_.take();
     awaits_writer_ = false;
     if (written.empty()) {
         return;
     }
-    writing_ = false;
     may_thaw_ = false;
-    switch (written.back()) {
-        case Written::whole: machine_.drop_frozen(); break;
-        case Written::never: no_room_ = true; break;
-        case Written::not_alone:
-            machine_.thaw();
-            if (!failed_) {
-                freeze();
-            }
-            break;
-    }
+    driver_.flushed(written.back());
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);
     durable_height_.store(machine_.durable_height().value, std::memory_order_relaxed);
 }
@@ -524,11 +461,10 @@ void Executor::run_writer() {
     }
     std::chrono::steady_clock::time_point keepers_turn_ends;
     while (!to_write_.stopped()) {
-        for (const bool synced : to_write_.take()) {
+        for (const kvstore::Durability durability : to_write_.take()) {
             give_way_to_keeper(keepers_turn_ends);
             const auto begin = std::chrono::steady_clock::now();
-            const auto durability = synced ? kvstore::Durability::synced : kvstore::Durability::lazy;
-            const Written done = write_frozen(durability);
+            const Flushed done = write_frozen(durability);
             const auto took = std::chrono::steady_clock::now() - begin;
             write_durations_.add(took);
             keepers_turn_ends = took < long_write ? begin : begin + 2 * took;
@@ -548,49 +484,38 @@ void Executor::give_way_to_keeper(std::chrono::steady_clock::time_point until) c
     }
 }
 
-// On a full disk the transaction is rolled back and retried; the log still has the unflushed blocks. Before waiting, it
-// retries without the old values that checkpoints keep. A delete needs space for the value that it moves into the
-// history, unless a compaction drops that value, so a later compaction must not be blocked behind the delete.
-Executor::Written Executor::write_frozen(kvstore::Durability durability) {
-    for (bool sparing = sparing_;; sparing = true) {
-        const Result<void> done = machine_.write_frozen(durability, sparing);
-        if (done) {
+Flushed Executor::write_frozen(kvstore::Durability durability) {
+    for (bool is_retry = false;; is_retry = true) {
+        const Flushed done = driver_.flush(durability, is_retry);
+        if (done == Flushed::whole) {
             shortage_.ends();
-            return Written::whole;
         }
-        if (done.error().code != Errc::disk_full) {
-            state_failed("cannot write the state store", done.error());
-            return Written::never;
-        }
-        if (stopping_ || failed_) {
-            return Written::never;
-        }
-        if (!sparing) {
-            continue;
+        if (done != Flushed::no_space) {
+            return done;
         }
         shortage_.goes_on();
         if (may_thaw_) {
-            return Written::not_alone;
+            return done;
         }
         room_.wait([this] { return stopping_ || failed_; });
     }
 }
 
 void Executor::final_write() {
-    while (writing_) {
+    while (driver_.is_flushing()) {
         drop_written(true);
     }
     if (failed_) {
         return;
     }
-    if (!no_room_ && machine_.freeze()) {
-        if (write_frozen(kvstore::Durability::synced) != Written::whole) {
+    if (!driver_.is_halted() && machine_.freeze()) {
+        if (write_frozen(kvstore::Durability::synced) != Flushed::whole) {
             return;
         }
         machine_.drop_frozen();
     }
     if (const Result<void> synced = kv_.sync(); !synced) {
-        state_failed("cannot sync the state store", synced.error());
+        driver_.state_failed("cannot sync the state store", synced.error());
     }
     durable_height_.store(machine_.durable_height().value, std::memory_order_relaxed);
 }

@@ -5,7 +5,8 @@
 // dispatching it.
 //
 // Executed changes first accumulate in memory, in a layer called the overlay. Periodically the accumulated changes are
-// frozen (made read-only), and a second thread, the writer, flushes them to the state store.
+// frozen (made read-only), and a second thread, the writer, flushes them to the state store. StateDriver decides
+// when; this class adds the threads and their queues.
 //
 // If the state turns out to be corrupt, the executor reports StateFailed once and then stops executing, reading and
 // writing. An I/O error makes the process exit.
@@ -21,7 +22,7 @@
 #include "kvstore/operation/quota_use.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
-#include "replica/node/execution_witness.h"
+#include "replica/node/state_driver.h"
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"
 #include "replica/shares/screen_task.h"
@@ -94,14 +95,7 @@ struct ExecutorOptions {
     // flush easily fits into the space that the replica reserves for when the disk is full.
     [[nodiscard]] static ExecutorOptions for_disk(std::uint64_t total_bytes);
 
-    std::size_t freeze_bytes = 16U << 20U;
-    std::uint64_t freeze_ms = 2'000;
-    // In state format 3, a flush rewrites each changed leaf once, so larger batches cost less per write. Under load it
-    // uses these two limits instead, which also bound the replay after a crash.
-    std::size_t tree_freeze_bytes = 48U << 20U;
-    std::uint64_t tree_freeze_ms = 30'000;
-    // Maximum size of the unflushed changes in memory; 0 selects a default that suits the state format.
-    std::size_t overlay_bytes_max = 0;
+    FlushLimits flush = {};
     // If true, the event loop may run short executor tasks itself (run_here). If false, all tasks go to the executor
     // thread.
     bool short_tasks_here = true;
@@ -116,12 +110,12 @@ struct ExecutorOptions {
     long (*major_faults)() = count_major_faults;  // Tests replace this function to simulate a cold page cache.
 };
 
-class Executor {
+class Executor final : private ExecutionPort {
  public:
     // All references must outlive this object. No other code may use `machine` until stop() returns.
     Executor(kvstore::StateMachine& machine, kvstore::Store& kv, Inbox<ExecutorResult>& results, DiskSpace& room,
              ExecutorOptions options);
-    ~Executor();
+    ~Executor() override;
     Executor(const Executor&) = delete;
     Executor& operator=(const Executor&) = delete;
 
@@ -155,20 +149,21 @@ class Executor {
     [[nodiscard]] const Shortage& shortage() const { return shortage_; }
     // Returns true if the executor can execute more blocks in memory without waiting for a flush.
     [[nodiscard]] bool holds_more() const {
-        return !awaits_writer_.load(std::memory_order_relaxed) && overlay_bytes() < overlay_bytes_max();
+        return !awaits_writer_.load(std::memory_order_relaxed) && overlay_bytes() < driver_.overlay_bytes_max();
     }
     [[nodiscard]] std::uint64_t durable_height() const { return durable_height_.load(std::memory_order_relaxed); }
     [[nodiscard]] const Durations& write_durations() const { return write_durations_; }
     [[nodiscard]] const Durations& execute_durations() const { return execute_durations_; }
 
  private:
-    enum class Written : std::uint8_t {
-        whole,
-        // Flushing the state failed because the disk is full. A retry may succeed if it also includes later changes
-        // that free space, such as a compaction.
-        not_alone,
-        never,  // The flush was abandoned: the executor stopped while the disk was full, or the state is corrupt.
-    };
+    // Methods of the ExecutionPort interface.
+    [[nodiscard]] std::uint64_t monotonic_us() const override;
+    [[nodiscard]] bool is_sparing() const override { return sparing_; }
+    [[nodiscard]] bool is_stopping() const override { return stopping_; }
+    [[nodiscard]] bool has_failed() const override { return failed_; }
+    void start_flush(kvstore::Durability durability) override;
+    void state_corrupt(const Error& error) override;
+    void exit_with(const Error& error) override;
 
     void run();
     void take_task(ExecutorTask& task);
@@ -186,8 +181,7 @@ class Executor {
     void run_writer();
     void give_way_to_keeper(std::chrono::steady_clock::time_point until) const;
     void slow_down(std::size_t bytes_before);
-    [[nodiscard]] Written write_frozen(kvstore::Durability durability);
-    void state_failed(const char* what, const Error& error);
+    [[nodiscard]] Flushed write_frozen(kvstore::Durability durability);
     void handle(ExecuteTask& task);
     void handle(AdmitTask& task);
     void handle(ScreenTask& task);
@@ -201,12 +195,6 @@ class Executor {
     [[nodiscard]] bool is_short(const ReadTask& task) const;
     [[nodiscard]] bool is_short(const ChangesTask&) const { return false; }
     [[nodiscard]] bool is_short(const WrittenTask&) const { return false; }
-    [[nodiscard]] std::size_t overlay_bytes_max() const;
-    [[nodiscard]] std::chrono::steady_clock::time_point freeze_deadline() const;
-    [[nodiscard]] bool is_freeze_due() const;
-    void freeze();
-    void freeze_if_due();
-    void freeze_at_checkpoint();
     // Collects the result of the writer's flush, and frees the flushed changes. If `wait` is true, blocks until the
     // flush has finished.
     void drop_written(bool wait);
@@ -229,6 +217,7 @@ class Executor {
     // Guards the state machine and all members below, except atomics and queues. It is held by the executor thread, or
     // by the event loop in run_here().
     mutable std::mutex machine_mutex_;
+    StateDriver driver_;
     bool here_ = false;  // True while the event loop is running a task inline.
     // Earliest time at which the event loop may again run an executor task itself. After such a task has blocked the
     // loop on disk I/O or copied a large value, all tasks go to the executor thread until this time.
@@ -236,23 +225,16 @@ class Executor {
     // The event loop's last known count of major page faults, and its time in inline tasks since that count.
     long loop_faults_ = 0;
     std::chrono::steady_clock::duration unchecked_time_{};
-    std::chrono::steady_clock::time_point last_freeze_;
-    std::chrono::steady_clock::time_point last_executed_;
     std::chrono::steady_clock::time_point last_block_;
     std::size_t frozen_bytes_ = 0;
-    bool writing_ = false;  // True while the writer thread is flushing a set of in-memory changes to the state store.
-    WorkQueue<bool> to_write_;  // Flush requests for the writer thread. The value is true if the flush must be synced.
-    WorkQueue<Written> written_;
+    WorkQueue<kvstore::Durability> to_write_;  // Flush requests for the writer thread.
+    WorkQueue<Flushed> written_;
     std::atomic<bool> may_thaw_{false};
     std::atomic<bool> awaits_writer_{false};
     std::atomic<bool> stopping_{false};
     std::atomic<bool> failed_{false};  // Set by either thread when the state is found corrupt, and by abandon().
     std::atomic<bool> sparing_{false};
     Shortage shortage_;
-    // True once a flush of the state has been abandoned, as happens on a full disk at shutdown. No further blocks are
-    // executed.
-    bool no_room_ = false;
-    std::uint64_t generations_ = 0;
     std::atomic<std::size_t> answer_bytes_{0};  // Total size of the read results waiting in the inbox.
     std::atomic<std::size_t> overlay_bytes_{0};
     std::atomic<std::uint64_t> durable_height_{0};

@@ -43,7 +43,8 @@ StateKeeper::StateKeeper(KeeperOptions options, const kvstore::ConsensusLog& log
       log_(log),
       tell_(std::move(tell)),
       folder_(options_.setup),
-      recovery_(recovery_options(options_), log, folder_, *this) {}
+      recovery_(recovery_options(options_), log, folder_, *this),
+      upkeep_(recovery_, *this, options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree) {}
 
 StateKeeper::~StateKeeper() = default;
 
@@ -51,17 +52,11 @@ StateKeeper::~StateKeeper() = default;
 
 void StateKeeper::keep(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
                        std::unique_ptr<kvstore::Checkpoints> checkpoints) {
-    damage_told_ = false;
-    if (checkpoints) {
-        const auto roots = checkpoints->roots();  // the core got these when it began
-        told_ = roots.empty() ? consensus::Height(0) : roots.back().height;
-    }
     store_ = store;
-    reclaimer_ = kvstore::Reclaimer(options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree);
-    recovery_.adopt(generation, std::move(store), std::move(checkpoints));
+    upkeep_.adopt(generation, std::move(store), std::move(checkpoints));
     note_progress();
     const std::lock_guard lock(mutex_);
-    status_.checkpoint = told_;
+    status_.checkpoint = upkeep_.newest_root();
     status_.erased = {};
     status_.erasing.reset();
 }
@@ -75,9 +70,7 @@ void StateKeeper::lost(consensus::StateLoss kind) {
 }
 
 void StateKeeper::stable(consensus::Height height) {
-    if (kvstore::Checkpoints* checkpoints = recovery_.maintained()) {
-        checkpoints->release_below(height);
-    }
+    upkeep_.stable(height);
 }
 
 bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
@@ -88,10 +81,10 @@ bool StateKeeper::give_back_room(std::optional<std::uint64_t> worth_evicting) {
     const auto given = checkpoints->give_back_room();  // First, so that old snapshots do not count as checkpoints.
     if (const auto evicted = worth_evicting ? checkpoints->evict_for_compaction(*worth_evicting) : Result<void>();
         !evicted) {
-        step_failed(evicted.error());
+        upkeep_.write_failed(evicted.error());
     }
     if (!given && given.error().code == Errc::io) {
-        fatal(fatal_code_of(given.error().code), "cannot write the state store: " + given.error().message);
+        upkeep_.write_failed(given.error());
     }
     return given && *given > 0;
 }
@@ -114,8 +107,8 @@ void StateKeeper::serve_client(std::uint64_t link, std::uint64_t nonce,
 
 void StateKeeper::tell_snapshot(std::uint64_t link, std::uint64_t nonce, consensus::Height from) {
     SnapshotNews news;
-    kvstore::Checkpoints* checkpoints = recovery_.maintained();
-    const auto snapshot = checkpoints != nullptr && !damage_told_ ? checkpoints->snapshot() : std::nullopt;
+    kvstore::Checkpoints* checkpoints = upkeep_.usable();
+    const auto snapshot = checkpoints != nullptr ? checkpoints->snapshot() : std::nullopt;
     if (snapshot && snapshot->state.height >= from) {
         checkpoints->note_backup(snapshot->state.height);
         news.looked_at = snapshot->looked_at;
@@ -178,9 +171,9 @@ Result<kvstore::StateProof> StateKeeper::newest_certified_root() const {
 }
 
 Result<kvstore::StateProof> StateKeeper::newest_snapshot_root() const {
-    const kvstore::Checkpoints* checkpoints = recovery_.maintained();
+    const kvstore::Checkpoints* checkpoints = upkeep_.usable();
     const bool has_tree = options_.setup.checkpoints.formats.newest() == kvstore::StateFormat::tree;
-    const auto snapshot = checkpoints != nullptr && !damage_told_ && has_tree ? checkpoints->snapshot() : std::nullopt;
+    const auto snapshot = checkpoints != nullptr && has_tree ? checkpoints->snapshot() : std::nullopt;
     if (!snapshot || checkpoints->format_at(snapshot->state.height) != kvstore::StateFormat::tree) {
         return fail(Errc::unavailable, "this replica has no snapshot of state format 3");
     }
@@ -208,20 +201,15 @@ Result<wire::StateProofAnswer> StateKeeper::proof_of(const ProofTask& task) {
     if (answer || answer.error().code == Errc::invalid_argument) {
         return answer;
     }
-    if (answer.error().code == Errc::corrupted) {
-        damaged(answer.error().message);
-    }
+    upkeep_.read_failed(answer.error());
     return fail(Errc::unavailable, "this replica cannot read its checkpoint at the moment; try another replica");
 }
 
 consensus::StateChunk StateKeeper::part_of(const consensus::StateRequest& request) {
-    kvstore::ServedPart served = recovery_.serve(request);
-    if (served.error && served.error->code == Errc::corrupted) {
-        damaged(served.error->message);
-    }
+    consensus::StateChunk part = upkeep_.serve(request);
     const std::lock_guard lock(mutex_);
     status_.parts_served += recovery_.servable() != nullptr ? 1 : 0;
-    return std::move(served.chunk);
+    return part;
 }
 
 void StateKeeper::chunk(consensus::ReplicaId from, const consensus::StateChunk& chunk) {
@@ -234,10 +222,19 @@ void StateKeeper::chunk_arriving(consensus::ReplicaId from) {
     }
 }
 
-void StateKeeper::damaged(const std::string& why) {
-    if (std::exchange(damage_told_, true) || recovery_.lost()) {
-        return;
+void StateKeeper::root_ready(const kvstore::StateRoot& root) {
+    {
+        const std::lock_guard lock(mutex_);
+        status_.checkpoint = root.height;
     }
+    tell_(CheckpointTaken{root});
+}
+
+void StateKeeper::exit_with(const Error& error) {
+    fatal(fatal_code_of(error.code), error.message);
+}
+
+void StateKeeper::damage_found(const std::string& why) {
     spdlog::error("event=state_damaged why=\"{}\"", why);
     {
         const std::lock_guard lock(mutex_);
@@ -307,35 +304,19 @@ StateKeeper::Clock::time_point StateKeeper::step() {
 }
 
 StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now) {
-    kvstore::Checkpoints* checkpoints = recovery_.maintained();
-    if (checkpoints == nullptr || damage_told_) {
+    const StateUpkeep::Work work = upkeep_.take_checkpoints(records_per_step);
+    if (work == StateUpkeep::Work::failed) {
         return now + wake_every;
     }
-    const auto worked = checkpoints->work(records_per_step);
-    if (!worked) {
-        step_failed(worked.error());
-        return now + wake_every;
-    }
-    const std::vector<kvstore::StateRoot> roots = checkpoints->roots();
     {
         const std::lock_guard lock(mutex_);
-        status_.is_checkpoint_evicted = !roots.empty() && checkpoints->is_evicted(roots.front().height);
+        status_.is_checkpoint_evicted = upkeep_.is_checkpoint_evicted();
     }
-    for (const kvstore::StateRoot& root : roots) {
-        if (root.height > told_) {
-            told_ = root.height;
-            {
-                const std::lock_guard lock(mutex_);
-                status_.checkpoint = root.height;
-            }
-            tell_(CheckpointTaken{root});
-        }
-    }
-    if (*worked) {
+    if (work == StateUpkeep::Work::more) {
         return now;
     }
     scrub_pace_.look(&Clock::now, [this] { return scrub(); });
-    if (now >= next_reclaim_ && !damage_told_) {
+    if (now >= next_reclaim_ && upkeep_.usable() != nullptr) {
         next_reclaim_ = reclaim(now);
     }
     return std::clamp(next_reclaim_, now + milliseconds(1), now + wake_every);
@@ -343,36 +324,22 @@ StateKeeper::Clock::time_point StateKeeper::take_and_scrub(Clock::time_point now
 
 // Returns the time of the next step.
 StateKeeper::Clock::time_point StateKeeper::reclaim(Clock::time_point now) {
-    const auto round = reclaimer_.erasing();
-    const auto worked = reclaimer_.step(*store_.lock(), *recovery_.maintained(), log_.erased(), now);
-    if (!worked) {
-        step_failed(worked.error());
-    }
-    if (round && !reclaimer_.erasing()) {
+    const kvstore::Reclaimer& reclaimer = upkeep_.reclaimer();
+    const auto round = reclaimer.erasing();
+    const bool has_more = upkeep_.reclaim(log_.erased(), now);
+    if (round && !reclaimer.erasing()) {
         spdlog::info("event=erased revision={} height={}", round->revision.value, round->height.value);
     }
     const std::lock_guard lock(mutex_);
-    status_.erased = reclaimer_.erased();
-    status_.erasing = reclaimer_.erasing();
-    return Clock::now() + (worked.value_or(false) ? reclaim_pause : wake_every);
-}
-
-// On a full disk, the step is tried again later.
-void StateKeeper::step_failed(const Error& error) {
-    if (error.code == Errc::corrupted) {
-        damaged(error.message);
-    } else if (error.code == Errc::io) {
-        fatal(fatal_code_of(error.code), "cannot write the state store: " + error.message);
-    }
+    status_.erased = reclaimer.erased();
+    status_.erasing = reclaimer.erasing();
+    return Clock::now() + (has_more ? reclaim_pause : wake_every);
 }
 
 ScrubPace::Step StateKeeper::scrub() {
     // One record at a time, because a record can be over 1 MiB.
-    const auto scrubbed = recovery_.maintained()->scrub(1);
+    const auto scrubbed = upkeep_.scrub(1);
     if (!scrubbed) {
-        if (scrubbed.error().code == Errc::corrupted) {
-            damaged(scrubbed.error().message);
-        }
         return ScrubPace::Step::failed;
     }
     {
@@ -381,7 +348,6 @@ ScrubPace::Step StateKeeper::scrub() {
         status_.scrubs += scrubbed->wrapped ? 1 : 0;
     }
     if (scrubbed->damage) {
-        damaged(*scrubbed->damage);
         return ScrubPace::Step::failed;
     }
     return scrubbed->wrapped ? ScrubPace::Step::round_over : ScrubPace::Step::more;

@@ -1,7 +1,8 @@
 // StateKeeper does the background thread's work on the key-value state (protocol rules S2 to S6). It takes checkpoints,
 // serves their parts to peers and clients, and rereads the state to detect corruption (scrubbing). When the state is
-// lost, it drives the state transfer (StateRecovery). Every call does a bounded amount of work, except the step of a
-// state transfer that merges the fetched records.
+// lost, it drives the state transfer (StateRecovery). It paces the steps by the clock, and StateUpkeep acts on their
+// results. Every call does a bounded amount of work, except the step of a state transfer that merges the fetched
+// records.
 //
 // Threading: all methods except status(), works() and chunk_arriving() must be called from one thread. The keeper reads
 // the active state while other threads read and write it. A state that it is building is private to it until it
@@ -28,6 +29,7 @@
 #include "kvstore/state/reclaimer.h"
 #include "replica/disk/state_folder.h"
 #include "replica/node/state_recovery.h"
+#include "replica/node/state_upkeep.h"
 #include "replica/workers/proof_answers.h"
 #include "replica/workers/scrub_pace.h"
 
@@ -94,7 +96,7 @@ struct KeeperOptions {
     std::vector<consensus::MemberNumber> numbers = {};
 };
 
-class StateKeeper final : private RecoveryListener {
+class StateKeeper final : private RecoveryListener, private UpkeepListener {
  public:
     using Clock = std::chrono::steady_clock;
     // `log` must outlive this object. `tell` delivers the keeper's events, and is called on the keeper's thread.
@@ -130,7 +132,7 @@ class StateKeeper final : private RecoveryListener {
     [[nodiscard]] bool give_back_room(std::optional<std::uint64_t> worth_evicting = std::nullopt);
     // Returns the object that defragments and erases the active state, or null while there is no usable state.
     [[nodiscard]] kvstore::Reclaimer* reclaimer() {
-        return recovery_.maintained() != nullptr && !damage_told_ ? &reclaimer_ : nullptr;
+        return upkeep_.usable() != nullptr ? &upkeep_.reclaimer() : nullptr;
     }
     // Returns the part of the state's file that holds records, or nullopt while there is no usable state.
     [[nodiscard]] std::optional<std::uint64_t> used_bytes() const;
@@ -151,6 +153,10 @@ class StateKeeper final : private RecoveryListener {
     void retrying(const Error& error) override;
     void rebuilt(StateRebuilt state) override;
     void progress(const std::string& line, bool is_warning) override;
+    // Methods of the UpkeepListener interface.
+    void root_ready(const kvstore::StateRoot& root) override;
+    void damage_found(const std::string& why) override;
+    void exit_with(const Error& error) override;
 
     [[nodiscard]] consensus::StateChunk part_of(const consensus::StateRequest& request);
     [[nodiscard]] std::optional<consensus::CheckpointProof> newest_proof(bool may_be_extra) const;
@@ -160,9 +166,7 @@ class StateKeeper final : private RecoveryListener {
     [[nodiscard]] Clock::time_point recover(Clock::time_point now);
     [[nodiscard]] Clock::time_point take_and_scrub(Clock::time_point now);
     [[nodiscard]] Clock::time_point reclaim(Clock::time_point now);
-    void step_failed(const Error& error);
     [[nodiscard]] ScrubPace::Step scrub();
-    void damaged(const std::string& why);
     void note_progress();
 
     KeeperOptions options_;
@@ -171,11 +175,9 @@ class StateKeeper final : private RecoveryListener {
 
     StateFolder folder_;
     StateRecovery recovery_;
+    StateUpkeep upkeep_;
     std::weak_ptr<kvstore::Store> store_;  // `recovery_` decides when the store is closed.
-    kvstore::Reclaimer reclaimer_{false};
     Clock::time_point next_reclaim_;
-    bool damage_told_ = false;
-    consensus::Height told_;  // Height of the highest checkpoint that has been reported to the event loop.
     ScrubPace scrub_pace_;
 
     mutable std::mutex mutex_;

@@ -1,8 +1,12 @@
 // Swarms in which erasures take extra checkpoints while replicas crash, lose their disks and change (protocol rule S8).
 #include <gtest/gtest.h>
 
+#include <set>
+#include <string>
+
 #include "crypto/identity.h"
 #include "sim/swarm.h"
+#include "sim/world.h"
 
 namespace loyal::sim {
 namespace {
@@ -19,6 +23,26 @@ TEST(ErasureSwarm, replicas_recover_from_extra_checkpoints) {
     }
     EXPECT_GE(report.totals.extra_checkpoints, 10U);
     EXPECT_GE(report.totals.installs, 10U);
+}
+
+// A swarm is evidence only for the decisions of StateDriver, StateUpkeep and StateSupervisor that its seeds reach.
+TEST(ErasureSwarm, seeds_reach_every_decision_about_the_state) {
+    crypto::initialize();
+    std::set<std::string> missing{"flush-synced", "flush-lazy", "awaits-flush", "overlay-full", "flush-waits",
+                                  "thaw",         "root",       "reclaim",      "install",      "repair-in-place"};
+    RunOptions options;
+    options.trace = [&](const std::string& line) {
+        const std::size_t name = line.find("ms  ") + 4;
+        missing.erase(line.substr(name, line.find(' ', name) - name));
+    };
+    Mix mix;
+    mix.kind = MixKind::erasure;
+    mix.disk_faults = true;
+    for (std::uint64_t seed = 1; seed <= 500 && !missing.empty(); ++seed) {
+        const RunResult result = run_scenario(make_scenario(seed, mix), options);
+        ASSERT_TRUE(result.passed) << "seed " << seed << ": " << result.failure;
+    }
+    EXPECT_EQ(missing, std::set<std::string>());
 }
 
 }  // namespace

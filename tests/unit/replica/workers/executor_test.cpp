@@ -71,8 +71,8 @@ std::vector<consensus::BlockPtr> blocks(std::size_t count) {
 
 // A test sets only `freeze_bytes` and `freeze_ms`. Format 3 has two limits of its own, which follow them.
 ExecutorOptions for_both_formats(ExecutorOptions options) {
-    options.tree_freeze_bytes = options.freeze_bytes;
-    options.tree_freeze_ms = std::max(options.tree_freeze_ms, options.freeze_ms);
+    options.flush.tree_freeze_bytes = options.flush.freeze_bytes;
+    options.flush.tree_freeze_ms = std::max(options.flush.tree_freeze_ms, options.flush.freeze_ms);
     return options;
 }
 
@@ -312,7 +312,7 @@ TEST(ExecutorTest, what_the_loop_does_itself_keeps_the_order) {
 // Nobody hands a task over any more, and the thread has to wake up by itself.
 TEST(ExecutorTest, what_the_loop_executed_is_written_in_time) {
     ExecutorOptions options;
-    options.freeze_ms = 50;
+    options.flush.freeze_ms = 50;
     ExecutorRig rig(options);
     ExecutorTask task = ExecuteTask{blocks(1).front()};
     const int writes = rig.disk.writes;
@@ -403,7 +403,7 @@ TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
 }
 
 TEST(ExecutorTest, a_large_overlay_is_written_in_the_background) {
-    ExecutorRig rig({.freeze_bytes = 10'000, .freeze_ms = 1'000'000});
+    ExecutorRig rig({.flush = {.freeze_bytes = 10'000, .freeze_ms = 1'000'000}});
     rig.execute(blocks(100));
     (void)rig.waiter.collect(rig.results, 100);
     const auto deadline = std::chrono::steady_clock::now() + 20s;
@@ -416,7 +416,7 @@ TEST(ExecutorTest, a_large_overlay_is_written_in_the_background) {
 }
 
 TEST(ExecutorTest, a_small_overlay_is_written_after_a_while) {
-    ExecutorRig rig({.freeze_bytes = 1U << 30U, .freeze_ms = 20});
+    ExecutorRig rig({.flush = {.freeze_bytes = 1U << 30U, .freeze_ms = 20}});
     rig.execute(blocks(1));
     (void)rig.waiter.collect(rig.results, 1);
     const auto deadline = std::chrono::steady_clock::now() + 20s;
@@ -428,8 +428,8 @@ TEST(ExecutorTest, a_small_overlay_is_written_after_a_while) {
 
 TEST(ExecutorTest, a_slow_disk_makes_execution_wait_so_that_the_overlay_stays_bounded) {
     ExecutorOptions options;
-    options.freeze_bytes = 5'000;
-    options.overlay_bytes_max = 20'000;
+    options.flush.freeze_bytes = 5'000;
+    options.flush.overlay_bytes_max = 20'000;
     ExecutorRig rig(options);
     rig.disk.write_takes = 5ms;
     rig.execute(blocks(200));
@@ -444,7 +444,7 @@ TEST(ExecutorTest, a_slow_disk_makes_execution_wait_so_that_the_overlay_stays_bo
 }
 
 TEST(ExecutorTest, a_full_disk_is_waited_for_and_reads_go_on) {
-    ExecutorRig rig({.freeze_bytes = 100, .freeze_ms = 1'000'000});
+    ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     const auto chain = blocks(2);
     rig.disk.full = true;
     rig.execute({chain[0]});
@@ -470,7 +470,7 @@ TEST(ExecutorTest, a_full_disk_is_waited_for_and_reads_go_on) {
 }
 
 TEST(ExecutorTest, stop_does_not_wait_for_a_full_disk) {
-    ExecutorRig rig({.freeze_bytes = 100, .freeze_ms = 1'000'000});
+    ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     rig.disk.full = true;
     rig.execute(blocks(1));
     (void)rig.waiter.collect(rig.results, 1);
@@ -480,7 +480,7 @@ TEST(ExecutorTest, stop_does_not_wait_for_a_full_disk) {
 }
 
 TEST(ExecutorTest, a_state_that_is_found_damaged_ends_the_wait_for_room) {
-    ExecutorRig rig({.freeze_bytes = 100, .freeze_ms = 1'000'000});
+    ExecutorRig rig({.flush = {.freeze_bytes = 100, .freeze_ms = 1'000'000}});
     rig.disk.full = true;
     rig.execute(blocks(1));
     (void)rig.waiter.collect(rig.results, 1);
@@ -530,7 +530,7 @@ TEST(ExecutorTest, a_damaged_state_is_told_once_and_nothing_is_executed_read_or_
 
 TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compaction) {
     ExecutorOptions options;
-    options.freeze_bytes = 1;
+    options.flush.freeze_bytes = 1;
     ExecutorRig rig(options);
     rig.disk.full = true;
     const auto first = blocks(1);
@@ -559,7 +559,7 @@ TEST(ExecutorTest, what_finds_no_room_is_written_together_with_a_later_compactio
 TEST(ExecutorTest, after_a_long_write_a_keeper_with_work_has_the_store_for_as_long) {
     const std::atomic<bool> keeper_works{true};
     ExecutorOptions options;
-    options.freeze_bytes = 1;
+    options.flush.freeze_bytes = 1;
     options.keeper_works = &keeper_works;
     ExecutorRig rig(options);
     rig.disk.write_takes = 150ms;

@@ -1,0 +1,130 @@
+#include "replica/node/state_upkeep.h"
+
+#include <utility>
+#include <vector>
+
+namespace loyal::replica {
+
+StateUpkeep::StateUpkeep(StateRecovery& recovery, UpkeepListener& listener, bool has_tree)
+    : recovery_(recovery), listener_(listener), has_tree_(has_tree) {}
+
+void StateUpkeep::adopt(std::uint64_t generation, std::shared_ptr<kvstore::Store> store,
+                        std::unique_ptr<kvstore::Checkpoints> checkpoints) {
+    is_damaged_ = false;
+    if (checkpoints) {
+        const auto roots = checkpoints->roots();
+        newest_root_ = roots.empty() ? consensus::Height(0) : roots.back().height;
+    }
+    store_ = store;
+    reclaimer_ = kvstore::Reclaimer(has_tree_);
+    recovery_.adopt(generation, std::move(store), std::move(checkpoints));
+}
+
+void StateUpkeep::stable(consensus::Height height) {
+    if (kvstore::Checkpoints* checkpoints = recovery_.maintained()) {
+        checkpoints->release_below(height);
+    }
+}
+
+consensus::StateChunk StateUpkeep::serve(const consensus::StateRequest& request) {
+    kvstore::ServedPart served = recovery_.serve(request);
+    if (served.error) {
+        read_failed(*served.error);
+    }
+    return std::move(served.chunk);
+}
+
+StateUpkeep::Work StateUpkeep::take_checkpoints(std::size_t records_max) {
+    kvstore::Checkpoints* checkpoints = usable();
+    if (checkpoints == nullptr) {
+        return Work::failed;
+    }
+    const auto worked = checkpoints->work(records_max);
+    if (!worked) {
+        write_failed(worked.error());
+        return Work::failed;
+    }
+    const std::vector<kvstore::StateRoot> roots = checkpoints->roots();
+    is_checkpoint_evicted_ = !roots.empty() && checkpoints->is_evicted(roots.front().height);
+    for (const kvstore::StateRoot& root : roots) {
+        if (root.height > newest_root_) {
+            newest_root_ = root.height;
+            listener_.root_ready(root);
+        }
+    }
+    return *worked ? Work::more : Work::done;
+}
+
+std::optional<kvstore::Checkpoints::ScrubStep> StateUpkeep::scrub(std::size_t records_max) {
+    auto step = usable()->scrub(records_max);
+    if (!step) {
+        read_failed(step.error());
+        return std::nullopt;
+    }
+    if (step->damage) {
+        read_failed({Errc::corrupted, *step->damage});
+    }
+    return std::move(*step);
+}
+
+bool StateUpkeep::reclaim(consensus::Height log_erased, kvstore::Reclaimer::Clock::time_point now) {
+    const auto worked = reclaimer_.step(*store_.lock(), *usable(), log_erased, now);
+    if (!worked) {
+        write_failed(worked.error());
+    }
+    return worked.value_or(false);
+}
+
+void StateUpkeep::read_failed(const Error& error) {
+    listener_.upkeep_failed(error);
+    if (error.code == Errc::corrupted && !std::exchange(is_damaged_, true) && !recovery_.lost()) {
+        listener_.damage_found(error.message);
+    }
+}
+
+// On a full disk, the step is tried again later.
+void StateUpkeep::write_failed(const Error& error) {
+    read_failed(error);
+    if (error.code == Errc::io) {
+        listener_.exit_with({error.code, "cannot write the state store: " + error.message});
+    }
+}
+
+// ---- StateSupervisor
+
+Result<void> StateSupervisor::follow_core(const consensus::StateLost& loss, StateStorage& storage,
+                                          std::uint64_t generation, const std::function<void()>& discard) {
+    if (loss.why.empty()) {
+        return {};
+    }
+    if (!std::exchange(is_discarded_, true)) {
+        discard();
+    }
+    if (!is_marked_) {
+        const Result<void> marked = StateRecovery::record_loss(storage, generation, loss);
+        if (!marked && marked.error().code != Errc::disk_full) {
+            return fail(marked.error().code, "cannot mark the state as unusable: " + marked.error().message);
+        }
+        is_marked_ = marked.has_value();
+    }
+    return {};
+}
+
+std::optional<StateRebuilt> StateSupervisor::take_rebuilt(bool log_is_blocked) {
+    if (!rebuilt_ || log_is_blocked) {
+        return std::nullopt;
+    }
+    is_discarded_ = is_marked_ = false;
+    return std::exchange(rebuilt_, std::nullopt);
+}
+
+// A peer that keeps fetching an old checkpoint must not hold up an erasure.
+void StateSupervisor::release_log(kvstore::ConsensusLog& log, const LogNeeds& needs, std::uint64_t now_ms) {
+    const consensus::Height below = log_release_.below(needs.durable, needs.has_space && !needs.is_erasing, now_ms);
+    if (below > log_released_) {
+        log_released_ = below;
+        log.release_below(below);
+    }
+}
+
+}  // namespace loyal::replica
