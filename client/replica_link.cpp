@@ -10,7 +10,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/connection_estimate.h"
 #include "base/limits.h"
 #include "config/vanished.h"
 #include "wire/secure_channel.h"
@@ -29,10 +28,6 @@ constexpr std::uint64_t backoff_first_ms = 20;
 // failure.
 constexpr auto stable_after = std::chrono::milliseconds(100);
 
-// A client sends a keepalive when the replica is silent, and sooner after a request, whose response may take long. It
-// also sends one regularly, so that the replica hears from a client that only watches.
-constexpr std::uint64_t silent_checks_per_keepalive = 3, waiting_checks_before_keepalive = 2,
-                        checks_between_keepalives = 10;
 // A host that vanishes is detected after this time (config/vanished.h), even if the limit for silence is longer.
 constexpr auto host_silence_max = std::chrono::seconds(20);
 
@@ -64,9 +59,6 @@ struct ReplicaLink::Attempt {
     Bytes writing;                           // Bytes being written; empty if no write is in progress.
     std::chrono::steady_clock::time_point begun = std::chrono::steady_clock::now();
     std::optional<std::chrono::steady_clock::time_point> hello_sent;
-    std::uint64_t checks = 0;
-    std::size_t largest_sent = 0;  // The size of the largest message so far.
-    bool gets_keepalives = false;  // True once the replica has sent one.
 };
 
 ReplicaLink::ReplicaLink(asio::io_context& io, ReplicaLinkOptions options, LinkObserver& observer)
@@ -175,18 +167,14 @@ void ReplicaLink::await_check(const AttemptPtr& attempt) {
 }
 
 void ReplicaLink::check(const AttemptPtr& attempt) {
-    // A replica of a release up to 0.3.0 sends nothing while a large request is on its way.
-    const std::uint64_t upload_checks =
-        attempt->gets_keepalives ? 0 : attempt->largest_sent / (1'000 * ConnectionEstimate::bytes_per_ms_least);
-    if (silence_.check(upload_checks) || config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
+    using Step = wire::ClientKeepalive::Step;
+    const Step step = keepalive_.check();
+    if (step == Step::close || config::has_vanished(attempt->socket.native_handle(), host_silence_max)) {
         lose(attempt, address() + ": connection lost: the replica, or a proxy in between, stopped responding", false);
         return observer_.link_idle();
     }
     await_check(attempt);
-    const std::uint64_t silent = silence_.silent_checks();
-    if (attempt->checks++ % checks_between_keepalives == 0 ||
-        silence_.waiting_checks() == waiting_checks_before_keepalive ||
-        (silent > 0 && silent % silent_checks_per_keepalive == 0)) {
+    if (step == Step::send) {
         attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
         write(attempt);
     }
@@ -224,7 +212,7 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
     write(attempt);
     if (got->established) {
-        silence_ = silence_.successor();
+        keepalive_.connected();
         await_check(attempt);
         up_ = true;
         unreachable_ = false;
@@ -235,13 +223,13 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         last_error_.clear();
         observer_.link_up(options_.place);
     }
-    silence_.received(!got->frames.empty(), attempt->channel.buffered_bytes());
+    keepalive_.received(!got->frames.empty(), attempt->channel.buffered_bytes());
     for (const Bytes& frame : got->frames) {
         if (!is_current(attempt)) {
             return;
         }
         if (frame == replica_keepalive_) {
-            attempt->gets_keepalives = true;
+            keepalive_.received_keepalive();
         } else {
             observer_.frame_received(options_.place, frame);
         }
@@ -252,8 +240,7 @@ void ReplicaLink::send(ByteView message) {
     if (!up_) {
         return;
     }
-    silence_.sent_request();
-    attempt_->largest_sent = std::max(attempt_->largest_sent, message.size());
+    keepalive_.sent_request(message.size());
     attempt_->channel.seal_frame(message, attempt_->queued);
 }
 

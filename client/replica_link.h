@@ -103,7 +103,7 @@ class ReplicaLink {
     config::Dialer dialer_;
     std::size_t failed_attempts_ = 0;  // Never reset. It rotates the addresses of a name.
     AttemptPtr attempt_;
-    wire::SilenceDetector silence_;
+    wire::ClientKeepalive keepalive_;
     const Bytes replica_keepalive_ = wire::replica_keepalive();
     bool up_ = false;
     bool pausing_ = false;

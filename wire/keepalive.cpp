@@ -3,9 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/connection_estimate.h"
 #include "wire/codec.h"
 
 namespace loyal::wire {
+namespace {
+
+constexpr unsigned idle_checks_before_keepalive = 2;  // Applies to a replica.
+// A client sends a keepalive when the replica is silent, and sooner after a request, whose response may take long. It
+// also sends one regularly, so that the replica hears from a client that only watches.
+constexpr std::uint64_t silent_checks_per_keepalive = 3, waiting_checks_before_keepalive = 2,
+                        checks_between_keepalives = 10;
+
+}  // namespace
 
 Bytes peer_keepalive() {
     return encode(consensus::PeerMessage(consensus::ClockAnswer{UINT64_MAX, 0, 0}));
@@ -58,6 +68,55 @@ SilenceDetector SilenceDetector::successor() const {
     SilenceDetector next(first_limit_);
     next.limit_ = has_expired_ ? std::min(2 * limit_, 4 * first_limit_) : limit_;
     return next;
+}
+
+void ReplicaKeepalive::detect_silence(const SilenceDetector& detector, bool applies_now) {
+    silence_ = detector;
+    expects_frames_ = applies_now;
+}
+
+void ReplicaKeepalive::received(bool completes_frame, std::size_t buffered_bytes) {
+    is_in_frame_ = buffered_bytes > 0;
+    silence_.received(completes_frame, buffered_bytes);
+}
+
+// Silence counts only while this side reads, so it never results from pausing or throttling the other. A side that
+// sends no keepalives may be idle, but must finish a frame that it has begun.
+bool ReplicaKeepalive::must_close(bool is_reading) {
+    return is_reading && (expects_frames_ || is_in_frame_) && silence_.check();
+}
+
+// An idle client sends keepalives itself and gets responses. It needs others only while its own cannot get through,
+// because they are behind a large request or this replica is not reading.
+bool ReplicaKeepalive::must_send(bool is_reading, bool to_peer) {
+    const bool has_read = std::exchange(has_read_, false);
+    return ++checks_since_sent_ >= idle_checks_before_keepalive && (to_peer || has_read || !is_reading);
+}
+
+std::uint64_t ClientKeepalive::upload_checks(std::size_t bytes) {
+    return bytes / (1'000 * ConnectionEstimate::bytes_per_ms_least);
+}
+
+void ClientKeepalive::connected() {
+    const SilenceDetector next = silence_.successor();
+    *this = {};
+    silence_ = next;
+}
+
+void ClientKeepalive::sent_request(std::size_t bytes) {
+    silence_.sent_request();
+    largest_sent_ = std::max(largest_sent_, bytes);
+}
+
+ClientKeepalive::Step ClientKeepalive::check() {
+    if (silence_.check(gets_keepalives_ ? 0 : upload_checks(largest_sent_))) {
+        return Step::close;
+    }
+    const std::uint64_t silent = silence_.silent_checks();
+    const bool is_due = checks_++ % checks_between_keepalives == 0 ||
+                        silence_.waiting_checks() == waiting_checks_before_keepalive ||
+                        (silent > 0 && silent % silent_checks_per_keepalive == 0);
+    return is_due ? Step::send : Step::wait;
 }
 
 }  // namespace loyal::wire

@@ -61,4 +61,59 @@ class SilenceDetector {
     bool has_expired_ = false;
 };
 
+// ReplicaKeepalive makes the decisions of a replica's end of one connection, to a peer or a client.
+class ReplicaKeepalive {
+ public:
+    // The limit for a client. It is longer than any limit of the client, which is the side that can reconnect.
+    static constexpr std::uint64_t client_limit = 45;
+
+    // Makes `detector` decide when the connection has been silent for too long. Unless `applies_now` is true, the
+    // remote side may be idle until its first keepalive, because releases up to 0.3.0 send none.
+    void detect_silence(const SilenceDetector& detector, bool applies_now);
+    [[nodiscard]] const SilenceDetector& silence() const { return silence_; }
+
+    void read_bytes() { has_read_ = true; }
+    // Records that the bytes were decrypted. The arguments are those of SilenceDetector::received().
+    void received(bool completes_frame, std::size_t buffered_bytes);
+    void received_keepalive() { expects_frames_ = true; }
+    void wrote() { checks_since_sent_ = 0; }
+
+    // Each check calls these two functions. The first returns true if the connection must be closed, and the second if
+    // a keepalive must be sent. `is_reading` is false while the replica holds back the remote side's bytes.
+    [[nodiscard]] bool must_close(bool is_reading);
+    [[nodiscard]] bool must_send(bool is_reading, bool to_peer);
+
+ private:
+    SilenceDetector silence_;
+    bool expects_frames_ = false;  // True if `silence_` also applies between frames.
+    bool is_in_frame_ = false;     // True if a frame has arrived in part.
+    bool has_read_ = false;        // Since the last check.
+    unsigned checks_since_sent_ = 0;
+};
+
+// ClientKeepalive makes the decisions of a client's end of its successive connections to one replica.
+class ClientKeepalive {
+ public:
+    enum class Step : std::uint8_t { wait, send, close };
+
+    // Returns the checks that the limit grows by for a request of this size. A replica of a release up to 0.3.0 sends
+    // nothing while a request arrives.
+    [[nodiscard]] static std::uint64_t upload_checks(std::size_t bytes);
+
+    void connected();
+    void sent_request(std::size_t bytes);
+    void received(bool completes_frame, std::size_t buffered_bytes) {
+        silence_.received(completes_frame, buffered_bytes);
+    }
+    void received_keepalive() { gets_keepalives_ = true; }
+    // Makes one check, and returns whether to send a keepalive or to close the connection.
+    [[nodiscard]] Step check();
+
+ private:
+    SilenceDetector silence_;
+    std::uint64_t checks_ = 0;
+    std::size_t largest_sent_ = 0;  // The size of the largest request on this connection.
+    bool gets_keepalives_ = false;  // True once the replica has sent one on this connection.
+};
+
 }  // namespace loyal::wire

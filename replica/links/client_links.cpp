@@ -10,8 +10,6 @@ namespace {
 
 // Apart from the ids of peer links, so that both may share one verify pool.
 constexpr std::uint64_t first_link_id = std::uint64_t{1} << 32U;
-// Longer than any limit of a client, which is the side that can reconnect.
-constexpr std::uint64_t client_silent_checks_max = 45;
 
 LinkSetOptions link_options(const config::Cluster& cluster, const crypto::Signer& signer,
                             const crypto::SignatureVerifier& verifier, const ClientLinksOptions& options) {
@@ -76,7 +74,7 @@ std::vector<Bytes> ClientLinks::greeting() const {
 void ClientLinks::link_up(Link& link) {
     const consensus::ClientId client = config::client_id_of(link.peer_key());
     client_of_[link.id()] = client;
-    link.detect_silence(wire::SilenceDetector(client_silent_checks_max), false);
+    link.detect_silence(wire::SilenceDetector(wire::ReplicaKeepalive::client_limit), false);
     events_.up(link, client);
 }
 

@@ -28,7 +28,6 @@ constexpr std::size_t kept_bytes_max = std::size_t{16} << 10U;    // Largest wri
 // for TCP's exponential retransmission timer.
 constexpr int keepalive_idle_s = 3, keepalive_interval_s = 1, keepalive_probes = 3;
 constexpr int looks_per_silence = 6;
-constexpr unsigned checks_before_keepalive = 2;
 // With an injected rate limit, a connection writes this many times per second, and makes up for a timer that is late by
 // up to `rate_lateness_max`.
 constexpr std::uint64_t rate_writes_per_s = 100;
@@ -121,7 +120,7 @@ void Link::watch() {
         }
         if (self->other_side_is_gone()) {
             self->close("the remote host stopped responding");
-        } else if (self->awaits_frame() && self->silence_.check()) {
+        } else if (self->keepalive_.must_close(self->reading_)) {
             self->close("the remote side sent no message in time; check its process and any proxy in between");
         } else if (self->holds_up_receivers()) {
             self->close("the client stopped in the middle of a large request, and others are waiting to send theirs");
@@ -136,28 +135,14 @@ bool Link::other_side_is_gone() {
     return config::has_vanished(socket_.native_handle(), limits_.silence_max);
 }
 
-// Silence counts only while this side reads, so it never results from pausing or throttling the other. A side that
-// sends no keepalives may be idle, but must finish a frame that it has begun.
-bool Link::awaits_frame() const {
-    return reading_ && (expects_frames_ || channel_.buffered_bytes() > 0);
-}
-
-void Link::detect_silence(const wire::SilenceDetector& detector, bool applies_now) {
-    silence_ = detector;
-    expects_frames_ = applies_now;
-}
-
 void Link::send_keepalive() {
     if (!writing_ && !queue_.has_ready()) {
         send(limits_.own_keepalive);
     }
 }
 
-// An idle client sends keepalives itself and gets responses. It needs others only while its own cannot get through,
-// because they are behind a large request or this replica is not reading.
 void Link::keep_alive() {
-    const bool has_read = std::exchange(has_read_lately_, false);
-    if (++checks_since_sent_ >= checks_before_keepalive && (limits_.is_between_replicas || has_read || !reading_)) {
+    if (keepalive_.must_send(reading_, limits_.is_between_replicas)) {
         send_keepalive();
         flush();
     }
@@ -169,7 +154,7 @@ void Link::deliver(Bytes&& frame) {
         ++payer_.account->requests;
         return events_.frame(*this, std::move(frame));
     }
-    expects_frames_ = true;
+    keepalive_.received_keepalive();
     if (!limits_.is_between_replicas) {
         send_keepalive();
     }
@@ -203,7 +188,8 @@ void Link::read() {
 
 void Link::on_read(std::size_t bytes) {
     stats_.bytes_in += bytes;
-    has_received_ = has_read_lately_ = true;
+    has_received_ = true;
+    keepalive_.read_bytes();
     payer_.account->spend(received_byte_cost * static_cast<std::int64_t>(bytes));
     unread_ = ByteView(read_buffer_.get(), bytes);
     read_at_us_ = link_clock_us();
@@ -278,7 +264,7 @@ void Link::decrypt() {
         watch();
         events_.up(*this);
     }
-    silence_.received(!received->frames.empty(), channel_.buffered_bytes());
+    keepalive_.received(!received->frames.empty(), channel_.buffered_bytes());
     frames_ = std::move(received->frames);
     next_frame_ = 0;
     if (!limits_.is_between_replicas && !frames_.empty()) {
@@ -524,7 +510,7 @@ void Link::await_writable() {
 }
 
 void Link::wrote_all() {
-    checks_since_sent_ = 0;
+    keepalive_.wrote();
     if (queue_.empty() && in_write_.capacity() > kept_bytes_max) {
         Bytes().swap(in_write_);
     }

@@ -101,10 +101,11 @@ class Link : public std::enable_shared_from_this<Link> {
     // Answers the handshake frame that is being received with a refusal that gives `why`, and then closes.
     void turn_away(std::string why) { refusal_ = std::move(why); }
 
-    // Makes `detector` decide when the connection has been silent for too long. Unless `applies_now` is true, the
-    // remote side may be idle until its first keepalive, because releases up to 0.3.0 send none.
-    void detect_silence(const wire::SilenceDetector& detector, bool applies_now);
-    [[nodiscard]] const wire::SilenceDetector& silence() const { return silence_; }
+    // See wire::ReplicaKeepalive::detect_silence().
+    void detect_silence(const wire::SilenceDetector& detector, bool applies_now) {
+        keepalive_.detect_silence(detector, applies_now);
+    }
+    [[nodiscard]] const wire::SilenceDetector& silence() const { return keepalive_.silence(); }
     // Queues a keepalive for the next flush(), unless other frames are on their way.
     void send_keepalive();
 
@@ -149,7 +150,6 @@ class Link : public std::enable_shared_from_this<Link> {
     void await_handshake();
     void watch();
     [[nodiscard]] bool other_side_is_gone();
-    [[nodiscard]] bool awaits_frame() const;
     void keep_alive();
     void deliver(Bytes&& frame);
     void read();
@@ -191,10 +191,7 @@ class Link : public std::enable_shared_from_this<Link> {
     std::chrono::steady_clock::time_point reading_since_;  // When a read began while `receives_large_` was true.
     // Times out the handshake, and afterward schedules the checks that the remote side is alive.
     boost::asio::steady_timer timer_;
-    wire::SilenceDetector silence_;
-    bool expects_frames_ = false;   // True if `silence_` also applies between frames.
-    bool has_read_lately_ = false;  // True if bytes have arrived since the last check.
-    unsigned checks_since_sent_ = 0;
+    wire::ReplicaKeepalive keepalive_;
     std::string remote_;
     std::unique_ptr<std::uint8_t[]> read_buffer_;
     Bytes handshake_out_;
