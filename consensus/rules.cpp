@@ -17,7 +17,7 @@ const std::vector<std::string>& rule_switches() {
         "T3-backlog", "T3-latency", "T3-rate", "T4-backoff", "T4-phi", "T5", "T6", "T6-keep", "T7", "T8-disk",
         "T8-votes", "V1", "V1-complaint", "V1-end", "V2", "V2-after-commit", "V2-frozen", "V2-headers", "V4",
         "V4-body", "V4-fast", "V4-time", "V5-distinct", "V5-lock-view", "V5-lower-base", "V5-revote", "V5-view",
-        "V6-forks", "V6-log", "W1", "W2-quorum", "base-durable", "cert-base", "cert-path", "guard", "horizon",
+        "V6-forks", "V6-log", "W1", "W2-quorum", "W4", "base-durable", "cert-base", "cert-path", "guard", "horizon",
         "quorum-available", "quorum-overlap"};
     // clang-format on
     return names;

@@ -12,6 +12,7 @@ loyal_library(loyal_sim
             checkers/validity_checker.cpp bandwidth.cpp scenario_geography.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
             clients/sim_client_script.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
+            hosts/connections.cpp hosts/host_faults.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp
             random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
             sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp

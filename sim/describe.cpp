@@ -53,6 +53,8 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::diverge: return "diverge";
         case Kind::crash_entering: return "crash entering";
         case Kind::cut_client: return "cut client";
+        case Kind::silence_peers: return "silence replica";
+        case Kind::silence_client: return "silence client";
         case Kind::hostile_episode: return "hostile episode";
         case Kind::remove_hostile: return "the hostile client is removed";
         case Kind::upgrade: return "upgrade";
@@ -116,6 +118,11 @@ std::string text_of(const SimFault& fault) {
         case Kind::cut_client:
             return text + (fault.arg != 0 ? fmt::format(" {} from {{{:b}}}", fault.a, fault.mask)
                                           : fmt::format(" {} from {}", fault.a, fault.b));
+        case Kind::silence_peers:
+        case Kind::silence_client:
+            return text + fmt::format(" {} {} {{{:b}}}", fault.kind == Kind::silence_peers ? fault.a : fault.b,
+                                      std::array{"to and from", "to", "from"}.at(static_cast<std::size_t>(fault.arg)),
+                                      fault.mask);
         case Kind::begin_anew: return text + fmt::format(" {} ms later", fault.arg);
         case Kind::hostile_episode: return text + fmt::format(" {}, at most {} envelopes", fault.a, fault.arg);
         case Kind::remove_hostile:

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "kvstore/operation/rights.h"
+#include "sim/hosts/host_faults.h"
 #include "sim/planner.h"
 #include "sim/random.h"
 #include "sim/scenario_geography.h"
@@ -506,6 +507,7 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
         Scenario scenario =
             mix.kind == MixKind::load ? make_load_scenario(seed, mix) : make_slow_disks_scenario(seed, mix);
+        add_host_faults(scenario, mix);
         choose_state_format(scenario, mix);
         return scenario;
     }
@@ -513,6 +515,7 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
         mix.kind == MixKind::mutate ? make_mutating_scenario(seed, mix) : make_faulty_scenario(seed, mix);
     scenario.compares_settings = mix.kind == MixKind::mutate;
     add_geography(scenario, mix);
+    add_host_faults(scenario, mix);
     choose_state_format(scenario, mix);
     if (mix.kind == MixKind::erasure) {
         shape_erasure(scenario);

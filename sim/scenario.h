@@ -96,6 +96,10 @@ struct SimFault {
         // SimFault::b is the replica. If the fault's argument is 1, the client is instead disconnected from every
         // replica in the fault's bit mask.
         cut_client,
+        // Makes the current connections between the target replica and the replicas in the fault's bit mask go silent,
+        // until rule W4 replaces them. The fault's argument is a Silenced.
+        silence_peers,
+        silence_client,  // The same for the connections of the client SimFault::b.
         // Starts a burst of requests from the client that breaks the protocol's rules (hostile_client.h). SimFault::a
         // identifies the burst, and the fault's argument is the maximum number of request batches in it.
         hostile_episode,
@@ -125,6 +129,9 @@ enum DiskTrouble : std::uint32_t {
     trouble_hide = 16,
     trouble_all = 31,
 };
+
+// The directions in which a connection goes silent, as seen from the fault's target.
+enum class Silenced : std::uint8_t { both, outgoing, incoming };
 
 struct PlannedFault {
     TimeUs at = 0;
@@ -274,6 +281,8 @@ struct Scenario {
     std::int64_t wall_off_ms = 0;
     // If true, the replicas report their system clocks and step to them (H6), and the run lasts until they have.
     bool steps_clocks = false;
+    // If true, both ends of every connection run rule W4 (see hosts/connections.h). Silent connections require it.
+    bool runs_keepalives = false;
     DiskShape disk;
     // Virtual time that a replica's executor takes for one job, such as executing a block or serving a read.
     TimeUs execute_us = 20;

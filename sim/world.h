@@ -23,6 +23,7 @@
 #include "sim/endurance.h"
 #include "sim/host.h"
 #include "sim/latency_checker.h"
+#include "sim/hosts/connections.h"
 #include "sim/network.h"
 #include "sim/view_change_checker.h"
 #include "sim/witness.h"
@@ -280,6 +281,7 @@ class World final : private ClientWorld {
     void heal_clients();
     void heal_all();
     void cut_client(const SimFault& fault);
+    void silence(ProcessIndex target, const SimFault& fault);
     void begin_anew(TimeUs later);
     void forget_clock(Host& victim);
     void cut_off_one();
@@ -306,6 +308,7 @@ class World final : private ClientWorld {
     [[nodiscard]] static std::optional<consensus::ReplicaId> sender_at(const Sent& sent, const Host& to);
     void deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, std::uint64_t id);
     bool deliver_frame(const Host& from, consensus::ReplicaId index, Host& to, ByteView frame, std::uint64_t id);
+    [[nodiscard]] Connections::Outside connections_outside();
     void peer_links_tick();
     void break_peer_links();  // Disconnects all replicas from each other. They then reconnect.
     [[nodiscard]] static PeerLink link_between(const Host& a, const Host& b);
@@ -377,6 +380,7 @@ class World final : private ClientWorld {
     // The connections between replicas. The entry [a][b] describes the connection between the network addresses a and
     // b, where a is the lower one.
     std::vector<std::vector<PeerLink>> peer_links_;
+    Connections connections_{scenario_, connections_outside()};
     std::deque<consensus::Membership> client_memberships_;
     std::vector<std::unique_ptr<SimClient>> clients_;
     // The connections from clients to replicas. The entry [c][r] is the connection from client c to the replica with

@@ -75,6 +75,7 @@ void World::on_crashed(Host& host) {
     for (ProcessIndex other = 0; other < addresses_; ++other) {
         peer_links_[std::min(other, host.address)][std::max(other, host.address)].reset();
         network_.reset(other, host.address);
+        connections_.close(other, host.address);
     }
     observe(Observer::Happening::crash, host, "crashed");
     for (std::size_t client = 0; client < clients_.size(); ++client) {

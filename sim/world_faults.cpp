@@ -223,6 +223,8 @@ void World::apply(const SimFault& fault) {
         case Kind::forget_clock: return forget_clock(victim);
         case Kind::crash_entering: return arm_entering(fault);
         case Kind::cut_client: return cut_client(fault);
+        case Kind::silence_peers: return silence(victim.address, fault);
+        case Kind::silence_client: return silence(client_address(fault.b), fault);
         case Kind::heal_clients: return heal_clients();
         case Kind::hostile_episode: return hostile_->begin_episode(fault.a, static_cast<std::uint64_t>(fault.arg));
         case Kind::remove_hostile:
@@ -358,6 +360,15 @@ void World::spoil_links(const faults::Links& links, const Host& from) {
             links.to.empty() || std::find(links.to.begin(), links.to.end(), to % scenario_.n) != links.to.end();
         if (is_named && to != from.address) {
             network_.set_fault(from.address, to, links.fault);
+        }
+    }
+}
+
+void World::silence(ProcessIndex target, const SimFault& fault) {
+    LOYAL_ASSERT(scenario_.runs_keepalives, "silent connections require Scenario::runs_keepalives");
+    for (const Host& host : hosts_) {
+        if (is_among(fault.mask, host)) {
+            connections_.silence(target, host.address, static_cast<Silenced>(fault.arg));
         }
     }
 }

@@ -90,6 +90,24 @@ void World::observe_cost(const Host& from, std::size_t bytes) {
     }
 }
 
+// ---- Silent connections
+
+Connections::Outside World::connections_outside() {
+    const auto is_paused = [this](ProcessIndex address) { return hosts_[address].process.paused(); };
+    const auto reconnect = [this](ProcessIndex dialer, ProcessIndex acceptor) {
+        if (dialer >= addresses_) {
+            return drop_links(dialer - addresses_, hosts_[acceptor]);
+        }
+        network_.reset(dialer, acceptor);
+        peer_links_[dialer][acceptor].reset();
+    };
+    const auto report_needless = [this](const std::string& what) {
+        only_slow_ = !failure_;
+        violation(what);
+    };
+    return {scheduler_, network_, trace_, addresses_, is_paused, reconnect, report_needless};
+}
+
 // ---- Messages between replicas
 
 // A frame goes to every host that has the key which the sender knows for that index: a replica, and its twin.
@@ -154,7 +172,7 @@ void World::transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uin
         traffic_.sent(sent->frame.message(), payload.bytes);
         to.record.fetched_bytes += payload.kind == SendClass::bulk ? payload.bytes : 0;
     }
-    network_.send(
+    connections_.send(
         from.address, to.address,
         [this, sent, &to, id](const Arrival& arrival) { deliver_to_peer(*sent, to, arrival, id); }, std::move(payload));
 }
@@ -260,6 +278,7 @@ void World::peer_links_tick() {
     for (std::size_t a = 0; a < addresses; ++a) {
         for (std::size_t b = a + 1; b < addresses; ++b) {
             const PeerLink link = hear(a, b) ? link_between(hosts_[a], hosts_[b]) : std::nullopt;
+            connections_.set_reachable(a, b, link.has_value());
             if (std::exchange(peer_links_[a][b], link) != link && link) {
                 hosts_[a].process.peer_up(link->first);
                 hosts_[b].process.peer_up(link->second);
@@ -354,6 +373,7 @@ void World::connect(std::size_t client, std::size_t index) {
     link.id = next_link_++;
     link_ends_[link.id] = {client, index};
     trace_.event("link", client, index, link.id);
+    connections_.open(client_address(client), link.server->address);
     link.server->process.link_up(link.id, client_ids_[client]);
     const ReplicaId replica(static_cast<std::uint16_t>(index));
     if (scenario_.geography) {  // A real client times the connection's handshake.
@@ -366,6 +386,7 @@ void World::connect(std::size_t client, std::size_t index) {
 void World::close(ClientLink& link) {
     if (link.up()) {
         network_.reset(client_address(link_ends_.at(link.id).first), link.server->address);
+        connections_.close(client_address(link_ends_.at(link.id).first), link.server->address);
         link_ends_.erase(link.id);
         link.server->process.link_down(std::exchange(link.id, 0));
     }
@@ -432,7 +453,7 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
         traffic_.sent(message, frame->size());
     }
     if (separates(splits_, client, server) ||
-        !network_.send(client_address(client), server.address, deliver, {frame->size()})) {
+        !connections_.send(client_address(client), server.address, deliver, {frame->size()})) {
         drop_link(link);  // a stream loses nothing without breaking
     }
 }
@@ -470,7 +491,7 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
         traffic_.responded(frame->size());
     }
     if (separates(splits_, client, from) ||
-        !network_.send(from.address, client_address(client), deliver, {frame->size()})) {
+        !connections_.send(from.address, client_address(client), deliver, {frame->size()})) {
         scheduler_.after(0, [this, link] { drop_link(link); });
     }
 }

@@ -1,0 +1,103 @@
+#include "sim/hosts/host_faults.h"
+
+#include <algorithm>
+
+#include "wire/keepalive.h"
+
+namespace loyal::sim {
+namespace {
+
+constexpr std::uint64_t silence_stream = 4601, shared_disks_stream = 4602;
+// Silence is rare, because such a run lasts several times as long as others.
+constexpr std::uint64_t silence_one_in = 20, shared_disks_one_in = 16;
+
+void insert_fault(Scenario& s, PlannedFault planned) {
+    const auto later = std::ranges::upper_bound(s.plan, planned.at, {}, &PlannedFault::at);
+    s.plan.insert(later, std::move(planned));
+}
+
+// Half of the faults hit all connections of their target, as when its proxy dies.
+void add_silence(Scenario& s, Random& random) {
+    const std::uint32_t all = (1U << s.n) - 1;
+    TimeUs longest_us = 0;
+    for (std::uint64_t left = random.between(1, 3); left > 0; --left) {
+        SimFault fault;
+        if (random.one_in(2)) {
+            fault.kind = SimFault::Kind::silence_peers;
+            fault.a = static_cast<std::uint16_t>(random.below(s.n));
+        } else {
+            fault.kind = SimFault::Kind::silence_client;
+            fault.b = static_cast<std::uint16_t>(random.below(s.workload.clients));
+            s.workload.watches = std::max<std::size_t>(s.workload.watches, random.below(2));
+        }
+        fault.mask = random.one_in(2) ? all : static_cast<std::uint32_t>(random.between(1, all));
+        fault.arg =
+            static_cast<std::int64_t>(random.pick(std::array{Silenced::both, Silenced::outgoing, Silenced::incoming}));
+        const PlannedFault planned{random.between(20 * ms, s.faults_end_us - 1), fault};
+        longest_us = std::max(longest_us, silence_max_us(s, planned));
+        insert_fault(s, planned);
+    }
+    s.runs_keepalives = true;
+    s.recovery_max_us += longest_us;
+}
+
+// All disks are slow for the whole fault phase, or are fast and then stall, as on shared storage.
+void add_shared_disks(Scenario& s, Random& random) {
+    const auto set_delay = [&s](TimeUs at, std::uint64_t delay_ms) {
+        if (at < s.faults_end_us) {
+            insert_fault(s, {at, faults::Order{{}, faults::Fault(faults::Disk{faults::Disk::Kind::slow, delay_ms})}});
+        }
+    };
+    if (random.one_in(2)) {
+        return set_delay(0, random.between(50, 400));
+    }
+    for (TimeUs at = random.below(s.faults_end_us / 2); at < s.faults_end_us; at += random.between(200, 1'000) * ms) {
+        const std::uint64_t stall_ms = random.between(200, 1'500);
+        set_delay(at, stall_ms);
+        at += stall_ms * ms;
+        set_delay(at, 0);
+    }
+    s.judges_view_changes = false;  // The first stall of fast disks may cost a view change (T8).
+}
+
+}  // namespace
+
+// The limits count whole checks, and the first check may still find a frame that came before the fault.
+TimeUs silence_max_us(const Scenario& scenario, const PlannedFault& planned) {
+    using Kind = SimFault::Kind;
+    const auto* fault = std::get_if<SimFault>(&planned.what);
+    if (fault == nullptr || (fault->kind != Kind::silence_peers && fault->kind != Kind::silence_client)) {
+        return 0;
+    }
+    // Each earlier timeout has doubled the limit, and took at least half of it.
+    std::uint64_t checks = wire::SilenceDetector::usual_limit;
+    while (checks < 4 * wire::SilenceDetector::usual_limit && checks / 2 * second <= planned.at) {
+        checks *= 2;
+    }
+    if (fault->kind == Kind::silence_client) {
+        checks += wire::ClientKeepalive::upload_checks(scenario.workload.bytes_in_flight());
+        // While the client receives watch events, only the replica notices that the other direction is silent.
+        if (static_cast<Silenced>(fault->arg) == Silenced::outgoing) {
+            checks = std::max(checks, wire::ReplicaKeepalive::client_limit);
+        }
+    }
+    return (checks + 1) * second;
+}
+
+void add_host_faults(Scenario& s, const Mix& mix) {
+    s.runs_keepalives = s.geography.has_value();
+    // Runs with clocks that start ahead check how quickly a replica learns the time, which needs prompt commits.
+    if (mix.kind != MixKind::ordinary || mix.basic || mix.uniform || mix.too_many_traitors ||
+        s.timing != Timing::partial || s.wall_off_ms > 0) {
+        return;
+    }
+    if (Random random(s.seed, silence_stream); random.one_in(silence_one_in)) {
+        add_silence(s, random);
+        s.workload.watches = mix.watches.value_or(s.workload.watches);
+    }
+    if (Random random(s.seed, shared_disks_stream); random.one_in(shared_disks_one_in)) {
+        add_shared_disks(s, random);
+    }
+}
+
+}  // namespace loyal::sim
