@@ -210,6 +210,11 @@ void ReplicaLink::received(const AttemptPtr& attempt, std::size_t size) {
         return;
     }
     attempt->queued.insert(attempt->queued.end(), got->to_send.begin(), got->to_send.end());
+    // The replica applies its limit only after our first keepalive. Only the replica can notice that our direction is
+    // silent while it sends watch events, so that keepalive must precede every request.
+    if (got->established) {
+        attempt->channel.seal_frame(wire::client_keepalive(), attempt->queued);
+    }
     write(attempt);
     if (got->established) {
         keepalive_.connected();

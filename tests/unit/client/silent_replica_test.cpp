@@ -13,14 +13,14 @@ class SilentReplica : public ::testing::Test, public LinkObserver {
  protected:
     static constexpr std::chrono::milliseconds check_interval{40};
 
-    SilentReplica() {
+    explicit SilentReplica(std::chrono::milliseconds interval = check_interval) {
         const config::Cluster& cluster = client_.cluster;
         ReplicaLinkOptions options;
         options.key = cluster.replicas[0].public_key;
         options.address = {"127.0.0.1", cluster.replicas[0].client_port};
         options.link = {cluster.cluster_id, cluster.epoch, crypto::LinkRole::client, client_.identity.get(),
                         &verifier_};
-        options.check_interval = check_interval;
+        options.check_interval = interval;
         link_ = std::make_unique<ReplicaLink>(io_, options, *this);
         link_->start();
     }
@@ -72,6 +72,15 @@ TEST_F(SilentReplica, is_left_sooner_after_a_request) {
 TEST_F(SilentReplica, is_not_confused_with_an_idle_one) {
     EXPECT_TRUE(until([&] { return frames_ > 5; }));
     EXPECT_EQ(downs_, 0);
+}
+
+class UncheckedReplica : public SilentReplica {
+ protected:
+    UncheckedReplica() : SilentReplica(std::chrono::hours(1)) {}
+};
+
+TEST_F(UncheckedReplica, gets_a_keepalive_with_the_handshake) {
+    EXPECT_TRUE(until([&] { return frames_ == 2; })) << "the greeting, and the response to the keepalive";
 }
 
 }  // namespace
