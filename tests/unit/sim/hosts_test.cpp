@@ -1,0 +1,152 @@
+// Silent connections, corrected clocks and slow disks. The swarm must find the defect when the rule for one of them is
+// disabled.
+#include <gtest/gtest.h>
+
+#include "crypto/identity.h"
+#include "sim/hosts/host_faults.h"
+#include "sim/swarm.h"
+
+namespace loyal::sim {
+namespace {
+
+void disable(Scenario& scenario, const std::vector<std::string>& rules) {
+    scenario.core.rules_off = scenario.state_rules_off = rules;
+}
+
+struct HostRule {
+    std::string name;
+    std::vector<std::string> rules_off;
+    std::string reason;  // Part of the failure.
+    MixKind mix = MixKind::ordinary;
+    std::uint64_t seeds = 0;
+};
+void PrintTo(const HostRule& rule, std::ostream* out) {
+    *out << rule.name;
+}
+
+class HostRules : public ::testing::TestWithParam<HostRule> {};
+
+// The first seed is arbitrary: each budget is at least ten times the mean number of seeds that a search needs.
+TEST_P(HostRules, are_missed_by_a_seed_that_passes_with_them) {
+    crypto::initialize();
+    SwarmOptions options;
+    options.first = 1'000'000;
+    options.seeds = GetParam().seeds;
+    options.failures_max = 1;
+    options.mix.kind = GetParam().mix;
+    options.edit = [](Scenario& scenario) { disable(scenario, GetParam().rules_off); };
+    const SwarmReport report = run_swarm(options);
+    ASSERT_FALSE(report.failures.empty()) << report.ran << " seeds passed";
+    const SwarmFailure& found = report.failures.front();
+    EXPECT_NE(found.reason.find(GetParam().reason), std::string::npos) << found.seed << ": " << found.reason;
+    EXPECT_EQ(run_scenario(make_scenario(found.seed, options.mix)).failure, "") << found.seed;
+}
+
+INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
+                         ::testing::Values(HostRule{"silence", {"W4"}, "LIVENESS", MixKind::ordinary, 2'000},
+                                           HostRule{"clocks", {"H6"}, "has not stepped", MixKind::ordinary, 2'000},
+                                           HostRule{"disks", {"T8-disk"}, "VIEW CHANGE", MixKind::slow_disks, 30}),
+                         [](const auto& one) { return one.param.name; });
+
+TEST(HostFaults, are_drawn_by_ordinary_seeds) {
+    std::size_t silent = 0, slow = 0, stalling = 0;
+    for (std::uint64_t seed = 1; seed <= 2'000; ++seed) {
+        const Scenario scenario = make_scenario(seed);
+        bool is_silent = false;
+        std::optional<TimeUs> delayed_at;
+        for (const PlannedFault& planned : scenario.plan) {
+            is_silent = is_silent || silence_max_us(scenario, planned) > 0;
+            const auto* order = std::get_if<faults::Order>(&planned.what);
+            const auto* fault = order == nullptr ? nullptr : std::get_if<faults::Fault>(&order->what);
+            if (fault != nullptr && std::holds_alternative<faults::Disk>(*fault) && order->who.everybody()) {
+                delayed_at = planned.at;
+            }
+        }
+        silent += is_silent ? 1 : 0;
+        slow += delayed_at == 0U ? 1 : 0;
+        stalling += delayed_at > 0U ? 1 : 0;
+    }
+    EXPECT_GT(silent, 30U);
+    EXPECT_GT(slow, 20U);
+    EXPECT_GT(stalling, 20U);
+}
+
+class DeadProxy : public ::testing::TestWithParam<std::tuple<SimFault::Kind, Silenced>> {};
+
+// The proxy dies before the first check of its connections, and after the client has opened its watches.
+TEST_P(DeadProxy, is_left_in_time_and_only_with_rule_W4) {
+    crypto::initialize();
+    Mix mix;
+    mix.uniform = true;
+    mix.timing = Timing::synchronous;
+    mix.failures = Failures::byzantine;
+    mix.watches = 4;
+    Scenario scenario = make_scenario(1, mix);
+    scenario.traitors.clear();
+    const auto [kind, directions] = GetParam();
+    scenario.plan = {{900 * ms, SimFault{kind, 0, 0, 0b1111, static_cast<std::int64_t>(directions)}}};
+    scenario.runs_keepalives = true;
+    scenario.recovery_max_us = silence_max_us(scenario, scenario.plan.front());
+    EXPECT_EQ(run_scenario(scenario).failure, "");
+    disable(scenario, {"W4"});
+    // A replica that can only receive still executes every block, so no checker notices it.
+    if (kind == SimFault::Kind::silence_client || directions != Silenced::outgoing) {
+        EXPECT_NE(run_scenario(scenario).failure.find("LIVENESS"), std::string::npos);
+    }
+}
+
+INSTANTIATE_TEST_SUITE_P(Connections, DeadProxy,
+                         ::testing::Combine(::testing::Values(SimFault::Kind::silence_peers,
+                                                              SimFault::Kind::silence_client),
+                                            ::testing::Values(Silenced::both, Silenced::outgoing, Silenced::incoming)));
+
+// Replicas 0 and 1, and a client with the address 2.
+class HealthyConnections : public ::testing::Test {
+ protected:
+    static Scenario with_keepalives() {
+        Scenario scenario;
+        scenario.runs_keepalives = true;
+        return scenario;
+    }
+    void run_for(TimeUs time) {
+        while (scheduler_.now() < time && scheduler_.step()) {
+        }
+    }
+
+    Scheduler scheduler_;
+    Network network_{scheduler_, Random(1), 3};
+    Trace trace_{scheduler_};
+    std::size_t closed_ = 0;
+    std::vector<std::string> violations_;
+    Connections connections_{with_keepalives(),
+                             {scheduler_, network_, trace_, 2, [](ProcessIndex) { return false; },
+                              [this](ProcessIndex, ProcessIndex) { ++closed_; },
+                              [this](const std::string& what) { violations_.push_back(what); }}};
+};
+
+TEST_F(HealthyConnections, outlast_a_transfer_of_a_minute_and_an_idle_minute) {
+    std::size_t delivered = 0;
+    connections_.open(0, 1);
+    connections_.open(0, 2);
+    for (const auto& [from, to] : {std::pair<ProcessIndex, ProcessIndex>{0, 1}, {2, 0}}) {
+        faults::LinkFault slow;
+        slow.rate_bytes_s = 16'000;
+        network_.set_fault(from, to, slow);
+        connections_.send(from, to, [&](const Arrival&) { ++delivered; }, {1'000'000});
+    }
+    run_for(120 * second);
+    EXPECT_EQ(delivered, 2U);
+    EXPECT_EQ(closed_, 0U);
+}
+
+TEST_F(HealthyConnections, fail_the_run_if_they_are_closed) {
+    faults::LinkFault late;
+    late.delay_ms = 20'000;
+    network_.set_fault(0, 1, late);
+    connections_.open(0, 1);
+    run_for(30 * second);
+    EXPECT_EQ(violations_, std::vector<std::string>{"KEEPALIVE: replica 1 closed its healthy connection to replica 0"});
+}
+
+}  // namespace
+}  // namespace loyal::sim
