@@ -4,7 +4,7 @@
 #include <array>
 
 #include "kvstore/operation/rights.h"
-#include "sim/hosts/host_faults.h"
+#include "sim/host_faults.h"
 #include "sim/planner.h"
 #include "sim/random.h"
 #include "sim/scenario_geography.h"

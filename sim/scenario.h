@@ -281,7 +281,7 @@ struct Scenario {
     std::int64_t wall_off_ms = 0;
     // If true, the replicas report their system clocks and step to them (H6), and the run lasts until they have.
     bool steps_clocks = false;
-    // If true, both ends of every connection run rule W4 (see hosts/connections.h). Silent connections require it.
+    // If true, both ends of every connection run rule W4 (see connections.h). Silent connections require it.
     bool runs_keepalives = false;
     DiskShape disk;
     // Virtual time that a replica's executor takes for one job, such as executing a block or serving a read.

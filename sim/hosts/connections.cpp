@@ -1,4 +1,4 @@
-#include "sim/hosts/connections.h"
+#include "sim/connections.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "sim/hosts/host_faults.h"
+#include "sim/host_faults.h"
 
 #include <algorithm>
 

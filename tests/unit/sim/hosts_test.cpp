@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "crypto/identity.h"
-#include "sim/hosts/host_faults.h"
+#include "sim/host_faults.h"
 #include "sim/swarm.h"
 
 namespace loyal::sim {
