@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 
-#include "base/files.h"
 #include "kvstore/log/file_log_records.h"
 
 namespace loyal::kvstore {
@@ -41,7 +40,7 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
     const auto used = std::find_if(files_.begin(), files_.end(),
                                    [this](const Used& one) { return one.file->number() >= clearing_->next_file; });
     if (used == files_.end() || used->file->number() > clearing_->last_file) {
-        TRY(sync_folder(folder_));
+        TRY(options_.system->sync_folder(folder_));
         clearing_.reset();
         return false;
     }

@@ -4,8 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/files.h"
-
 namespace loyal::kvstore {
 
 namespace {
@@ -148,11 +146,11 @@ Result<void> FileLogRecords::prepare() {
     Used& last = files_.back();
     const std::uint64_t used = last.sectors * sector_bytes;
     const std::uint64_t ahead =
-        std::max<std::uint64_t>(LogFile::growth_bytes / 2, 2 * writer_.mark().count * sector_bytes);
+        std::max<std::uint64_t>(options_.growth_bytes / 2, 2 * writer_.mark().count * sector_bytes);
     const bool is_long = writer_.mark().count * sector_bytes >= long_frame_bytes;
     bare_frames_ = is_long ? short_frames_before_zeros : bare_frames_ - std::min(bare_frames_, 1U);
     if (last.file->bytes() < used + ahead && used < file_bytes()) {
-        const std::uint64_t more = std::max(LogFile::growth_bytes, ahead);
+        const std::uint64_t more = std::max(options_.growth_bytes, ahead);
         TRY(unless_full(bare_frames_ > 0 ? last.file->set_aside(more) : last.file->grow(more)));
     }
     if (!next_ && used > file_bytes() / 2) {
@@ -187,7 +185,7 @@ Result<void> FileLogRecords::prepare_file() {
         }
         free->remove();
     }
-    next_ = TRY(LogFile::create(folder_, number));
+    next_ = TRY(LogFile::create(folder_, number, options_.growth_bytes, *options_.system));
     return {};
 }
 

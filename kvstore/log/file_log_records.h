@@ -39,6 +39,10 @@ class FileLogRecords final : public LogRecords {
         // True if an earlier log in this directory was lost. The opened log then reports that its voting state cannot
         // be trusted (FoundState::doubt).
         bool lost = false;
+        // The initial size of a segment file, and the step by which it grows. A shorter file is corrupt, so this must
+        // never change for an existing log. Only the simulator sets it, and `system`.
+        std::uint64_t growth_bytes = LogFile::growth_bytes;
+        FileSystem* system = &FileSystem::real();
     };
     // Returns true if the directory contains any log segment files, regardless of their content.
     [[nodiscard]] static Result<bool> is_in(const std::filesystem::path& folder);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/files.h"
 #include "kvstore/log/file_log_records.h"
 
 namespace loyal::kvstore {
@@ -39,20 +38,15 @@ Result<void> FileLogRecords::remove(const fs::path& folder) {
     }
     bool removed = false;
     for (const fs::path& path : paths) {
-        std::error_code error;
-        removed = fs::remove(path, error) || removed;
-        if (error) {
-            return fail(Errc::io, "cannot remove " + path.string() + ": " + error.message());
-        }
+        const bool existed = TRY(FileSystem::real().remove(path));
+        removed = removed || existed;
     }
-    return removed ? sync_folder(folder) : Result<void>();
+    return removed ? FileSystem::real().sync_folder(folder) : Result<void>();
 }
 
 Result<std::unique_ptr<FileLogRecords>> FileLogRecords::open(const fs::path& folder, const Options& options) {
-    std::error_code error;
-    if (!options.read_only && !fs::exists(folder, error)) {
-        TRY(make_folder(folder, 0700));
-        TRY(sync_folder_of(folder));
+    if (!options.read_only) {
+        TRY(options.system->ensure_folder(folder));
     }
     std::unique_ptr<FileLogRecords> log(new FileLogRecords(folder, options));
     TRY(log->load());
@@ -61,12 +55,13 @@ Result<std::unique_ptr<FileLogRecords>> FileLogRecords::open(const fs::path& fol
 
 Result<void> FileLogRecords::load() {
     if (!options_.read_only) {
-        TRY(sync_folder(folder_));  // a process that was killed may have renamed a file, and not come to this
+        // A killed process may have renamed a file without syncing the directory.
+        TRY(options_.system->sync_folder(folder_));
     }
     Load load;
-    const auto numbers = TRY(LogFile::numbers_in(folder_));
+    const auto numbers = TRY(LogFile::numbers_in(folder_, *options_.system));
     for (const std::uint32_t number : numbers) {
-        const auto file = TRY(LogFile::open(folder_, number, options_.read_only));
+        const auto file = TRY(LogFile::open(folder_, number, options_.read_only, *options_.system));
         load_file(file, load);
     }
     load.newest.doubt = doubt_about(load);
@@ -90,7 +85,7 @@ Result<void> FileLogRecords::load() {
         files_.pop_back();
     }
     if (files_.empty()) {
-        auto first = TRY(LogFile::create(folder_, 1));
+        auto first = TRY(LogFile::create(folder_, 1, options_.growth_bytes, *options_.system));
         files_.push_back({std::move(first)});
     }
     if (next_ && next_->number() != files_.back().file->number() + 1) {
@@ -104,7 +99,7 @@ Result<void> FileLogRecords::load() {
 
 void FileLogRecords::load_file(const std::shared_ptr<LogFile>& file, Load& load) {
     Used used{file};
-    FrameScan scan(*file, load.newest.group);
+    FrameScan scan(*file, load.newest.group, options_.growth_bytes);
     while (const auto frame = scan.next()) {
         load.newest = {frame->mark.group, std::move(load.newest.state), "", file, *frame};
         load.damaged_end = false;
@@ -150,8 +145,7 @@ std::string FileLogRecords::doubt_about(const Load& load) const {
     if (options_.lost) {
         return "the previous consensus log is missing";
     }
-    std::error_code error;
-    if (fs::exists(folder_ / doubt_name, error) || error) {
+    if (options_.system->exists(folder_ / doubt_name).value_or(true)) {
         return "an earlier startup found that votes may have been lost, and exited before it recorded that in the log";
     }
     if (load.damaged_end) {
@@ -172,16 +166,12 @@ std::string FileLogRecords::doubt_about(const Load& load) const {
 // Only the existence of the file matters. Its content is an explanation for operators.
 Result<void> FileLogRecords::note_doubt(const std::string& doubt) {
     doubt_noted_ = true;
-    std::error_code error;
-    return fs::exists(folder_ / doubt_name, error) ? Result<void>()
-                                                   : write_new_file(folder_ / doubt_name, view_of(doubt + "\n"), 0600);
+    return options_.system->ensure_file(folder_ / doubt_name, view_of(doubt + "\n"));
 }
 
 // If the removal fails, the next startup needlessly assumes that votes may have been lost.
 void FileLogRecords::forget_doubt() {
-    std::error_code error;
-    fs::remove(folder_ / doubt_name, error);
-    doubt_noted_ = error || !sync_folder(folder_);
+    doubt_noted_ = !options_.system->remove(folder_ / doubt_name) || !options_.system->sync_folder(folder_);
 }
 
 // Rewrites the last frame. After a failed sync, the page cache can hold data that never reached the disk and that the

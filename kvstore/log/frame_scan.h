@@ -24,8 +24,10 @@ enum class HeadAt : std::uint8_t { begin, end };
 class FrameScan {
  public:
     // Scans `file` for the frames whose write number (GroupNumber) is greater than `after`. Sectors with other numbers
-    // are leftovers of earlier writes. The file must outlive the scan.
-    FrameScan(const LogFile& file, GroupNumber after) : file_(file), newest_(after) {}
+    // are leftovers of earlier writes. A file that is shorter than `bytes_min` is corrupt. The file must outlive the
+    // scan.
+    FrameScan(const LogFile& file, GroupNumber after, std::uint64_t bytes_min)
+        : file_(file), newest_(after), expected_bytes_(bytes_min) {}
 
     [[nodiscard]] std::optional<Frame> next();
     // Returns the index of the first sector after the last frame found.
@@ -63,7 +65,7 @@ class FrameScan {
     std::uint32_t newest_file_ = 0;
     std::uint64_t end_ = 0;
     bool may_hide_one_ = false;
-    std::uint64_t expected_bytes_ = LogFile::growth_bytes;
+    std::uint64_t expected_bytes_;
     std::array<std::uint8_t, page_sectors * sector_bytes> page_{};
     std::optional<std::uint64_t> page_at_;  // The index of the first sector of the page cached in `page_`.
     bool page_readable_ = true;

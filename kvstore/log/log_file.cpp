@@ -1,16 +1,10 @@
 #include "kvstore/log/log_file.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <optional>
 #include <system_error>
-
-#include "kvstore/store/disk_calls.h"
 
 namespace loyal::kvstore {
 
@@ -32,45 +26,40 @@ std::optional<std::uint32_t> number_of(const std::string& name) {
     return read.ec == std::errc() && read.ptr == end && number > 0 ? std::optional(number) : std::nullopt;
 }
 
-Result<void> write_at(int file, ByteView content, std::uint64_t at, const fs::path& path) {
+// Returns 0 or an errno value, like write_zeros().
+int write_at(FileSystem::File& file, ByteView content, std::uint64_t at) {
     while (!content.empty()) {
-        const ssize_t written = ::pwrite(file, content.data(), content.size(), static_cast<off_t>(at));
-        if (written < 0 && errno == EINTR) {
+        const std::int64_t written = file.write(at, content);
+        if (written == -EINTR) {
             continue;
         }
         if (written <= 0) {
-            return fail_errno("cannot write", path, written < 0 ? errno : ENOSPC);
+            return written < 0 ? static_cast<int>(-written) : ENOSPC;
         }
         content = content.subspan(static_cast<std::size_t>(written));
         at += static_cast<std::uint64_t>(written);
     }
-    return {};
+    return 0;
 }
 
-Result<void> write_zeros(int file, std::uint64_t from, std::uint64_t bytes, const fs::path& path) {
+int write_zeros(FileSystem::File& file, std::uint64_t from, std::uint64_t bytes) {
     const Bytes zeros(std::min<std::uint64_t>(bytes, 64U << 10U));
-    for (std::uint64_t done = 0; done < bytes; done += zeros.size()) {
-        TRY(write_at(file, ByteView(zeros).first(std::min<std::uint64_t>(zeros.size(), bytes - done)), from + done,
-                     path));
+    int error = 0;
+    for (std::uint64_t done = 0; done < bytes && error == 0; done += zeros.size()) {
+        error = write_at(file, ByteView(zeros).first(std::min<std::uint64_t>(zeros.size(), bytes - done)), from + done);
     }
-    return {};
+    return error;
 }
 
 }  // namespace
 
-Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& folder) {
+Result<std::vector<std::uint32_t>> LogFile::numbers_in(const fs::path& folder, FileSystem& system) {
+    const auto names = TRY(system.list(folder));
     std::vector<std::uint32_t> numbers;
-    std::error_code error;
-    if (!fs::exists(folder, error) && !error) {
-        return numbers;
-    }
-    for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
-        if (const auto number = number_of(at->path().filename().string())) {
+    for (const std::string& name : names) {
+        if (const auto number = number_of(name)) {
             numbers.push_back(*number);
         }
-    }
-    if (error) {
-        return fail(Errc::io, "cannot list " + folder.string() + ": " + error.message());
     }
     std::sort(numbers.begin(), numbers.end());
     return numbers;
@@ -80,39 +69,38 @@ fs::path LogFile::path_in(const fs::path& folder, std::uint32_t number) {
     return folder / (std::string(name_begin) + std::to_string(number));
 }
 
-Result<std::shared_ptr<LogFile>> LogFile::open(const fs::path& folder, std::uint32_t number, bool read_only) {
-    const fs::path path = path_in(folder, number);
-    FileHandle file(::open(path.c_str(), (read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NOFOLLOW));
-    struct stat status {};
-    if (!file.valid() || ::fstat(file.get(), &status) != 0) {
-        return fail_errno("cannot open", path, errno);
-    }
-    return std::shared_ptr<LogFile>(
-        new LogFile(folder, number, std::move(file), static_cast<std::uint64_t>(status.st_size)));
+Result<std::shared_ptr<LogFile>> LogFile::open(const fs::path& folder, std::uint32_t number, bool read_only,
+                                               FileSystem& system) {
+    auto opened =
+        TRY(system.open(path_in(folder, number), read_only ? FileSystem::Access::read : FileSystem::Access::write));
+    return std::shared_ptr<LogFile>(new LogFile(system, folder, number, std::move(opened)));
 }
 
-Result<std::shared_ptr<LogFile>> LogFile::create(const fs::path& folder, std::uint32_t number) {
+Result<std::shared_ptr<LogFile>> LogFile::create(const fs::path& folder, std::uint32_t number, std::uint64_t bytes,
+                                                 FileSystem& system) {
     const fs::path unfinished = folder / unfinished_name;
     const fs::path path = path_in(folder, number);
-    FileHandle file(::open(unfinished.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600));
-    if (!file.valid()) {
-        return fail_errno("cannot create", unfinished, errno);
+    auto opened = TRY(system.open(unfinished, FileSystem::Access::create));
+    if (const int error = write_zeros(*opened.file, 0, bytes); error != 0) {
+        (void)system.remove(unfinished);
+        return fail_errno("cannot write", unfinished, error);
     }
-    if (const auto filled = write_zeros(file.get(), 0, growth_bytes, unfinished); !filled) {
-        ::unlink(unfinished.c_str());
-        return tl::unexpected(filled.error());
+    if (const int error = opened.file->sync_all(); error != 0) {
+        return fail_sync(unfinished, error);
     }
-    TRY(sync_file(file.get(), unfinished));
-    if (::rename(unfinished.c_str(), path.c_str()) != 0) {
-        return fail_errno("cannot create", path, errno);
+    if (const int error = system.rename(unfinished, path); error != 0) {
+        return fail_errno("cannot create", path, error);
     }
-    TRY(sync_folder(folder));
-    return std::shared_ptr<LogFile>(new LogFile(folder, number, std::move(file), growth_bytes));
+    TRY(system.sync_folder(folder));
+    opened.bytes = bytes;
+    return std::shared_ptr<LogFile>(new LogFile(system, folder, number, std::move(opened)));
 }
 
 Result<void> LogFile::write(std::uint64_t sector, ByteView content) {
     const std::uint64_t at = sector * sector_bytes;
-    TRY(write_at(file_.get(), content, at, path()));
+    if (const int error = write_at(*file_, content, at); error != 0) {
+        return fail_errno("cannot write", path(), error);
+    }
     TRY(sync());
     if (at + content.size() > bytes()) {
         bytes_.store(at + content.size(), std::memory_order_relaxed);
@@ -122,7 +110,9 @@ Result<void> LogFile::write(std::uint64_t sector, ByteView content) {
 
 Result<void> LogFile::write_lazily(std::uint64_t sector, ByteView content) {
     const std::uint64_t at = sector * sector_bytes;
-    TRY(write_at(file_.get(), content, at, path()));
+    if (const int error = write_at(*file_, content, at); error != 0) {
+        return fail_errno("cannot write", path(), error);
+    }
     if (at + content.size() > bytes()) {
         bytes_.store(at + content.size(), std::memory_order_relaxed);
     }
@@ -130,14 +120,16 @@ Result<void> LogFile::write_lazily(std::uint64_t sector, ByteView content) {
 }
 
 Result<void> LogFile::grow(std::uint64_t more) {
-    TRY(write_zeros(file_.get(), bytes(), more, path()));
+    if (const int error = write_zeros(*file_, bytes(), more); error != 0) {
+        return fail_errno("cannot write", path(), error);
+    }
     TRY(sync());
     bytes_.store(bytes() + more, std::memory_order_relaxed);
     return {};
 }
 
 Result<void> LogFile::set_aside(std::uint64_t more) {
-    if (::fallocate(file_.get(), 0, static_cast<off_t>(bytes()), static_cast<off_t>(more)) != 0) {
+    if (file_->allocate(bytes(), more) != 0) {
         return grow(more);  // which says what is wrong, if anything is
     }
     TRY(sync());
@@ -146,12 +138,13 @@ Result<void> LogFile::set_aside(std::uint64_t more) {
 }
 
 Result<void> LogFile::clear(std::uint64_t sector, std::uint64_t count) {
-    const int error = count == 0 ? 0 : clear_file_range(file_.get(), sector * sector_bytes, count * sector_bytes);
+    const int error = count == 0 ? 0 : file_->clear(sector * sector_bytes, count * sector_bytes);
     return error == 0 ? Result<void>() : fail_errno("cannot erase old records in", path(), error);
 }
 
 Result<void> LogFile::sync() const {
-    return ::fdatasync(file_.get()) == 0 ? Result<void>() : fail_sync(path(), errno);
+    const int error = file_->sync_data();
+    return error == 0 ? Result<void>() : fail_sync(path(), error);
 }
 
 bool LogFile::read(std::uint64_t sector, std::span<std::uint8_t> out) const {
@@ -160,12 +153,12 @@ bool LogFile::read(std::uint64_t sector, std::span<std::uint8_t> out) const {
     while (!out.empty()) {
         const std::size_t wanted =
             page_by_page ? std::min<std::size_t>(out.size(), disk_page_bytes - at % disk_page_bytes) : out.size();
-        const ssize_t got = ::pread(file_.get(), out.data(), wanted, static_cast<off_t>(at));
-        if (got < 0 && (errno == EINTR || !page_by_page)) {
-            page_by_page = page_by_page || errno != EINTR;
+        const std::int64_t got = file_->read(at, out.first(wanted));
+        if (got < 0 && (got == -EINTR || !page_by_page)) {
+            page_by_page = page_by_page || got != -EINTR;
             continue;
         }
-        auto done = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
+        auto done = static_cast<std::size_t>(std::max<std::int64_t>(got, 0));
         if (got <= 0) {
             readable = readable && got == 0;
             done = got == 0 ? out.size() : wanted;  // it ends here, or this page cannot be read
@@ -179,15 +172,15 @@ bool LogFile::read(std::uint64_t sector, std::span<std::uint8_t> out) const {
 
 Result<void> LogFile::use_again_as(std::uint32_t number) {
     const fs::path to = path_in(folder_, number);
-    if (::rename(path().c_str(), to.c_str()) != 0) {
-        return fail_errno("cannot rename a log file to", to, errno);
+    if (const int error = system_.rename(path(), to); error != 0) {
+        return fail_errno("cannot rename a log file to", to, error);
     }
     number_ = number;
-    return sync_folder(folder_);  // before anything is written to it
+    return system_.sync_folder(folder_);  // before anything is written to it
 }
 
 void LogFile::remove() const {
-    ::unlink(path().c_str());
+    (void)system_.remove(path());
 }
 
 }  // namespace loyal::kvstore

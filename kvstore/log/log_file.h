@@ -16,24 +16,29 @@
 #include "base/bytes.h"
 #include "base/files.h"
 #include "base/result.h"
+#include "kvstore/log/file_system.h"
 #include "kvstore/log/frame_format.h"
 
 namespace loyal::kvstore {
 
 class LogFile {
  public:
-    // The initial size of a segment file, and the step by which it grows. A file that is shorter than this is corrupt.
+    // The default of FileLogRecords::Options::growth_bytes.
     static constexpr std::uint64_t growth_bytes = std::uint64_t{1} << 20U;
 
     // Returns the numbers of the log files in `folder`, in ascending order. Returns an empty list if the directory does
     // not exist.
-    [[nodiscard]] static Result<std::vector<std::uint32_t>> numbers_in(const std::filesystem::path& folder);
+    [[nodiscard]] static Result<std::vector<std::uint32_t>> numbers_in(const std::filesystem::path& folder,
+                                                                       FileSystem& system = FileSystem::real());
     [[nodiscard]] static std::filesystem::path path_in(const std::filesystem::path& folder, std::uint32_t number);
     [[nodiscard]] static Result<std::shared_ptr<LogFile>> open(const std::filesystem::path& folder,
-                                                               std::uint32_t number, bool read_only);
+                                                               std::uint32_t number, bool read_only,
+                                                               FileSystem& system);
     // Creates a file filled with zeros. It gets its final name only once it is complete and synced.
     [[nodiscard]] static Result<std::shared_ptr<LogFile>> create(const std::filesystem::path& folder,
-                                                                 std::uint32_t number);
+                                                                 std::uint32_t number,
+                                                                 std::uint64_t bytes = growth_bytes,
+                                                                 FileSystem& system = FileSystem::real());
 
     [[nodiscard]] std::uint32_t number() const { return number_; }
     [[nodiscard]] std::filesystem::path path() const { return path_in(folder_, number_); }
@@ -60,12 +65,17 @@ class LogFile {
     void remove() const;
 
  private:
-    LogFile(std::filesystem::path folder, std::uint32_t number, FileHandle file, std::uint64_t bytes)
-        : folder_(std::move(folder)), number_(number), file_(std::move(file)), bytes_(bytes) {}
+    LogFile(FileSystem& system, std::filesystem::path folder, std::uint32_t number, FileSystem::Opened opened)
+        : system_(system),
+          folder_(std::move(folder)),
+          number_(number),
+          file_(std::move(opened.file)),
+          bytes_(opened.bytes) {}
 
+    FileSystem& system_;
     std::filesystem::path folder_;
     std::uint32_t number_;
-    FileHandle file_;
+    std::unique_ptr<FileSystem::File> file_;
     std::atomic<std::uint64_t> bytes_;
 };
 
