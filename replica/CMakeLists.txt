@@ -1,7 +1,7 @@
 loyal_waits_more_than_it_computes()
 
 # loyal_node: the logic of one replica, without sockets, threads or disk access. The simulator links it too.
-loyal_library(loyal_node SOURCES node/client_requests.cpp node/clock_sync.cpp node/node.cpp node/peer_sender.cpp node/peer_reports.cpp node/quorum_first.cpp node/signing_guard.cpp node/read_queue.cpp node/receipt_cache.cpp node/refused_frames.cpp node/return_routes.cpp node/replies.cpp node/serve_committed.cpp node/slewed_clock.cpp node/watch_hub.cpp node/watch_index.cpp node/epoch_entry.cpp node/reconfiguration.cpp node/message_summary.cpp
+loyal_library(loyal_node SOURCES node/client_requests.cpp node/clock_sync.cpp node/disk_watch.cpp node/node.cpp node/peer_sender.cpp node/peer_reports.cpp node/quorum_first.cpp node/signing_guard.cpp node/read_queue.cpp node/receipt_cache.cpp node/refused_frames.cpp node/return_routes.cpp node/replies.cpp node/serve_committed.cpp node/slewed_clock.cpp node/watch_hub.cpp node/watch_index.cpp node/epoch_entry.cpp node/reconfiguration.cpp node/message_summary.cpp
         node/open_state.cpp node/state_driver.cpp node/state_recovery.cpp node/state_upkeep.cpp
     PUBLIC loyal_consensus loyal_kvstore loyal_state_transfer loyal_wire)
 if(TARGET loyal_faults)
@@ -15,7 +15,7 @@ loyal_library(loyal_replica
         replica.cpp admin_requests.cpp experiments.cpp transport.cpp replica_inputs.cpp replica_outputs.cpp
         clock_monitor.cpp peer_log.cpp storage_manager.cpp ticker.cpp
         replica_report.cpp report.cpp stage_times.cpp workers.cpp
-        disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/disk_watch.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
+        disk/bit_rot.cpp disk/data_folder.cpp disk/disk_reserve.cpp disk/faulty_store.cpp disk/lasting_fault.cpp
         disk/data_recovery.cpp disk/key_erasure.cpp disk/start_plan.cpp disk/state_folder.cpp
         links/client_links.cpp links/descriptor_budget.cpp links/faulty_links.cpp links/http_server.cpp links/link.cpp links/link_faults.cpp
         links/link_set.cpp links/listener.cpp links/peer_receiver.cpp links/peer_transport.cpp links/send_queue.cpp

@@ -11,7 +11,7 @@
 
 #include "base/daemon.h"
 #include "base/disk_call.h"
-#include "replica/disk/disk_watch.h"
+#include "replica/node/disk_watch.h"
 #include "replica/operations/log.h"
 
 namespace loyal::replica {

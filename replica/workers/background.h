@@ -19,7 +19,7 @@
 #include "consensus/membership.h"
 #include "kvstore/log/consensus_log.h"
 #include "replica/disk/disk_reserve.h"
-#include "replica/disk/disk_watch.h"
+#include "replica/node/disk_watch.h"
 #include "replica/shares/account.h"
 #include "replica/shares/fair_queue.h"
 #include "replica/workers/clock_record.h"

@@ -7,7 +7,7 @@
 
 #include <fstream>
 
-#include "replica/disk/disk_watch.h"
+#include "replica/node/disk_watch.h"
 #include "tests/unit/base/temporary_folder.h"
 
 namespace loyal::replica {

@@ -1,4 +1,4 @@
-#include "replica/disk/disk_watch.h"
+#include "replica/node/disk_watch.h"
 
 #include <algorithm>
 
