@@ -17,6 +17,7 @@ loyal_library(loyal_sim
             random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
             sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
             disturbances.cpp latency_checker.cpp
+            sim_file_system.cpp
             world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp world_faults.cpp world_messages.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
     PRIVATE fmt::fmt)

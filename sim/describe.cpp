@@ -45,6 +45,7 @@ const char* name_of(SimFault::Kind kind) {
         case Kind::slow_disk: return "slow disk";
         case Kind::disk_in_time: return "disk delay";
         case Kind::disk_has_space: return "refuse writes";
+        case Kind::little_space: return "little space";
         case Kind::set_time: return "clocks are put right";
         case Kind::begin_anew: return "all begin anew with right clocks";
         case Kind::forget_clock: return "forget clock";
@@ -107,6 +108,9 @@ std::string text_of(const SimFault& fault) {
         case Kind::slow_disk: return text + fmt::format(" {} x{}", fault.a, fault.arg);
         case Kind::disk_in_time:
         case Kind::disk_has_space: return text + fmt::format(" {} cleared", fault.a);
+        case Kind::little_space:
+            return text + (fault.arg == 0 ? fmt::format(" {} cleared", fault.a)
+                                          : fmt::format(" {}: {} bytes free", fault.a, fault.arg));
         case Kind::bad_disk:
             return text + (fault.arg == 0
                                ? fmt::format(" {} cleared", fault.a)
@@ -163,6 +167,10 @@ std::string describe(const Scenario& s) {
         s.workload.shared_key ? " (two share a key)" : "",
         s.workload.operations == SIZE_MAX ? "unlimited" : std::to_string(s.workload.operations), s.workload.outstanding,
         s.workload.watches, s.workload.keys, s.workload.mix.txns, s.workload.mix.leases, s.workload.timeout_ms);
+    if (s.disk.segment_bytes != 0) {
+        text += fmt::format("  log        segments of {} KiB that grow by {} KiB{}\n", s.disk.segment_bytes / 1'024,
+                            s.disk.growth_bytes / 1'024, s.disk.erases_log ? ", erased after truncation" : "");
+    }
     if (s.geography) {
         text +=
             fmt::format("  geography  {}; first client at site {}\n", to_string(*s.geography), s.workload.first_site);

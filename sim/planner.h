@@ -29,6 +29,8 @@ class Planner {
     // Adds a rolling upgrade to the fault plan. The upgrade may stop halfway. Call it after write() has generated the
     // main plan.
     void upgrade_replicas();
+    // Leaves some or all replicas little free disk space. Call it after write() has generated the main plan.
+    void fill_disks();
     // Generates a fault plan with enough colluding Byzantine replicas to break safety. Use it instead of write(), which
     // generates an ordinary plan.
     void write_betrayal();

@@ -93,6 +93,22 @@ void Planner::stay_away(TimeUs now, std::uint16_t victim) {
     back_up(now + random_.between(300, 1'500) * ms, victim);
 }
 
+// A small block takes about 24 KiB of log, so most of these disks fill up during the fault phase.
+void Planner::fill_disks() {
+    const std::uint32_t mask = random_.one_in(3) ? (std::uint32_t{1} << s_.n) - 1 : some();
+    for (const std::uint16_t victim : ids_of(mask)) {
+        const TimeUs now = random_.one_in(3) ? 0 : random_.below(s_.faults_end_us / 2);
+        SimFault fault{SimFault::Kind::little_space, victim};
+        fault.b = static_cast<std::uint16_t>(random_.one_in(2) ? 0 : random_.below(1'024));
+        fault.arg = static_cast<std::int64_t>(random_.between(1, random_.one_in(4) ? 4'096 : 256 * 1'024));
+        add(now, fault);
+        if (random_.one_in(3)) {
+            add(now + a_while(), SimFault{SimFault::Kind::little_space, victim});
+        }
+    }
+    sort_plan();
+}
+
 void Planner::back_up(TimeUs at, std::uint16_t victim) {
     order(at, victim, faults::Machine{faults::Machine::Kind::start});
     down_until_[victim] = std::min(at, s_.faults_end_us);

@@ -23,6 +23,8 @@ enum Stream : std::uint64_t {
     state_format_stream = 2903,
     clocks_stream = 6,
     flush_stream = 4605,
+    log_files_stream = 4651,
+    disk_space_stream = 4652,
     endurance_stream = 7,
     newcomer_stream = 8,
     hostile_stream = 9,
@@ -104,7 +106,19 @@ void shape_network(Scenario& s, Random& random) {
     s.storm.ordered = false;
 }
 
+// A frame takes at least 8 KiB, so the smallest segments hold two. Small files also make a restart cheaper to simulate.
+void shape_log_files(Scenario& s) {
+    Random random(s.seed, log_files_stream);
+    if (random.one_in(16)) {
+        return;
+    }
+    s.disk.segment_bytes = 1'024 * random.pick(std::array<std::uint64_t, 5>{16, 32, 64, 256, 4'096});
+    s.disk.growth_bytes = std::min(s.disk.segment_bytes, 1'024 * random.pick(std::array<std::uint64_t, 3>{16, 32, 64}));
+    s.disk.erases_log = random.one_in(4);
+}
+
 void shape_machines(Scenario& s, Random& random) {
+    shape_log_files(s);
     // Offsets and drift together stay within half of PRECISION, so that any two clocks are within it.
     const auto bound = static_cast<std::int64_t>(s.core.precision_ms / 2 - 10);
     for (std::size_t i = 0; i < s.n; ++i) {
@@ -432,6 +446,10 @@ Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     if (mix.kind != MixKind::steady && !mix.basic && !mix.uniform && !mix.too_many_traitors) {
         add_hostile_client(scenario, mix);
         add_all_operations(scenario);
+        if (Random space(seed, disk_space_stream);
+            scenario.timing == Timing::partial && scenario.wall_off_ms == 0 && space.one_in(8)) {
+            Planner(scenario, space, theme).fill_disks();
+        }
         if (mix.state_format != consensus::StateFormat::tree) {
             begin_with_old_release(scenario);
         }

@@ -69,6 +69,9 @@ struct SimFault {
         disk_in_time,  // Clears an injected slow-disk fault on the target replica, and leaves its other faults active.
         // Clears an injected disk-full fault on the target replica, and leaves its other faults active.
         disk_has_space,
+        // Leaves the target replica's disk as many free bytes as the fault's argument specifies, and 0 clears the
+        // fault. SimFault::b is the space that other programs use, in KiB.
+        little_space,
         // Corrects the wall clocks of all machines. Running replicas adjust to the new time gradually (see
         // SlewedClock).
         set_time,
@@ -149,6 +152,9 @@ struct DiskShape {
     bool write_back_synced = false;
     std::size_t write_back_bytes = 0;  // Size at which they are flushed, or 0 for the limits of loyald.
     TimeUs poll_us = 45'000;           // Interval at which a replica looks for a lost state and truncates its log.
+    // The size of the log's segment files, and the step by which they grow. 0 means loyald's.
+    std::uint64_t segment_bytes = 0, growth_bytes = 0;
+    bool erases_log = false;  // If true, the replicas erase all truncated blocks from the segment files.
 };
 // The share of each operation type in the workload, in percent. The remainder are single-key reads.
 struct OperationMix {

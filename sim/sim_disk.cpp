@@ -2,14 +2,17 @@
 // data loss.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "base/assert.h"
+#include "kvstore/log/file_log_records.h"
 #include "kvstore/tree/segments.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_roots.h"
 #include "kvstore/tree/tree_tables.h"
+#include "sim/sim_file_system.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {
@@ -37,16 +40,27 @@ bool SimReplica::open_data() {
 }
 
 bool SimReplica::open_log(bool lost) {
+    log_.reset();
+    log_waits_ = false;
+    disk_watch_.emplace(replica::DiskLimits{UINT64_MAX, UINT64_MAX});
+    kvstore::FileLogRecords::Options files{.lost = lost, .system = log_files_.get()};
+    if (const DiskShape& disk = context_.scenario.disk; disk.segment_bytes != 0) {
+        files.file_bytes = disk.segment_bytes;
+        files.growth_bytes = disk.growth_bytes;
+    }
     kvstore::LogOptions options;
-    options.lost = lost || log_store_.is_hollow();
+    options.lost = lost;
     options.checkpoints = context_.membership.grid();
     options.fault_model = context_.membership.fault_model;
-    auto log = kvstore::ConsensusLog::open(log_store_, context_.membership.context, options);
+    auto log = kvstore::FileLogRecords::open("log", files).and_then([&](auto records) {
+        return kvstore::ConsensusLog::open(std::move(records), context_.membership.context, options);
+    });
     if (!log) {
         disk_failed("cannot open its log", log.error());
         return false;
     }
     log_ = std::move(*log);
+    relies_on_cache_ = false;
     return true;
 }
 
@@ -62,7 +76,7 @@ bool SimReplica::open_state() {
         }
         return {};
     }();
-    if (!opened && (opened.error().code != Errc::corrupted || !disk_may_fail())) {
+    if (!opened && (opened.error().code != Errc::corrupted || !is_injected(opened.error()))) {
         disk_failed("cannot open its state", opened.error());
         return false;
     }
@@ -90,14 +104,151 @@ Result<consensus::Recovered> SimReplica::recover_data() {
     return recovered;
 }
 
+// ---- The log's files
+
+Result<void> SimReplica::append(const std::vector<consensus::Persist>& group) {
+    log_files_->expect_frame();
+    Result<void> done = log_->append(group);
+    if (done) {
+        torn_append_.clear();
+    }
+    const bool waits = !done && done.error().code == Errc::disk_full;
+    if (std::exchange(log_waits_, waits) != waits) {
+        look_at_disk();
+    }
+    return done;
+}
+
+// Does what LogWriter does after each append.
+Result<void> SimReplica::prepare_log() {
+    if (context_.scenario.disk.erases_log) {
+        log_->erase_up_to(log_->first_height().minus(1));
+    }
+    return log_->erase_step().and_then([this] { return log_->prepare(); });
+}
+
+// A crash during a sync hits either the append, or the work that follows it, such as creating the next file.
+void SimReplica::interrupt_sync() {
+    constexpr std::uint64_t append_calls = 2, prepare_calls = 8;
+    if (syncing_.empty()) {
+        return;
+    }
+    const bool completes = random_.one_in(2);
+    const DiskFaults faults = log_files_->faults();
+    log_files_->set_faults({});
+    if (!completes) {
+        log_files_->kill_within(append_calls);
+    }
+    log_files_->expect_frame();
+    if (const auto done = log_->append(syncing_); done) {
+        torn_append_.clear();
+        context_.world.on_durable(id_, syncing_);
+        if (completes) {
+            log_files_->kill_within(prepare_calls);
+        }
+        (void)prepare_log();
+    } else if (completes && !is_injected(done.error())) {
+        context_.world.violation(fmt::format("replica {}: log: {}", id_.value, done.error().message));
+    } else {
+        failed_sync_ = syncing_;
+    }
+    log_files_->set_faults(faults);
+}
+
+// The next process must find an unfinished append if, and only if, all its sectors are there.
+void SimReplica::crash_log_disk(bool loses_power) {
+    log_files_->crash(loses_power && !relies_on_cache_);
+    if (failed_sync_.empty()) {
+        return;
+    }
+    if (log_files_->holds_frame()) {
+        relies_on_cache_ = true;
+        context_.world.on_durable(id_, std::exchange(failed_sync_, {}));
+    }
+    torn_append_ = std::exchange(failed_sync_, {});
+}
+
+// Crashes alone must never corrupt the log. On a faulty disk, a torn append counts as complete if its missing sectors
+// cannot be read. That is safe, because the replica has sent nothing that contradicts it.
+void SimReplica::check_recovered_log(const consensus::Recovered& recovered) {
+    const auto has_recovered_votes = [&](const consensus::Persist& persist) {
+        return std::any_of(persist.records.begin(), persist.records.end(), [&](const consensus::LogRecord& record) {
+            const auto* voting = std::get_if<consensus::VotingState>(&record);
+            return voting != nullptr && *voting == recovered.voting;
+        });
+    };
+    if (disk_touched_) {
+        if (std::any_of(torn_append_.begin(), torn_append_.end(), has_recovered_votes)) {
+            context_.world.on_durable(id_, std::exchange(torn_append_, {}));
+        }
+        return;
+    }
+    for (auto step = log_->scrub(0, SIZE_MAX); step && step->next != 0;) {
+        step = log_->scrub(step->next, SIZE_MAX);
+    }
+    if (const std::vector<std::string> damage = log_->damage(); !damage.empty()) {
+        context_.world.violation(
+            fmt::format("replica {}: its log is corrupt on a good disk: {}", id_.value, damage.front()));
+    }
+}
+
+// ---- Disk space
+
+std::shared_ptr<SimStore> SimReplica::make_store(Random random) {
+    return std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(), random,
+                                      [this] { return free_bytes(); });
+}
+
+std::uint64_t SimReplica::used_bytes() const {
+    return log_files_->used_bytes() + kv_store_->used_bytes() + (next_store_ ? next_store_->used_bytes() : 0);
+}
+
+std::int64_t SimReplica::free_bytes() const {
+    return capacity_bytes_ ? static_cast<std::int64_t>(*capacity_bytes_) - static_cast<std::int64_t>(used_bytes())
+                           : std::int64_t{1} << 40U;
+}
+
+void SimReplica::limit_space(std::uint64_t free_bytes, std::uint64_t foreign_bytes) {
+    if (free_bytes != 0) {
+        capacity_bytes_ = used_bytes() + free_bytes;
+        disk_bytes_ = *capacity_bytes_ + foreign_bytes;
+    } else {
+        capacity_bytes_.reset();
+    }
+    look_at_disk();
+}
+
+// Decides which writes to refuse, like StorageManager::check_disk_space(), except that a blocked write counts
+// immediately.
+void SimReplica::look_at_disk() {
+    if (!up()) {
+        return;
+    }
+    replica::DiskUse use;
+    use.free_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(free_bytes(), 0));
+    use.total_bytes = disk_bytes_;
+    use.finds_none = log_waits_ || full_;
+    const auto level = [this] {
+        return (disk_watch_->refuses_writes() ? 1U : 0U) + (disk_watch_->refuses_deletes() ? 1U : 0U);
+    };
+    const unsigned before = level();
+    disk_watch_->look(use);
+    if (level() != before) {
+        context_.trace.event("disk-full", id_.value, level(), use.free_bytes);
+    }
+    node_->log_waits(log_waits_);
+    const bool refuses = writes_refused_ || disk_watch_->refuses_writes();
+    node_->refuse_writes(refuses ? std::optional(wire::RefusalCode::disk_full) : std::nullopt,
+                         !writes_refused_ && !disk_watch_->refuses_deletes());
+}
+
 // ---- Generations of the state
 
 Result<std::shared_ptr<kvstore::Store>> SimReplica::open(std::uint64_t generation) {
     LOYAL_ASSERT(generation == active_generation_ + 1, "recovery builds only the next generation");
     if (!next_store_) {
-        next_store_ = std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(),
-                                                 Random(random_.next(), 2));
-        next_store_->set_faults(log_store_.faults());
+        next_store_ = make_store(Random(random_.next(), 2));
+        next_store_->set_faults(log_files_->faults());
     }
     return next_store_;
 }
@@ -113,7 +264,7 @@ Result<void> SimReplica::activate(std::uint64_t generation) {
     const bool in_place = generation == active_generation_;
     LOYAL_ASSERT(in_place ? state_mark_.has_value() : generation == active_generation_ + 1 && next_store_,
                  "only a generation that was built, or repaired under a mark, is activated");
-    if (!alive_for_call() || (log_store_.faults().any() && random_.one_in(3))) {
+    if (!alive_for_call() || (log_files_->faults().any() && random_.one_in(3))) {
         return fail(Errc::io, "simulated disk: a rename failed");
     }
     if (!in_place) {
@@ -137,9 +288,12 @@ void SimReplica::remove_obsolete(std::uint64_t active) {
     state_mark_.reset();
 }
 
-// Half of the replicas have no space for a second copy, so they repair their states in place where that is possible.
-// The simulated disk has no size, so a copy that is unavoidable still succeeds.
+// Even without a limit, half of the replicas report no space for a second copy, so they repair their states in place
+// where that is possible. A copy that is unavoidable still succeeds.
 std::int64_t SimReplica::spare_bytes() {
+    if (capacity_bytes_) {
+        return free_bytes() - static_cast<std::int64_t>(replica::disk_reserve_of(disk_bytes_) / 8);
+    }
     return (context_.scenario.seed + id_.value) % 2 == 0 ? 1 : std::int64_t{1} << 40U;
 }
 
@@ -158,11 +312,16 @@ Result<void> SimReplica::prepare_repair(std::uint64_t generation, const consensu
 // ---- Errors
 
 bool SimReplica::disk_may_fail() const {
-    return disk_fails_ || disk_touched_;
+    return disk_fails_ || disk_touched_ || disk_bytes_ != 0;
+}
+
+// A lack of space explains no other error.
+bool SimReplica::is_injected(const Error& error) const {
+    return disk_fails_ || disk_touched_ || (disk_bytes_ != 0 && error.code == Errc::disk_full);
 }
 
 void SimReplica::check_explained(const char* what, const Error& error) {
-    if (!disk_may_fail()) {
+    if (!is_injected(error)) {
         context_.world.violation(fmt::format("replica {}: {}: {}", id_.value, what, error.message));
     }
 }
@@ -195,7 +354,7 @@ void SimReplica::exit_with(const Error& error) {
 // After a failed write the process exits (protocol.md D4), and the data of the failed sync may or may not be on disk. A
 // fault from fail_next_sync() is cleared, so that the process can restart.
 void SimReplica::disk_failed(const char* what, const Error& error) {
-    if (!disk_may_fail()) {
+    if (!is_injected(error)) {
         return context_.world.violation(fmt::format("replica {}: {}: {}", id_.value, what, error.message));
     }
     context_.trace.text([&] { return fmt::format("  replica {}: {}: {}", id_.value, what, error.message); });
@@ -225,7 +384,7 @@ void SimReplica::end_process() {
     } else {  // it did not even begin
         state_.close();
         log_.reset();
-        log_store_.crash(random_);
+        crash_log_disk(random_.one_in(2));
         kv_store_->crash(random_);
         if (std::exchange(ended_itself_, false)) {
             context_.world.on_ended_itself(id_);
@@ -285,7 +444,8 @@ void SimReplica::set_full(bool full) {
 
 void SimReplica::set_disk_faults(const DiskFaults& faults) {
     disk_touched_ = disk_touched_ || faults.any();
-    for (SimStore* store : {&log_store_, kv_store_.get(), next_store_.get()}) {
+    log_files_->set_faults(faults);
+    for (SimStore* store : {kv_store_.get(), next_store_.get()}) {
         if (store != nullptr) {
             store->set_faults(faults);
         }
@@ -294,15 +454,18 @@ void SimReplica::set_disk_faults(const DiskFaults& faults) {
 
 void SimReplica::rot(DiskPart part, bool hide) {
     disk_touched_ = true;
-    SimStore& store = part == DiskPart::log || (part == DiskPart::all && random_.one_in(2)) ? log_store_ : *kv_store_;
-    (void)(hide ? store.hide_record(random_) : store.flip_bit(random_));
+    if (part == DiskPart::log || (part == DiskPart::all && random_.one_in(2))) {
+        return hide ? log_files_->lose_page() : log_files_->flip_bit();
+    }
+    (void)(hide ? kv_store_->hide_record(random_) : kv_store_->flip_bit(random_));
 }
 
 void SimReplica::lose_disk(DiskPart part) {
     crash();
     disk_touched_ = true;
     if (part != DiskPart::state) {
-        log_store_.lose();
+        log_files_->lose();
+        torn_append_.clear();
         folder_gone_ = true;
     }
     if (part != DiskPart::log) {
@@ -313,19 +476,19 @@ void SimReplica::lose_disk(DiskPart part) {
 }
 
 void SimReplica::keep_image() {
-    log_image_ = log_store_.image();
+    log_files_->keep_image();
     kv_image_ = kv_store_->image();
     image_mark_ = state_mark_;
 }
 
 bool SimReplica::roll_back(DiskPart part) {
-    if (!log_image_) {
+    if (!kv_image_) {
         return false;
     }
     crash();
     disk_touched_ = true;
     if (part != DiskPart::state) {
-        log_store_.put_back(*log_image_);
+        log_files_->roll_back();
     }
     if (part != DiskPart::log) {
         kv_store_->put_back(*kv_image_);

@@ -247,7 +247,7 @@ void SimReplica::peer_dropped(const kvstore::DroppedPeer& dropped) {
 // On a healthy disk the only reason is a complete generation that was left behind.
 void SimReplica::retrying(const Error& error) {
     log("state transfer: " + error.message);
-    if (error.code != Errc::conflict && !disk_may_fail()) {
+    if (error.code != Errc::conflict && !is_injected(error)) {
         disk_failed("state transfer", error);
     }
 }
@@ -273,7 +273,7 @@ void SimReplica::poll_state() {
     }
     if (driver_) {
         const bool is_erasing = upkeep_->reclaimer().erasing().has_value();
-        supervisor_.release_log(*log_, {state_.machine->durable_height(), !full_, is_erasing},
+        supervisor_.release_log(*log_, {state_.machine->durable_height(), !is_sparing(), is_erasing},
                                 context_.scheduler.now_ms());
     }
 }
@@ -326,7 +326,7 @@ void SimReplica::append_nothing() {
     if (!syncing_.empty() || !to_sync_.empty()) {
         return;  // goes along with what is written anyway
     }
-    const auto done = log_->append({});
+    const auto done = append({}).and_then([this] { return prepare_log(); });
     if (!done && !(done.error().code == Errc::disk_full && disk_may_fail())) {
         disk_failed("log", done.error());
     }

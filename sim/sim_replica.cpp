@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/principals.h"
 #include "replica/node/serve_committed.h"
+#include "sim/sim_file_system.h"
 
 namespace loyal::sim {
 
@@ -22,9 +23,8 @@ SimReplica::SimReplica(ReplicaId id, const ReplicaContext& context, const SimSig
       signer_(signer),
       random_(random),
       clock_(context.scenario.clocks.at(id.value).offset_ms, context.scenario.clocks.at(id.value).drift_ppm),
-      log_store_(kvstore::ConsensusLog::log_tables().size(), Random(random.next(), 1)),
-      kv_store_(std::make_shared<SimStore>(kvstore::StateMachine::state_tables(kvstore::StateFormat::tree).size(),
-                                           Random(random.next(), 2))),
+      log_files_(std::make_unique<SimFileSystem>(Random(random.next(), 1), [this] { return free_bytes(); })),
+      kv_store_(make_store(Random(random.next(), 2))),
       throttle_random_(random.next(), 3) {}
 
 SimReplica::~SimReplica() = default;
@@ -34,7 +34,7 @@ SimReplica::~SimReplica() = default;
 void SimReplica::start() {
     LOYAL_ASSERT(!up(), "the process must not be running when it is started");
     disk_fails_ = false;  // The disk is repaired before a restart.
-    log_store_.fail_commits({});
+    log_files_->fail_syncs(false);
     kv_store_->fail_commits({});
     if (!open_data()) {
         return;
@@ -43,6 +43,7 @@ void SimReplica::start() {
     if (!recovered) {
         return disk_failed("cannot recover", recovered.error());
     }
+    check_recovered_log(*recovered);
     if (context_.membership.founders) {
         id_ = replica::place_in(context_.membership, signer_.public_key(), recovered->voting);
     }
@@ -92,17 +93,7 @@ void SimReplica::crash() {
         return;
     }
     LOYAL_ASSERT(!handling_, "crash() must not be called during a step");
-    // A sync that was under way may have reached the disk, as a whole or not at all.
-    if (!syncing_.empty() && random_.one_in(2)) {
-        const DiskFaults faults = log_store_.faults();
-        log_store_.set_faults({});
-        if (const auto done = log_->append(syncing_); done) {
-            context_.world.on_durable(id_, syncing_);
-        } else if (!disk_may_fail()) {
-            context_.world.violation(fmt::format("replica {}: log: {}", id_.value, done.error().message));
-        }
-        log_store_.set_faults(faults);
-    }
+    interrupt_sync();
     ++incarnation_;
     signatures_before_ = signatures();
     node_.reset();
@@ -123,11 +114,7 @@ void SimReplica::crash() {
     wake_scheduled_ = executor_scheduled_ = tick_posted_ = dying_ = crash_in_sync_ = full_ = false;
     calls_left_.reset();
     paused_until_ = 0;
-    const bool maybe_durable = log_store_.unsynced_commits() > 0;
-    if (log_store_.crash(random_) && maybe_durable) {
-        context_.world.on_durable(id_, failed_sync_);
-    }
-    failed_sync_.clear();
+    crash_log_disk(random_.one_in(2));
     kv_store_->crash(random_);
     if (next_store_) {
         next_store_->crash(random_);
@@ -183,14 +170,18 @@ std::unique_ptr<faults::FaultModel> SimReplica::make_fault() const {
 
 void SimReplica::fail_next_sync(bool of_state) {
     disk_fails_ = true;
-    (of_state ? *kv_store_ : log_store_).fail_commits(Error{Errc::io, "the simulated disk failed"});
+    if (of_state) {
+        kv_store_->fail_commits(Error{Errc::io, "the simulated disk failed"});
+    } else {
+        log_files_->fail_syncs(true);
+    }
 }
 
 void SimReplica::disarm() {
     calls_left_.reset();
     crash_in_sync_ = false;
     disk_fails_ = false;
-    log_store_.fail_commits({});
+    log_files_->fail_syncs(false);
     kv_store_->fail_commits({});
     ++armed_;
 }
@@ -204,9 +195,7 @@ void SimReplica::end_faults() {
 
 void SimReplica::refuse_writes(bool refuse) {
     writes_refused_ = refuse;
-    if (up()) {
-        node_->refuse_writes(refuse || full_ ? std::optional(wire::RefusalCode::disk_full) : std::nullopt);
-    }
+    look_at_disk();
 }
 
 std::uint64_t SimReplica::signatures() const {
@@ -345,6 +334,9 @@ void SimReplica::tick() {
             tick_posted_ = false;
             if (!clock_kept_ || slewed_->has_left(*clock_kept_)) {
                 clock_kept_ = slewed_->record();
+            }
+            if (capacity_bytes_) {
+                look_at_disk();
             }
             node_->tick();
             if (const TimeUs now = context_.scheduler.now(); now >= next_poll_ && !dying_) {
@@ -487,16 +479,14 @@ void SimReplica::start_sync() {
 }
 
 void SimReplica::finish_sync() {
-    const auto done = log_->append(syncing_);
+    const auto done = append(syncing_);
     if (!done && done.error().code == Errc::disk_full && disk_may_fail()) {
-        set_full(true);
         return after(context_.scenario.disk.write_back_us, [this] { finish_sync(); });
     }
     if (!done) {
         failed_sync_ = std::exchange(syncing_, {});
         return disk_failed("log", done.error());
     }
-    set_full(false);
     ++syncs_;
     context_.world.on_durable(id_, syncing_);
     context_.trace.event("durable", id_.value, syncing_.back().id.value, syncing_.size());
@@ -505,6 +495,9 @@ void SimReplica::finish_sync() {
         node_->persisted(id);
     });
     syncing_.clear();
+    if (const auto prepared = prepare_log(); !prepared) {
+        return disk_failed("log", prepared.error());
+    }
     start_sync();
 }
 

@@ -18,6 +18,7 @@
 
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
+#include "replica/node/disk_watch.h"
 #include "replica/node/node.h"
 #include "replica/node/slewed_clock.h"
 #include "replica/node/state_driver.h"
@@ -31,6 +32,8 @@
 #include "sim/trace.h"
 
 namespace loyal::sim {
+
+class SimFileSystem;
 
 // The interface through which a simulated replica reaches the network and the checkers. Its functions are called in the
 // middle of a replica's step, so they may schedule events but must not call back into the replica.
@@ -122,6 +125,9 @@ class SimReplica final : private replica::NodePort,
     void slow_disk(std::uint64_t factor) { slow_factor_ = factor == 0 ? 1 : factor; }
     void delay_disk(TimeUs by) { disk_delay_us_ = by; }
     void refuse_writes(bool refuse);  // Simulates a full disk. The setting persists across restarts.
+    // Limits the disk to `free_bytes` more than it holds now, beside `foreign_bytes` of other programs' data. 0 removes
+    // the limit.
+    void limit_space(std::uint64_t free_bytes, std::uint64_t foreign_bytes = 0);
     // ---- Functions that inject disk faults (sim_disk.cpp). A process that a fault stops stays down until start().
     // Sets the rates of random disk faults for both the log and the key-value state. They apply until they are set
     // again.
@@ -240,7 +246,7 @@ class SimReplica final : private replica::NodePort,
 
     // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_disk.cpp.
     [[nodiscard]] std::uint64_t monotonic_us() const override { return context_.scheduler.now(); }
-    [[nodiscard]] bool is_sparing() const override { return full_; }
+    [[nodiscard]] bool is_sparing() const override { return disk_watch_->refuses_writes(); }
     [[nodiscard]] bool is_stopping() const override { return false; }
     [[nodiscard]] bool has_failed() const override { return executor_failed_ || dying_; }
     void start_flush(kvstore::Durability durability) override;
@@ -298,6 +304,15 @@ class SimReplica final : private replica::NodePort,
     // state lacks. Returns false if the process has exited or a check has failed.
     [[nodiscard]] bool open_data();
     [[nodiscard]] bool open_log(bool lost);
+    [[nodiscard]] Result<void> append(const std::vector<consensus::Persist>& group);
+    [[nodiscard]] Result<void> prepare_log();
+    void interrupt_sync();
+    void crash_log_disk(bool loses_power);
+    void check_recovered_log(const consensus::Recovered& recovered);
+    [[nodiscard]] std::shared_ptr<SimStore> make_store(Random random);
+    [[nodiscard]] std::uint64_t used_bytes() const;
+    [[nodiscard]] std::int64_t free_bytes() const;
+    void look_at_disk();
     [[nodiscard]] Result<consensus::Recovered> recover_data();
     // These functions handle a storage error. The simulated run fails if no injected disk fault explains the error.
     void check_explained(const char* what, const Error& error);
@@ -305,6 +320,7 @@ class SimReplica final : private replica::NodePort,
     void log_unreadable(const Error& error);
     void end_process();
     [[nodiscard]] bool disk_may_fail() const;
+    [[nodiscard]] bool is_injected(const Error& error) const;
     [[nodiscard]] bool open_state();
 
     // ---- Functions for checkpoints, checksum verification and state recovery (implemented in sim_recovery.cpp)
@@ -327,7 +343,12 @@ class SimReplica final : private replica::NodePort,
 
     // The fields in this group make up the simulated disk, which survives a crash.
     crypto::Digest folder_;
-    SimStore log_store_;
+    std::unique_ptr<SimFileSystem> log_files_;
+    // The space for the log and the state together, if it is limited, and the size of the whole disk.
+    std::optional<std::uint64_t> capacity_bytes_;
+    std::uint64_t disk_bytes_ = 0;  // 0 if the space has never been limited.
+    // True if the checkers count an append as durable that only the page cache may hold, until a startup rewrites it.
+    bool relies_on_cache_ = false;
     std::uint64_t active_generation_ = replica::first_generation;
     std::shared_ptr<SimStore> kv_store_;  // The simulated database that holds the replica's current key-value state.
     // The database that will replace the current key-value state, while recovery is building it.
@@ -335,7 +356,7 @@ class SimReplica final : private replica::NodePort,
     // True if the data directory was wiped. At its next start, the replica must assume that it has forgotten votes,
     // instead of starting as a new replica (rule A1).
     bool folder_gone_ = false;
-    std::optional<SimStore::Image> log_image_, kv_image_;
+    std::optional<SimStore::Image> kv_image_;
     // A marker on the simulated disk that says why the key-value state is unusable. It is absent if the state is
     // usable. `state_mark_` is the marker on the current disk, and `image_mark_` is the one in the copy saved for a
     // rollback.
@@ -351,6 +372,8 @@ class SimReplica final : private replica::NodePort,
 
     // The fields in this group make up the process's memory, which a crash discards.
     std::unique_ptr<kvstore::ConsensusLog> log_;
+    std::optional<replica::DiskWatch> disk_watch_;
+    bool log_waits_ = false;  // True if the last append failed because the disk was full.
     // The replica's open key-value state: its state machine and checkpoints. If the state has been lost, there is no
     // state machine, and the recovery procedure holds the checkpoints.
     replica::OpenState state_;
@@ -387,8 +410,10 @@ class SimReplica final : private replica::NodePort,
     bool full_ = false;        // True if the last write failed because the disk was full.
     bool ended_itself_ = false;
     bool upgraded_ = false;
-    // The log records whose disk sync failed. They may or may not be on disk.
+    // The log records whose append failed or was interrupted. They may or may not be on disk.
     std::vector<consensus::Persist> failed_sync_;
+    // The records of the last append that a crash left incomplete, until another append overwrites them.
+    std::vector<consensus::Persist> torn_append_;
     std::uint64_t syncs_ = 0, signatures_before_ = 0;
     std::optional<std::uint64_t> calls_left_;
     bool crash_in_sync_ = false;

@@ -72,7 +72,7 @@ class SimStore::Read final : public kvstore::ReadTxn {
 // Changes the tables in place and remembers how to take everything back.
 class SimStore::Write final : public kvstore::WriteTxn {
  public:
-    explicit Write(SimStore& store) : store_(store) { store_.writing_ = true; }
+    explicit Write(SimStore& store) : store_(store), bytes_before_(store.used_bytes_) { store_.writing_ = true; }
     ~Write() override {
         if (open_) {
             end();
@@ -119,6 +119,9 @@ class SimStore::Write final : public kvstore::WriteTxn {
         if (refused) {
             refused = store_.fails(faults.full_ppm, Errc::disk_full, "no space is left");
         }
+        if (refused && store_.used_bytes_ > bytes_before_ && store_.free_bytes_ && store_.free_bytes_() < 0) {
+            refused = fail(Errc::disk_full, "simulated disk: no space is left");
+        }
         if (!refused) {
             store_.roll_back(undo_);
             return refused;
@@ -154,6 +157,7 @@ class SimStore::Write final : public kvstore::WriteTxn {
     }
 
     SimStore& store_;
+    std::uint64_t bytes_before_;
     Commit undo_;
     bool open_ = true;
 };
@@ -252,13 +256,8 @@ bool SimStore::hide_record(Random& random) {
     const auto victim = any_record(random);
     if (victim) {
         set(victim->first, Bytes(victim->second->first), std::nullopt);
-        hidden_ = true;
     }
     return victim.has_value();
-}
-
-bool SimStore::is_hollow() const {
-    return hidden_ && std::all_of(tables_.begin(), tables_.end(), [](const Table& table) { return table.empty(); });
 }
 
 void SimStore::overwrite(TableIndex table, ByteView key, Bytes value) {
@@ -273,7 +272,6 @@ void SimStore::lose() {
 void SimStore::put_back(const Image& image) {
     assert_idle();
     tables_ = image.tables;
-    hidden_ = false;
     unsynced_.clear();
     recount();
 }

@@ -6,6 +6,7 @@
 // open during a crash.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -42,6 +43,9 @@ struct DiskFaults {
     [[nodiscard]] bool any() const { return error_ppm + full_ppm + sync_ppm + flip_ppm + hide_ppm != 0; }
 };
 
+// Returns the free space of the disk that the log and the state share. It is negative if they hold more than fits.
+using FreeBytes = std::function<std::int64_t()>;
+
 class SimStore final : public kvstore::Store {
  public:
     using Table = std::map<Bytes, Bytes, ByteLess>;
@@ -50,7 +54,9 @@ class SimStore final : public kvstore::Store {
         std::vector<Table> tables;
     };
 
-    explicit SimStore(std::size_t tables, Random random = Random(0)) : tables_(tables), random_(random) {}
+    // A commit that makes the store grow beyond `free_bytes` fails with Errc::disk_full.
+    explicit SimStore(std::size_t tables, Random random = Random(0), FreeBytes free_bytes = {})
+        : tables_(tables), random_(random), free_bytes_(std::move(free_bytes)) {}
 
     [[nodiscard]] Result<std::unique_ptr<kvstore::ReadTxn>> begin_read() override;
     [[nodiscard]] Result<std::unique_ptr<kvstore::WriteTxn>> begin_write() override;
@@ -73,10 +79,6 @@ class SimStore final : public kvstore::Store {
     bool hide_record(Random& random);
     // Stores the raw `value` directly, bypassing transactions.
     void overwrite(kvstore::TableIndex table, ByteView key, Bytes value);
-    // Returns true if the store looks empty only because simulated corruption made all its records disappear. A real
-    // replica distinguishes such a store from a new one by checking its database pages at startup
-    // (kvstore/store/page_walk.h). A simulated replica calls this function instead.
-    [[nodiscard]] bool is_hollow() const;
     void lose();  // Erases all data.
     [[nodiscard]] Image image() const { return {tables_}; }
     void put_back(const Image& image);
@@ -111,12 +113,12 @@ class SimStore final : public kvstore::Store {
     std::optional<Error> failure_;
     DiskFaults faults_;
     Random random_;
+    FreeBytes free_bytes_;
     std::uint64_t used_bytes_ = 0;
     std::uint64_t changes_ = 0;
     std::size_t readers_ = 0;
     std::map<kvstore::TableIndex, std::set<Bytes, ByteLess>> written_under_readers_;
     bool writing_ = false;
-    bool hidden_ = false;  // True if simulated corruption has made at least one record disappear.
 };
 
 }  // namespace loyal::sim

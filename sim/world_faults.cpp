@@ -215,6 +215,7 @@ void World::apply(const SimFault& fault) {
         case Kind::slow_disk: return process.slow_disk(static_cast<std::uint64_t>(fault.arg));
         case Kind::disk_in_time: return process.delay_disk(0);
         case Kind::disk_has_space: return process.refuse_writes(false);
+        case Kind::little_space: return process.limit_space(static_cast<std::uint64_t>(fault.arg), fault.b * 1'024ULL);
         case Kind::bad_disk:
         case Kind::rot:
         case Kind::diverge: return apply_to_disk(fault, hosts_.at(fault.a));
@@ -406,6 +407,7 @@ void World::heal_all() {
         host.process.delay_disk(0);
         host.process.refuse_writes(false);
         host.process.set_disk_faults({});
+        host.process.limit_space(0);
     }
 }
 

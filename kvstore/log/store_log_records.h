@@ -1,5 +1,5 @@
 // StoreLogRecords implements the consensus log's storage interface (LogRecords) on top of a Store, a set of ordered
-// tables. That Store is either the simulator's disk or the LMDB log written by release 0.1.0 (log_takeover.h).
+// tables. That is the LMDB log of release 0.1.0, which a replica keeps using until it is migrated (log_takeover.h).
 //
 // One table holds the records. Two more tables each hold a checksummed copy of the log's metadata and voting state
 // (LogState). Separate tables put the copies on different pages, so that one corrupt page cannot destroy both.
