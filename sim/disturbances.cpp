@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/host_faults.h"
+
 namespace loyal::sim {
 namespace {
 
@@ -54,6 +56,10 @@ void Disturbances::delay(Cause cause, TimeUs by, const std::vector<std::size_t>&
 
 void Disturbances::injected(const PlannedFault& fault, const std::vector<std::size_t>& hosts) {
     if (const auto* own = std::get_if<SimFault>(&fault.what)) {
+        if (const TimeUs silence_us = silence_max_us(scenario_, fault); silence_us != 0) {
+            TimeUs& until = own->kind == SimFault::Kind::silence_peers ? peers_silent_until_ : clients_silent_until_;
+            until = std::max(until, fault.at + silence_us);
+        }
         return injected(*own, hosts);
     }
     const auto& order = std::get<faults::Order>(fault.what);
@@ -80,12 +86,15 @@ void Disturbances::injected(const SimFault& fault, const std::vector<std::size_t
                          hosts);
         case Kind::disk_in_time: return set(Cause::delayed_disk, false, hosts);
         case Kind::disk_has_space: return set(Cause::full_disk, false, hosts);
+        case Kind::little_space: return set(Cause::little_space, fault.arg != 0, hosts);
         case Kind::bad_disk: return set(Cause::bad_disk, fault.arg != 0, hosts);
         case Kind::rot:
         case Kind::diverge: return crashed(hosts.at(0));
         case Kind::set_time:
         case Kind::begin_anew:
         case Kind::forget_clock: clocks_were_hit_ = true; return;
+        case Kind::silence_peers:
+        case Kind::silence_client:
         case Kind::crash_midway:
         case Kind::crash_in_sync:
         case Kind::crash_for_good:
@@ -258,12 +267,12 @@ void Disturbances::observe(const std::vector<Member>& members, consensus::Height
         }
     }
     const auto quorum = consensus::Quorum::of(scenario_.fault_model, members.size());
-    const bool has_cause = causes_.size() > causes_.count(Cause::clients);
+    const bool has_cause = causes_.size() > causes_.count(Cause::clients) || now < peers_silent_until_;
     const bool is_active =
         clocks_disagree(members) || is_disturbed || has_cause || faulty > quorum.f || byzantine > quorum.fb;
     is_trained_ = is_trained_ || is_active;
     update(cluster_, is_active, executed, chain, now);
-    clients_ended_ = causes_.contains(Cause::clients) ? now : clients_ended_;
+    clients_ended_ = causes_.contains(Cause::clients) || now < clients_silent_until_ ? now : clients_ended_;
 }
 
 bool Disturbances::is_faulty(std::size_t host, TimeUs began, TimeUs at) const {

@@ -70,7 +70,7 @@ class Disturbances {
     [[nodiscard]] static bool is_healthy(const Scenario& scenario);
 
  private:
-    enum class Cause : std::uint8_t { unknown, links, storm, clients, slow_disk, delayed_disk, full_disk, bad_disk };
+    enum class Cause : std::uint8_t { unknown, links, storm, clients, slow_disk, delayed_disk, full_disk, little_space, bad_disk };
 
     // The latest period in which a replica or the cluster did not work, and the time that it then took to catch up.
     struct Lapse {
@@ -112,6 +112,7 @@ class Disturbances {
     std::map<std::size_t, std::vector<FaultyTurn>> turns_;
     std::optional<TimeUs> faulty_until_;
     TimeUs clients_ended_ = 0;
+    TimeUs peers_silent_until_ = 0, clients_silent_until_ = 0;  // Silence outlasts healed(), until W4 ends it.
     consensus::View requested_;
     std::uint64_t doublings_ = 0;
     TimeUs decayed_ = 0;

@@ -273,7 +273,7 @@ void SimReplica::poll_state() {
     }
     if (driver_) {
         const bool is_erasing = upkeep_->reclaimer().erasing().has_value();
-        supervisor_.release_log(*log_, {state_.machine->durable_height(), !is_sparing(), is_erasing},
+        supervisor_.release_log(*log_, {state_.machine->durable_height(), !disk_watch_->refuses_writes(), is_erasing},
                                 context_.scheduler.now_ms());
     }
 }

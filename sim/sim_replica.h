@@ -246,7 +246,7 @@ class SimReplica final : private replica::NodePort,
 
     // Methods of the ExecutionPort and UpkeepListener interfaces. They are implemented in sim_disk.cpp.
     [[nodiscard]] std::uint64_t monotonic_us() const override { return context_.scheduler.now(); }
-    [[nodiscard]] bool is_sparing() const override { return disk_watch_->refuses_writes(); }
+    [[nodiscard]] bool is_sparing() const override { return disk_watch_->spares_room(); }
     [[nodiscard]] bool is_stopping() const override { return false; }
     [[nodiscard]] bool has_failed() const override { return executor_failed_ || dying_; }
     void start_flush(kvstore::Durability durability) override;
