@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t block_bytes = limits::body_bytes_max + (std::uint64_t{64} << 10);
 // Blocks kept in addition to two intervals: those that certificates refer to, in flight, or being truncated.
 constexpr std::uint64_t more_blocks = std::uint64_t{5} * limits::window_max;
-// Writes are accepted again when an eighth of the quota is free (replica/node/disk_watch.h).
+// Writes are accepted again when an eighth of the quota is free (replica/state/disk_watch.h).
 constexpr std::uint64_t eighths = 8, eighths_used = 7;
 
 }  // namespace

@@ -1,5 +1,5 @@
 // StorageManager manages the data directory from the event loop. It hands the state to the worker threads, records when
-// the state is lost, and installs its replacement (node/state_recovery.h). It also truncates the log, and reacts to a
+// the state is lost, and installs its replacement (state/state_recovery.h). It also truncates the log, and reacts to a
 // full disk or corrupt data. Installing a state restarts only the consensus core (Node::restart); the process and its
 // connections keep running.
 #pragma once
@@ -13,10 +13,10 @@
 #include "replica/disk/data_folder.h"
 #include "replica/evidence_store.h"
 #include "replica/links/client_links.h"
-#include "replica/node/disk_watch.h"
 #include "replica/node/node.h"
-#include "replica/node/state_upkeep.h"
 #include "replica/report.h"
+#include "replica/state/disk_watch.h"
+#include "replica/state/state_upkeep.h"
 #include "replica/workers.h"
 
 namespace loyal::replica {

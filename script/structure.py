@@ -47,12 +47,13 @@ gateway/transport   :
 gateway/etcd        : gateway/transport
 replica             : base crypto consensus kvstore wire config faults
 replica/node        :
-replica/disk        : replica/node
+replica/state       :
+replica/disk        : replica/state
 replica/shares      :
 replica/links       : replica/shares
-replica/workers     : replica/node replica/disk replica/shares
-replica/operations  : replica/node replica/disk replica/links
-sim                 : base crypto consensus kvstore wire faults client replica/node
+replica/workers     : replica/node replica/state replica/disk replica/shares
+replica/operations  : replica/node replica/state replica/disk replica/links
+sim                 : base crypto consensus kvstore wire faults client replica/node replica/state
 lab                 : base crypto consensus config faults client sim
 lab/plan            :
 lab/judge           : lab/plan
@@ -108,7 +109,7 @@ FORBIDDEN = (
     (r"(?!gateway/transport/|config/tls\.cpp|replica/links/http_server\.cpp|tests/)", r"openssl/|boost/asio/ssl"),
     (r"config/", "|".join((PROTOBUF, ARGUMENTS))),
     # This code receives the time as an argument and does no I/O, so that the simulator can run it.
-    (r"replica/node/", "|".join((NETWORK, THREADS, CHANCE))),
+    (r"replica/(node|state)/", "|".join((NETWORK, THREADS, CHANCE))),
     (r"sim/(?!main\.cpp|swarm\.cpp)", "|".join((NETWORK, THREADS, CHANCE))),
     # `loyal version` prints LMDB's version.
     (r"(?!kvstore/store/((free_pages|lmdb_\w+|store_check)\.cpp|lmdb_environment\.h)|cli/version_command\.cpp|tests/)",

@@ -8,7 +8,7 @@
 #include <algorithm>
 
 #include "base/disk_call.h"
-#include "replica/node/disk_watch.h"
+#include "replica/state/disk_watch.h"
 
 namespace loyal::replica {
 namespace {

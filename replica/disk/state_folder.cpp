@@ -20,7 +20,7 @@
 #include "kvstore/store/lmdb_store.h"
 #include "kvstore/store/store_check.h"
 #include "replica/disk/disk_reserve.h"
-#include "replica/node/disk_watch.h"
+#include "replica/state/disk_watch.h"
 
 namespace loyal::replica {
 namespace {

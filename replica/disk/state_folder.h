@@ -15,7 +15,7 @@
 #include "base/result.h"
 #include "config/cluster.h"
 #include "replica/disk/faulty_store.h"
-#include "replica/node/state_recovery.h"
+#include "replica/state/state_recovery.h"
 
 namespace loyal::replica {
 

@@ -11,8 +11,8 @@
 
 #include "base/daemon.h"
 #include "base/disk_call.h"
-#include "replica/node/disk_watch.h"
 #include "replica/operations/log.h"
+#include "replica/state/disk_watch.h"
 
 namespace loyal::replica {
 

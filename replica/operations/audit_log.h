@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "crypto/link.h"
-#include "replica/node/open_state.h"
 #include "replica/operations/operations_report.h"
+#include "replica/state/execution_witness.h"
 
 namespace loyal::replica {
 

@@ -28,8 +28,8 @@
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/reclaimer.h"
 #include "replica/disk/state_folder.h"
-#include "replica/node/state_recovery.h"
-#include "replica/node/state_upkeep.h"
+#include "replica/state/state_recovery.h"
+#include "replica/state/state_upkeep.h"
 #include "replica/workers/proof_answers.h"
 #include "replica/workers/scrub_pace.h"
 

@@ -7,7 +7,7 @@
 
 #include <fstream>
 
-#include "replica/node/disk_watch.h"
+#include "replica/state/disk_watch.h"
 #include "tests/unit/base/temporary_folder.h"
 
 namespace loyal::replica {

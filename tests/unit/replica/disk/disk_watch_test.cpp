@@ -1,5 +1,5 @@
 // When writes are refused for want of room, when they are accepted again, and what is said.
-#include "replica/node/disk_watch.h"
+#include "replica/state/disk_watch.h"
 
 #include <gtest/gtest.h>
 

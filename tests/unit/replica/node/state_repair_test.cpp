@@ -4,7 +4,7 @@
 #include <map>
 #include <random>
 
-#include "replica/node/state_recovery.h"
+#include "replica/state/state_recovery.h"
 #include "sim/sim_store.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
 

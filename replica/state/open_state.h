@@ -8,37 +8,11 @@
 #include "kvstore/log/consensus_log.h"
 #include "kvstore/state/state_machine.h"
 #include "kvstore/store/store.h"
+#include "replica/state/execution_witness.h"
 
 namespace loyal::replica {
 
 inline constexpr std::uint64_t first_generation = 1;
-
-// ExecutionWitness observes each executed block; the audit log uses it. The observer is called before the resulting
-// state can reach disk, so after a crash it may see a block twice but never misses one. Calls come from one thread at a
-// time and must not block.
-class ExecutionWitness {
- public:
-    virtual ~ExecutionWitness() = default;
-
-    // Tells the observer where execution starts or resumes: the next block reported will be the one after the last
-    // block that `machine` has executed. Blocks may thus be skipped or repeated relative to earlier reports.
-    virtual void begins_at(const kvstore::StateMachine& machine) = 0;
-    [[nodiscard]] virtual bool wants_changes() const = 0;
-    virtual void executed(const consensus::Block& block, const kvstore::ExecutedBlock& result) = 0;
-};
-
-// Executes `block` and reports the result to the observer `witness` (the audit log), unless that is null.
-[[nodiscard]] inline Result<kvstore::ExecutedBlock> execute_before(ExecutionWitness* witness,
-                                                                   kvstore::StateMachine& machine,
-                                                                   const consensus::Block& block,
-                                                                   kvstore::Changes changes) {
-    const bool is_listed = witness != nullptr && witness->wants_changes();
-    Result<kvstore::ExecutedBlock> executed = machine.execute(block, is_listed ? kvstore::Changes::listed : changes);
-    if (executed && witness != nullptr) {
-        witness->executed(block, *executed);
-    }
-    return executed;
-}
 
 // An open key-value store with the state machine and checkpoints on top of it. The state machine is null if the store
 // is unusable. The store then cannot execute blocks or serve reads, but a state transfer may still reuse records from

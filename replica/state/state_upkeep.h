@@ -9,7 +9,7 @@
 
 #include "kvstore/state/reclaimer.h"
 #include "kvstore/transfer/log_release.h"
-#include "replica/node/state_recovery.h"
+#include "replica/state/state_recovery.h"
 
 namespace loyal::replica {
 

@@ -1,4 +1,4 @@
-#include "replica/node/open_state.h"
+#include "replica/state/open_state.h"
 
 #include <utility>
 

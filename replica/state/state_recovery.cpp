@@ -1,4 +1,4 @@
-#include "replica/node/state_recovery.h"
+#include "replica/state/state_recovery.h"
 
 #include <algorithm>
 #include <utility>

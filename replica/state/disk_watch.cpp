@@ -1,4 +1,4 @@
-#include "replica/node/disk_watch.h"
+#include "replica/state/disk_watch.h"
 
 #include <algorithm>
 

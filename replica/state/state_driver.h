@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "kvstore/state/state_machine.h"
-#include "replica/node/open_state.h"
+#include "replica/state/execution_witness.h"
 
 namespace loyal::replica {
 

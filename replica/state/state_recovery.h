@@ -26,7 +26,7 @@
 #include "kvstore/transfer/serve_state.h"
 #include "kvstore/transfer/state_fetcher.h"
 #include "kvstore/transfer/tree_builder.h"
-#include "replica/node/open_state.h"
+#include "replica/state/open_state.h"
 
 namespace loyal::replica {
 

@@ -1,4 +1,4 @@
-#include "replica/node/state_driver.h"
+#include "replica/state/state_driver.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "replica/node/state_upkeep.h"
+#include "replica/state/state_upkeep.h"
 
 #include <utility>
 #include <vector>
