@@ -170,6 +170,9 @@ class Core {
     void accuse(const Evidence& evidence, Effects& out);
     // Reports the lowest height that the log holds, by which the core prices requests for blocks (rule N10).
     void log_begins_at(Height first);
+    // Reports the size of the relays that still wait in the send queue for the primary (rule C2). Call it before each
+    // Tick.
+    void relays_queued(std::size_t bytes);
 
     // Returns the newest VOTE and VIEW-CHANGE received from `peer`, or nullopt if there is neither. They are sent back
     // to the peer, which can then detect whether it has lost its record of its votes.

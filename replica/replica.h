@@ -122,7 +122,7 @@ class Replica final : private NodePort, private WatchScheduler {
     // ---- Methods of the NodePort interface, through which the node sends messages and uses the disk
     // (replica_outputs.cpp)
     void send(consensus::ReplicaId to, const OutgoingFrame& frame) override;
-    std::size_t proposal_backlog(consensus::ReplicaId to) override;
+    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override;
     void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override;
     void to_client(LinkId link, const wire::ReplicaMessage& message) override;
     void persist(consensus::Persist persist) override;

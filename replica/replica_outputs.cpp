@@ -49,9 +49,9 @@ void Replica::send(consensus::ReplicaId to, const OutgoingFrame& frame) {
     transport_.send(to, frame);
 }
 
-std::size_t Replica::proposal_backlog(consensus::ReplicaId to) {
+std::size_t Replica::backlog(consensus::ReplicaId to, wire::SendClass send_class) {
     const Link* link = peers_.link_of(to);
-    return link == nullptr ? 0 : link->outbound_proposal_bytes();
+    return link == nullptr ? 0 : link->outbound_bytes_of(send_class);
 }
 
 void Replica::limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) {

@@ -92,10 +92,10 @@ std::size_t Bandwidth::queued_bytes(const Ends& ends) const {
     return found == connections_.end() ? 0 : found->second.queued_bytes;
 }
 
-std::size_t Bandwidth::proposal_bytes(const Ends& ends) const {
+std::size_t Bandwidth::queued_bytes(const Ends& ends, SendClass kind) const {
     std::size_t bytes = 0;
     if (const auto found = connections_.find(ends); found != connections_.end()) {
-        for (const Queued& message : found->second.queues.at(proposal_class)) {
+        for (const Queued& message : found->second.queues.at(static_cast<std::size_t>(kind))) {
             bytes += message.bytes_left;
         }
     }

@@ -51,7 +51,7 @@ class Bandwidth {
     void discard(const Ends& ends);
     // Returns the number of bytes that the connection has not transmitted yet.
     [[nodiscard]] std::size_t queued_bytes(const Ends& ends) const;
-    [[nodiscard]] std::size_t proposal_bytes(const Ends& ends) const;
+    [[nodiscard]] std::size_t queued_bytes(const Ends& ends, SendClass kind) const;
 
  private:
     struct Queued {

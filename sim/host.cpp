@@ -187,8 +187,8 @@ void Host::peer_send(Index /*from*/, const std::vector<Index>& to, const replica
     world_.peer_send(*this, to, frame);
 }
 
-std::size_t Host::proposal_backlog(Index to) {
-    return world_.proposal_backlog(*this, to);
+std::size_t Host::backlog(Index to, SendClass kind) {
+    return world_.backlog(*this, to, kind);
 }
 
 void Host::limit_proposals(Index to, std::optional<std::size_t> bytes) {

@@ -129,7 +129,7 @@ class Host final : private ReplicaWorld {
     using Index = consensus::ReplicaId;
 
     void peer_send(Index from, const std::vector<Index>& to, const replica::OutgoingFrame& frame) override;
-    std::size_t proposal_backlog(Index to) override;
+    std::size_t backlog(Index to, wire::SendClass kind) override;
     void limit_proposals(Index to, std::optional<std::size_t> bytes) override;
     void client_send(Index from, replica::LinkId link, const wire::ReplicaMessage& message) override;
     void on_durable(Index replica, const std::vector<consensus::Persist>& group) override;

@@ -76,8 +76,8 @@ class Network {
     [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to) const {
         return bandwidth_.queued_bytes({from, to});
     }
-    [[nodiscard]] std::size_t proposal_bytes(ProcessIndex from, ProcessIndex to) const {
-        return bandwidth_.proposal_bytes({from, to});
+    [[nodiscard]] std::size_t queued_bytes(ProcessIndex from, ProcessIndex to, SendClass kind) const {
+        return bandwidth_.queued_bytes({from, to}, kind);
     }
     // Lets only `bytes` more of proposals leave on the link. Nullopt removes the limit.
     void limit_proposals(ProcessIndex from, ProcessIndex to, std::optional<std::size_t> bytes) {

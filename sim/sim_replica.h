@@ -198,7 +198,9 @@ class SimReplica final : private replica::NodePort,
     // blocks.
     void send(consensus::ReplicaId to, const replica::OutgoingFrame& frame) override;
     void send_each(const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame) override;
-    std::size_t proposal_backlog(consensus::ReplicaId to) override { return context_.world.proposal_backlog(to); }
+    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override {
+        return context_.world.backlog(to, send_class);
+    }
     void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
         context_.world.limit_proposals(to, bytes);
     }

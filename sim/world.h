@@ -300,7 +300,7 @@ class World final : private ClientWorld {
     void observe_received(std::uint64_t id);
     void observe_cost(const Host& from, std::size_t bytes);
     void peer_send(Host& from, const std::vector<consensus::ReplicaId>& to, const replica::OutgoingFrame& frame);
-    [[nodiscard]] std::size_t proposal_backlog(const Host& from, consensus::ReplicaId to) const;
+    [[nodiscard]] std::size_t backlog(const Host& from, consensus::ReplicaId to, SendClass kind) const;
     void limit_proposals(const Host& from, consensus::ReplicaId to, std::optional<std::size_t> bytes);
     void send_frame(const std::shared_ptr<const Sent>& sent, Host& to);
     void transmit(const std::shared_ptr<const Sent>& sent, Host& to, std::uint64_t id);

@@ -128,12 +128,12 @@ void World::peer_send(Host& from, const std::vector<ReplicaId>& to, const replic
     }
 }
 
-std::size_t World::proposal_backlog(const Host& from, ReplicaId to) const {
+std::size_t World::backlog(const Host& from, ReplicaId to, SendClass kind) const {
     const auto key = from.key_at(to);
     std::size_t bytes = 0;
     for (const Host& receiver : hosts_) {
         if (receiver.key.public_key() == key) {
-            bytes = std::max(bytes, network_.proposal_bytes(from.address, receiver.address));
+            bytes = std::max(bytes, network_.queued_bytes(from.address, receiver.address, kind));
         }
     }
     return bytes;

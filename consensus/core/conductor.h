@@ -64,6 +64,7 @@ class Core::Conductor {
     [[nodiscard]] std::optional<std::uint64_t> oldest_request_ms() const;
     [[nodiscard]] bool serving() const;
     void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
+    void relays_queued(std::size_t bytes);
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
     void check_invariants() const;

@@ -1,5 +1,6 @@
 // The work done on each tick: checking the timeouts (protocol.md §11, pacemaker.h), resending messages that may have
 // been lost, relaying client envelopes to the primary, and exchanging heartbeats.
+#include <algorithm>
 #include <utility>
 
 #include "consensus/core/conductor.h"
@@ -23,7 +24,7 @@ void Core::Conductor::on_tick() {
         relay_envelopes();
         check_leader();
         const bool for_timeout = pacemaker_.take_needs_rates(), for_sample = turnaround_.take_needs_rates();
-        if (for_timeout || for_sample || proposals_.pool().waits_behind_obsolete()) {
+        if (for_timeout || for_sample || proposals_.pool().waits_for_send_queue()) {
             send_padded_probes();
         }
         check_view_change_timer();
@@ -41,10 +42,17 @@ void Core::Conductor::on_tick() {
     pacemaker_.decay_backoff(voter_.entered(), tick_);
 }
 
+// The primary decides how fast it reads, so it must not be able to hold up the relays for longer than a slow connection
+// would. The expected rate says nothing about this replica's own uplink, which may be the slowest supported one.
+void Core::Conductor::relays_queued(std::size_t bytes) {
+    const std::uint64_t bytes_per_ms =
+        std::min(distances_.expected_bytes_per_ms(voter_.leader()), ConnectionEstimate::uplink_bytes_per_ms_min);
+    proposals_.relays_queued(bytes, bytes_per_ms * setup_.options.tick_ms);
+}
+
 // A backup replica relays a client's envelope to the primary if it is not proposed within order_latency_ms (C2). Only
 // then do the progress and fairness timeouts (T1, T5) start for that envelope (pitfall 23).
 void Core::Conductor::relay_envelopes() {
-    proposals_.carried(distances_.expected_bytes_per_ms(voter_.leader()) * setup_.options.tick_ms);
     if (!voter_.in_view() || setup_.leads(voter_.entered()) || proposals_.pool().size() == 0) {
         return;
     }

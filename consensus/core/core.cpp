@@ -58,6 +58,10 @@ void Core::log_begins_at(Height first) {
     conductor_->log_begins_at(first);
 }
 
+void Core::relays_queued(std::size_t bytes) {
+    conductor_->relays_queued(bytes);
+}
+
 bool Core::is_executed(const BlockRef& block) const {
     return conductor_->is_executed(block);
 }

@@ -29,6 +29,10 @@ std::uint64_t relay_cost(const Envelope& envelope, std::size_t operations_max) {
                      whole / EnvelopePool::relayed_envelopes_max});
 }
 
+bool fits_send_queue(const Envelope& envelope, std::size_t queued_bytes) {
+    return queued_bytes == 0 || queued_bytes + envelope.bytes.size() <= EnvelopePool::queued_bytes_max;
+}
+
 }  // namespace
 
 bool EnvelopePool::within_bounds() const {
@@ -191,7 +195,6 @@ void EnvelopePool::remove(Place place) {
     if (place->at_leader_tick && !place->in_chain) {
         ++wasted_relays_.envelopes;
         wasted_relays_.bytes += envelope.bytes.size();
-        obsolete_bytes_ += envelope.bytes.size();
     }
     dequeue(place);
     by_digest_.erase(envelope.digest);
@@ -290,14 +293,15 @@ bool EnvelopePool::needs_readmission(const Entry& entry, std::uint64_t tick, con
 }
 
 // Gives the free relay quota to the envelopes that are due, in turns. An envelope whose turn has come and that exceeds
-// the quota blocks those behind it; otherwise smaller envelopes could starve it. Returns all envelopes that hold quota
-// and are not in a block.
+// the quota, or does not fit into the send queue, blocks those behind it; otherwise smaller envelopes could starve it.
+// Returns all envelopes that hold quota and are not in a block.
 std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t tick, const RelayPolicy& policy) {
     std::vector<Place> chosen;
-    Share open{0, obsolete_bytes_};
-    std::size_t operations = 0;
+    Share open;
+    std::size_t operations = 0, queued_bytes = queued_bytes_;
     const auto reserve = [&](Place place) {
         open.add(place->envelope);
+        queued_bytes += place->at_leader_tick ? 0 : place->envelope.bytes.size();
         operations += place->envelope.count;
         if (!place->in_chain) {
             chosen.push_back(place);
@@ -321,8 +325,9 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
     while (!relay_turns_.empty()) {
         const Queue::Item turn = relay_turns_.next();
         const Envelope& envelope = turn.value->envelope;
-        if (policy.bounded && (!open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
-                               operations + envelope.count > policy.operations_max)) {
+        if (policy.bounded &&
+            (!open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
+             operations + envelope.count > policy.operations_max || !fits_send_queue(envelope, queued_bytes))) {
             break;
         }
         relay_turns_.serve(turn);
@@ -355,6 +360,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
             }
             entry.held_back = false;
             entry.relayed_tick = tick;
+            queued_bytes_ += envelope.bytes.size();
             due.relay.push_back(envelope);
         }
     }
@@ -362,7 +368,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
 }
 
 bool EnvelopePool::relay_newest(std::uint64_t tick) {
-    Share open{0, obsolete_bytes_};
+    Share open;
     std::size_t operations = 0;
     for (const Entry& entry : entries_) {
         if (entry.held_back) {
@@ -375,16 +381,23 @@ bool EnvelopePool::relay_newest(std::uint64_t tick) {
     }
     Entry& newest = entries_.back();
     if (!open.has_room(newest.envelope, relayed_envelopes_max, relayed_bytes_max) ||
-        operations + newest.envelope.count > relayed_operations_max_) {
+        operations + newest.envelope.count > relayed_operations_max_ ||
+        !fits_send_queue(newest.envelope, queued_bytes_)) {
         return false;
     }
     newest.at_leader_tick = newest.relayed_tick = tick;
+    queued_bytes_ += newest.envelope.bytes.size();
     protect(newest);
     return true;
 }
 
+void EnvelopePool::relays_queued(std::size_t bytes, std::size_t sent_min) {
+    queued_bytes_ = std::min(bytes, queued_bytes_ - std::min(queued_bytes_, sent_min));
+    congested_ticks_ = queued_bytes_ > 0 ? 2 : congested_ticks_ / 2;
+}
+
 std::size_t EnvelopePool::left_out_bytes() const {
-    std::size_t bytes = obsolete_bytes_;
+    std::size_t bytes = 0;
     for (const Entry& entry : entries_) {
         bytes += entry.at_leader_tick && !entry.in_chain ? entry.envelope.bytes.size() : 0;
     }
@@ -484,7 +497,7 @@ void EnvelopePool::clear_in_chain() {
 void EnvelopePool::restart_timers(std::uint64_t tick, bool at_leader) {
     relay_queues_.clear();
     relayed_.clear();
-    obsolete_bytes_ = 0;
+    queued_bytes_ = 0;
     block_turns_ = {};
     relay_turns_ = {};
     next_in_line_.reset();

@@ -36,6 +36,9 @@ class EnvelopePool {
     // reserves this much pool capacity for each backup replica, in addition to the shared capacity.
     static constexpr std::size_t relayed_envelopes_max = 64;
     static constexpr std::size_t relayed_bytes_max = 2 * limits::envelope_bytes_max;
+    // The send queue for the primary gets this many bytes of relays, or a single larger one. Other requests wait in the
+    // pool, where they start no timer, and from where they are never sent if they become obsolete.
+    static constexpr std::size_t queued_bytes_max = 64U << 10U;
 
     struct Entry {
         Envelope envelope;
@@ -143,23 +146,22 @@ class EnvelopePool {
     // admission checks must be repeated.
     [[nodiscard]] Due to_relay(std::uint64_t tick, const RelayPolicy& policy);
     // Marks the newest request as forwarded to the primary without the usual wait, so that it can serve as a sample of
-    // the primary's speed. Returns false if that would exceed the relay quota or overtake a waiting request.
+    // the primary's speed. Returns false if that would exceed a limit on relays or overtake a waiting request.
     [[nodiscard]] bool relay_newest(std::uint64_t tick);
-    // Returns the size of the requests that the primary was given and has not proposed yet, including obsolete ones
-    // that may still be in transit.
+    // Returns the size of the requests that the primary was given and has not proposed yet.
     [[nodiscard]] std::size_t left_out_bytes() const;
     // Counts the envelopes that the primary was given, and that became obsolete before they were proposed.
     struct Wasted {
         std::uint64_t envelopes = 0, bytes = 0;
     };
     [[nodiscard]] Wasted wasted_relays() const { return wasted_relays_; }
-    // Records that the connection to the primary has had the time to carry `bytes`. Until then, obsolete relays keep
-    // their bytes of the relay quota, because later relays wait behind them.
-    void carried(std::size_t bytes) { obsolete_bytes_ -= std::min(obsolete_bytes_, bytes); }
-    // Returns true if an envelope waits for the relay quota while obsolete relays hold a noticeable part of it.
-    [[nodiscard]] bool waits_behind_obsolete() const {
-        return !relay_turns_.empty() && obsolete_bytes_ >= relayed_bytes_max / relayed_envelopes_max;
-    }
+    // Records on each tick that `bytes` of relays are in the send queue for the primary. At least `sent_min` bytes
+    // count as sent since the last tick, even if the primary has not read them.
+    void relays_queued(std::size_t bytes, std::size_t sent_min);
+    // Returns true if relays were left in the send queue on this tick, or on the previous one. In that case, they may
+    // still be in the socket's buffer.
+    [[nodiscard]] bool is_congested() const { return congested_ticks_ > 0; }
+    [[nodiscard]] bool waits_for_send_queue() const { return is_congested() && !relay_turns_.empty(); }
     // Records the result of repeating the admission checks for a pending request. A rejected request is removed from
     // the pool.
     void readmitted(const crypto::Digest& envelope, bool accepted, std::uint64_t tick);
@@ -242,7 +244,8 @@ class EnvelopePool {
     std::map<ReplicaId, RelayQueue> relay_queues_;
     std::vector<CrowdedOut> crowded_out_;
     Wasted wasted_relays_;
-    std::size_t obsolete_bytes_ = 0;
+    std::size_t queued_bytes_ = 0;  // The size of the relays in the send queue, whether or not they are still needed.
+    std::size_t congested_ticks_ = 0;
     std::uint64_t blocks_executed_ = 0;
     std::uint64_t numbers_ = 0;
 };

@@ -117,7 +117,7 @@ class Proposals {
     void readmitted(const Readmitted& verdict, std::uint64_t tick) {
         pool_.readmitted(verdict.envelope, verdict.accepted, tick);
     }
-    void carried(std::size_t bytes) { pool_.carried(bytes); }
+    void relays_queued(std::size_t bytes, std::size_t sent_min) { pool_.relays_queued(bytes, sent_min); }
     [[nodiscard]] const EnvelopePool& pool() const { return pool_; }
 
     // ---- Block and view events

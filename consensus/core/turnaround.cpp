@@ -34,37 +34,32 @@ void Turnaround::begin_turn(ReplicaId primary) {
     voting_.reset();
     latencies_ms_.clear();
     wasted_.reset();
-    wasted_in_transit_ = slow_ms_ = slow_until_tick_ = 0;
+    slow_ms_ = slow_until_tick_ = 0;
 }
 
 // An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
+// Nor is one that waits behind earlier relays, because it would measure this replica's uplink.
 void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
-    excuse_wasted_relays(pool, now);
+    excuse_wasted_relays(pool);
     std::erase_if(open_, [&](const Sample& sample) { return pool.find(sample.envelope) == nullptr; });
     const auto is_same = [&](const Sample& sample) { return sample.envelope == envelope.digest; };
-    if (open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
-        open_.push_back({envelope.digest, now, excused_us_, bytes_ - wasted_in_transit_});
+    if (!pool.is_congested() && open_.size() < open_samples_max && std::none_of(open_.begin(), open_.end(), is_same)) {
+        open_.push_back({envelope.digest, now, excused_us_, bytes_});
     }
 }
 
 // The primary may have verified such a relay without proposing it. It divides its time fairly, so meanwhile it may have
-// verified one from every other backup replica, and as many from clients. Relays are sent in order, so one
-// that is still in transit also delays the samples that are relayed after it became obsolete.
-void Turnaround::excuse_wasted_relays(const EnvelopePool& pool, Instant now) {
+// verified one from every other backup replica, and as many from clients.
+void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     const EnvelopePool::Wasted wasted = pool.wasted_relays();
     const EnvelopePool::Wasted before = std::exchange(wasted_, wasted).value_or(wasted);
     excused_us_ += (wasted.envelopes - before.envelopes) * 2 * (setup_.quorum.n - 1) * envelope_cost_us;
-    if (const std::uint64_t ticks = now.tick - std::exchange(wasted_tick_, now.tick); wasted_in_transit_ > 0) {
-        const std::uint64_t sent = setup_.ms_of(ticks) * distances_.shared_bytes_per_ms(primary_);
-        wasted_in_transit_ -= std::min(wasted_in_transit_, sent);
-    }
-    wasted_in_transit_ += wasted.bytes - before.bytes;
     bytes_ += wasted.bytes - before.bytes;
 }
 
 void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputation reputation,
                           std::uint64_t allowance_ms, Instant now) {
-    excuse_wasted_relays(pool, now);
+    excuse_wasted_relays(pool);
     if (!voting_) {
         voting_ = {block.header.height, now};
     }

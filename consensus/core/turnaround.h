@@ -57,7 +57,7 @@ class Turnaround {
         std::uint64_t excused_us = 0, bytes = 0;
     };
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
-    void excuse_wasted_relays(const EnvelopePool& pool, Instant now);
+    void excuse_wasted_relays(const EnvelopePool& pool);
     void judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
 
@@ -68,8 +68,6 @@ class Turnaround {
     // Running totals: the time that no primary could have saved, and the size of the accepted blocks and wasted relays.
     std::uint64_t excused_us_ = 0, bytes_ = 0;
     std::optional<EnvelopePool::Wasted> wasted_;  // The pool's counts when they were last read in this turn.
-    // The size of the wasted relays that may still be in transit to the primary, and the tick of its last update.
-    std::uint64_t wasted_in_transit_ = 0, wasted_tick_ = 0;
     // The block whose voting time is being measured, with the time at which it was accepted.
     std::optional<std::pair<Height, Instant>> voting_;
     std::uint64_t last_voting_ms_ = 0;

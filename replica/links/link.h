@@ -128,7 +128,7 @@ class Link : public std::enable_shared_from_this<Link> {
         return queue_.bytes(wire::SendClass::bulk) + frame_overhead_bytes * queue_.frames(wire::SendClass::bulk);
     }
     [[nodiscard]] std::size_t outbound_proposals() const { return queue_.frames(wire::SendClass::proposal); }
-    [[nodiscard]] std::size_t outbound_proposal_bytes() const { return queue_.bytes(wire::SendClass::proposal); }
+    [[nodiscard]] std::size_t outbound_bytes_of(wire::SendClass send_class) const { return queue_.bytes(send_class); }
     // Returns the memory, in bytes, that this connection uses for frames that are unsent or partly received.
     [[nodiscard]] std::size_t held_bytes() const {
         return unsent_bytes() + channel_.buffered_bytes() + receiver_.buffered_bytes();

@@ -172,6 +172,7 @@ void Node::log_damaged(std::vector<consensus::BlockRef> blocks) {
 void Node::tick() {
     monotonic_ms_ += standing_.options.core.tick_ms;
     peers_.quorum_first().tick(monotonic_ms_);
+    core_->relays_queued(port_.backlog(core_->stance().leader, wire::SendClass::relay));
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();

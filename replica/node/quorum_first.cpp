@@ -105,7 +105,7 @@ bool QuorumFirst::choose_spare_peers() {
     std::vector<Peer*> ranked;
     std::vector<std::uint64_t> round_trips_us;
     for (Peer& peer : peers_) {
-        if (queues_.proposal_backlog(peer.id) > wire::fragment_bytes) {
+        if (queues_.backlog(peer.id, wire::SendClass::proposal) > wire::fragment_bytes) {
             return false;
         }
         ranked.push_back(&peer);
@@ -132,7 +132,7 @@ void QuorumFirst::tick(std::uint64_t now_ms) {
 }
 
 std::size_t QuorumFirst::sent_bytes(const Peer& peer) {
-    return hold_->queued_bytes - std::min(hold_->queued_bytes, queues_.proposal_backlog(peer.id));
+    return hold_->queued_bytes - std::min(hold_->queued_bytes, queues_.backlog(peer.id, wire::SendClass::proposal));
 }
 
 // The hold follows the fastest peer of the quorum, so a slow one cannot prolong it. A lost connection has no backlog,

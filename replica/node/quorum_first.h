@@ -15,16 +15,17 @@
 #include "base/connection_estimate.h"
 #include "base/limits.h"
 #include "consensus/types.h"
+#include "wire/fragments.h"
 
 namespace loyal::replica {
 
-// The proposals that wait to be sent on the connections to the peers.
+// The messages that wait to be sent on the connections to the peers.
 class ProposalQueues {
  public:
     virtual ~ProposalQueues() = default;
-    // Returns the bytes of proposals that are queued for the peer, or 0 if it is not connected.
-    [[nodiscard]] virtual std::size_t proposal_backlog(consensus::ReplicaId /*to*/) { return 0; }
-    // Lets only `bytes` more of them leave, rounded up to a fragment. Nullopt removes the limit.
+    // Returns the bytes of one send class that are queued for the peer, or 0 if it is not connected.
+    [[nodiscard]] virtual std::size_t backlog(consensus::ReplicaId /*to*/, wire::SendClass /*send_class*/) { return 0; }
+    // Lets only `bytes` more of proposals leave, rounded up to a fragment. Nullopt removes the limit.
     virtual void limit_proposals(consensus::ReplicaId /*to*/, std::optional<std::size_t> /*bytes*/) {}
 };
 

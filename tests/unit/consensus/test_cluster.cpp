@@ -187,6 +187,9 @@ void TestCluster::submit(std::size_t replica, const Envelope& envelope, std::opt
 
 void TestCluster::tick(std::size_t replica, std::size_t times) {
     for (std::size_t i = 0; i < times; ++i) {
+        if (const auto& core = replicas[replica].core) {
+            core->relays_queued(relays_queued ? relays_queued(replica) : 0);
+        }
         step(replica, Tick{});
         end_batch(replica);
     }

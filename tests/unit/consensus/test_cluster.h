@@ -172,6 +172,8 @@ class TestCluster {
     std::uint64_t wall_ms = 1'700'000'000'000;
     std::uint64_t tick_ms = shape.tick_ms;
     std::uint64_t probe_bytes_per_ms = 1'000'000;  // The rate that a padded probe shows to its receiver.
+    // Returns the size of the relays in the send queue of a replica. If absent, the queues are always empty.
+    std::function<std::size_t(std::size_t)> relays_queued;
 
  private:
     void step(std::size_t replica, const Input& input);

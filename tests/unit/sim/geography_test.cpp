@@ -79,7 +79,7 @@ TEST_F(GeographyNetworkTest, a_held_proposal_frees_its_share_and_lets_other_clas
     run();
     EXPECT_NEAR(arrival_ms_.at("free"), 50 + megabyte_ms + 17, 5);
     EXPECT_TRUE(arrival_ms_.contains("relay"));
-    EXPECT_EQ(network_.proposal_bytes(0, 1), megabyte - Bandwidth::fragment_bytes);
+    EXPECT_EQ(network_.queued_bytes(0, 1, SendClass::proposal), megabyte - Bandwidth::fragment_bytes);
     network_.limit_proposals(0, 1, std::nullopt);
     run();
     EXPECT_TRUE(arrival_ms_.contains("held"));

@@ -379,24 +379,25 @@ TEST(Pool, a_relayed_envelope_is_never_evicted) {
     }
 }
 
-TEST(Pool, an_obsolete_relay_keeps_its_bytes_of_the_quota_until_it_has_had_the_time_to_arrive) {
-    EnvelopePool pool;
-    std::size_t relayed_bytes = 0;
-    std::uint64_t seq = 0;
-    for (bool is_relayed = true; is_relayed && seq < 20;) {
-        const Envelope large = of_client(1, ++seq, 1'000'000);
-        ASSERT_TRUE(pool.add(large, 10 * seq, false));
-        is_relayed = !pool.to_relay(10 * seq + 9, {5, 1'000}).relay.empty();
-        if (is_relayed) {
-            relayed_bytes += large.bytes.size();
-            pool.executed(block_with({of_client(1, seq)}));
-        }
+TEST(Pool, a_relay_waits_until_the_send_queue_has_drained_or_should_have) {
+    for (const bool primary_reads : {true, false}) {
+        EnvelopePool pool;
+        const Envelope large = of_client(1, 1, 1'000'000);
+        ASSERT_TRUE(pool.add(large, 0, false));
+        ASSERT_EQ(pool.to_relay(10, {5, 1'000}).relay.size(), 1U);
+        pool.executed(block_with({large}));
+        ASSERT_TRUE(pool.add(of_client(2, 1), 10, false));
+        EXPECT_FALSE(pool.relay_newest(10));
+
+        pool.relays_queued(large.bytes.size(), 600'000);
+        EXPECT_TRUE(pool.to_relay(20, {5, 1'000}).relay.empty());
+        EXPECT_TRUE(pool.waits_for_send_queue());
+        EXPECT_EQ(pool.left_out_since(), std::nullopt) << "an envelope that waits starts no timer";
+
+        pool.relays_queued(primary_reads ? 0 : large.bytes.size(), primary_reads ? 1 : 600'000);
+        EXPECT_EQ(pool.to_relay(21, {5, 1'000}).relay.size(), 1U);
+        EXPECT_EQ(pool.left_out_since(), 21U);
     }
-    EXPECT_LE(relayed_bytes, EnvelopePool::relayed_bytes_max);
-    EXPECT_EQ(pool.left_out_bytes(), relayed_bytes);
-    EXPECT_EQ(pool.left_out_since(), std::nullopt) << "an envelope that waits for the quota starts no timer";
-    pool.carried(1'000'000);
-    EXPECT_EQ(pool.to_relay(10 * seq + 10, {5, 1'000}).relay.size(), 1U);
 }
 
 TEST(Pool, a_byzantine_backup_gets_twice_its_quota_and_cannot_pin_the_pool) {
@@ -610,7 +611,11 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
     for (int i = 0; i < 14; ++i) {
         ASSERT_TRUE(short_one());
     }
-    std::size_t relayed = pool.to_relay(10, {5, 1'000}).relay.size();
+    std::size_t relayed = 0;
+    for (int i = 0; i < 14; ++i) {
+        relayed += pool.to_relay(10, {5, 1'000}).relay.size();
+        pool.relays_queued(0, 0);
+    }
     ASSERT_LT(relayed, 14U) << "there is no more room";
     const Envelope victim = of_client(2, 1, 1'000'000);
     pool.add(victim, 0, false);
@@ -619,6 +624,7 @@ TEST(Pool, a_long_envelope_is_not_passed_for_ever_on_its_way_to_the_leader) {
         pool.executed(block_with({of_client(1, done, 300'000)}));
         short_one();
         (void)pool.to_relay(10 + done, {5, 1'000});
+        pool.relays_queued(0, 0);
         handed_over = pool.find(victim.digest)->at_leader_tick.has_value();
     }
     EXPECT_TRUE(handed_over);

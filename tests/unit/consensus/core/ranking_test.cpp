@@ -124,6 +124,7 @@ TEST(Turnaround, a_large_obsolete_relay_that_is_still_in_transit_is_not_blamed_o
     const auto is_replaced = [](std::size_t rival_bytes) {
         TimedCluster timed(shape_of({}, {}));
         timed.cluster.probe_bytes_per_ms = 1'250;
+        timed.cluster.relays_queued = [rival_bytes](std::size_t) { return rival_bytes; };
         delay_relays_behind_rivals(timed, 50);
         for (std::uint64_t seq = 1; seq <= 20 && timed.highest_view() == View(0); ++seq) {
             submit_to_backups(timed, std::string(rival_bytes, 'B'), seq, 1);
@@ -136,7 +137,7 @@ TEST(Turnaround, a_large_obsolete_relay_that_is_still_in_transit_is_not_blamed_o
         return timed.highest_view() > View(0);
     };
     EXPECT_TRUE(is_replaced(1));
-    EXPECT_FALSE(is_replaced(110'000));
+    EXPECT_FALSE(is_replaced(40'000));
 }
 
 // No round trip has been measured here, so only the voting time shows that the whole network is slow.

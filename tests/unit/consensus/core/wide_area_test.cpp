@@ -270,20 +270,90 @@ TEST(WideArea, a_slow_transfer_is_tolerated_only_if_the_other_connections_are_sl
     EXPECT_LT(lasts_while_sending_ms(1'000'000), 2'000U);
 }
 
-// At the lowest rate, the obsolete relays would hold up the next one for 5 s, during which no timer runs.
-TEST(WideArea, obsolete_relays_hold_the_quota_only_briefly_on_a_fast_network) {
-    TimedCluster timed(Shape{});
-    std::uint64_t relayed = 0;
-    timed.network = [&](const Packet& packet) {
-        const auto* relay = std::get_if<Relay>(&packet.message);
-        relayed = relay != nullptr ? std::max(relayed, relay->envelope.seq0.value) : relayed;
-        return relay != nullptr ? std::nullopt : std::optional(0UL);
-    };
-    for (std::uint64_t seq = 1; seq <= 5; ++seq) {
-        timed.cluster.submit(1, std::string(1'040'000, 'x'), seq);
-        ASSERT_TRUE(timed.run_until([&] { return relayed == seq; }, 1'000)) << seq;
-        timed.cluster.submit(0, "supersedes it", seq);
+// The backup replicas send their relays through queues that drain at a given rate. Session 1 belongs to a hostile
+// client. A real primary would reject its relays, so the network drops them once they have taken their time.
+class SendQueues {
+ public:
+    SendQueues(std::size_t n, std::uint64_t bytes_per_ms, std::uint64_t probe_bytes_per_ms)
+        : timed(shape_with(n)), bytes_per_ms_(bytes_per_ms), empty_at_ms_(n) {
+        timed.cluster.probe_bytes_per_ms = probe_bytes_per_ms;
+        timed.cluster.relays_queued = [this](std::size_t replica) {
+            return (std::max(empty_at_ms_.at(replica), timed.now_ms()) - timed.now_ms()) * bytes_per_ms_;
+        };
+        timed.network = [this](const Packet& packet) -> std::optional<std::uint64_t> {
+            const auto* relay = std::get_if<Relay>(&packet.message);
+            if (relay == nullptr) {
+                return 0;
+            }
+            std::uint64_t& empty_at_ms = empty_at_ms_.at(packet.from.value);
+            empty_at_ms = std::max(empty_at_ms, timed.now_ms()) + relay->envelope.bytes.size() / bytes_per_ms_;
+            const bool is_hostile = relay->envelope.session == SessionId(1);
+            hostile_relays += is_hostile ? 1 : 0;
+            return is_hostile ? std::nullopt : std::optional(empty_at_ms - timed.now_ms());
+        };
     }
+
+    // For 400 ms, only the backup replicas have a large request. The primary then gets the same one, or a rival with
+    // its sequence number. A correct client sends two requests meanwhile, and reaches only the backup replicas.
+    void run_round(bool sends_rival) {
+        const Envelope large = timed.cluster.envelope(std::string(1'000'000, 'x'), ++rounds_, 1);
+        submit_to_backups(large);
+        for (int i = 0; i < 2; ++i) {
+            submit_to_backups(timed.cluster.envelope("correct", ++correct_requests, 2));
+            timed.run(200);
+        }
+        timed.cluster.submit(0, sends_rival ? timed.cluster.envelope("rival", rounds_, 1) : large);
+    }
+
+    TimedCluster timed;
+    std::uint64_t hostile_relays = 0, correct_requests = 0;
+
+ private:
+    static Shape shape_with(std::size_t n) {
+        Shape shape;
+        shape.n = n;
+        return shape;
+    }
+    void submit_to_backups(const Envelope& envelope) {
+        for (std::size_t backup = 1; backup < empty_at_ms_.size(); ++backup) {
+            timed.cluster.submit(backup, envelope);
+        }
+    }
+
+    std::uint64_t bytes_per_ms_;
+    std::vector<std::uint64_t> empty_at_ms_;
+    std::uint64_t rounds_ = 0;
+};
+
+TEST(WideArea, useless_relays_on_slow_uplinks_do_not_replace_the_primary) {
+    for (const bool sends_rival : {false, true}) {
+        SendQueues queues(4, 1'250, 1'250);
+        for (int round = 0; round < 18; ++round) {
+            queues.run_round(sends_rival);
+        }
+        queues.timed.run(1'000);
+        EXPECT_EQ(queues.timed.highest_view(), View(0)) << queues.timed.cluster.status(1).last_time_out;
+        EXPECT_EQ(queues.timed.executed_envelopes(0), 18 + queues.correct_requests) << sends_rival;
+    }
+}
+
+// The other connections are slow, so the expected rate is far below the true one.
+TEST(WideArea, obsolete_relays_hold_up_nothing_once_they_are_sent) {
+    SendQueues queues(4, 1'000'000, 1'250);
+    for (std::uint64_t round = 1; round <= 6; ++round) {
+        queues.run_round(true);
+        EXPECT_EQ(queues.hostile_relays, 3 * round);
+        EXPECT_EQ(queues.timed.executed_envelopes(0), round - 1 + queues.correct_requests);
+    }
+}
+
+// The requests of the correct client arrive while the queues are full, and must still start the timers.
+TEST(WideArea, a_primary_that_stops_reading_relays_is_replaced) {
+    SendQueues queues(4, 1, 1'000'000);
+    for (int round = 0; round < 10 && queues.timed.highest_view() == View(0); ++round) {
+        queues.run_round(true);
+    }
+    EXPECT_GT(queues.timed.highest_view(), View(0));
 }
 
 }  // namespace

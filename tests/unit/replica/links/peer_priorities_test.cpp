@@ -61,7 +61,8 @@ TEST_F(PrioritiesTest, a_held_proposal_lets_votes_pass_and_leaves_when_the_limit
     send(sample_frame(Tag::vote, 10));
     EXPECT_FALSE(until([&] { return callee_->got.size() == 2; }, 100ms));
     ASSERT_TRUE(until([&] { return !callee_->got.empty(); }));
-    EXPECT_EQ(caller_->transport.link_of(ReplicaId(3))->outbound_proposal_bytes(), 100'000 - 2 * wire::fragment_bytes);
+    EXPECT_EQ(caller_->transport.link_of(ReplicaId(3))->outbound_bytes_of(wire::SendClass::proposal),
+              100'000 - 2 * wire::fragment_bytes);
     caller_->transport.limit_proposals(ReplicaId(3), std::nullopt);
     caller_->transport.flush();
     ASSERT_TRUE(until([&] { return callee_->got.size() == 2; }));

@@ -22,7 +22,9 @@ class QuorumFirstTest : public ::testing::Test, protected ProposalQueues {
         vote({3, 1, 2});
         backlog_ = {};
     }
-    std::size_t proposal_backlog(consensus::ReplicaId to) override { return backlog_.at(to.value); }
+    std::size_t backlog(consensus::ReplicaId to, wire::SendClass send_class) override {
+        return send_class == wire::SendClass::proposal ? backlog_.at(to.value) : 0;
+    }
     void limit_proposals(consensus::ReplicaId to, std::optional<std::size_t> bytes) override {
         limits_.at(to.value) = bytes;
     }
