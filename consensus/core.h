@@ -191,7 +191,7 @@ class Core {
     // Returns true if the state is intact and `block` has been executed. A block too old to be in memory is judged by
     // its height alone.
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
-    // Asserts the core's safety invariants, which protocol.md §20 lists as I1, I2, I4 to I7 and I11. Called after every
+    // Asserts the core's safety invariants, which protocol.md §20 lists as I1, I2 and I4 to I7. Called after each
     // step().
     void check_invariants() const;
     // Checks that peers and clients have not made any data structure grow beyond its limit. Returns a description of

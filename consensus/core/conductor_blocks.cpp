@@ -157,11 +157,14 @@ Height Core::Conductor::hold_floor() const {
 
 void Core::Conductor::accept_held() {
     while (voter_.in_view() && voter_.base_ready() && !chain_.halted() && proposals_.holds_next_to(voter_.head())) {
-        const auto next = proposals_.next(next_place(), wall_ms_);
+        const Proposals::Place place = next_place();
+        const auto next = proposals_.next(place, wall_ms_);
         if (!next || (next->needs_certificate &&
                       next->block->header.height > voter_.certified_height(proposals_.chain_on(voter_.head())))) {
             break;
         }
+        LOYAL_ASSERT(place.parent_header != nullptr && place.parent_header->hlc < next->block->header.hlc,
+                     "I11: an accepted proposal must be later than its parent");
         accept(next->block);
         if (times_primary()) {
             turnaround_.accepted(*next->block, proposals_.pool(),

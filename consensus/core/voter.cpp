@@ -546,12 +546,6 @@ void Voter::check_invariants() const {
             locked.height < chain_.committed().height || chain_.tree().contains(head(), locked) != Relation::no,
             "I4: the lock must be on the chain of the prepare head");
     }
-    // Timestamps strictly increase along the chain (I11).
-    const BlockTree::Node* node = chain_.tree().find(head().id);
-    if (node != nullptr && node->header.height.value > 1) {
-        const Header* parent = chain_.tree().header({node->header.height.minus(1), node->header.parent});
-        LOYAL_ASSERT(parent == nullptr || parent->hlc < node->header.hlc, "I11: hlc increases along the chain");
-    }
 }
 
 }  // namespace loyal::consensus

@@ -425,5 +425,22 @@ TEST(FetchFlood, the_price_below_the_stable_checkpoint_depends_on_where_the_log_
     EXPECT_FALSE(keeps_credit(Height(90), Height(50), Height(60))) << "the block is from before a restart";
 }
 
+// More than f Byzantine replicas can certify any block. They can then corrupt the state, but must not abort a process.
+TEST(CertifiedBlocks, with_a_decreasing_timestamp_trigger_no_assertion) {
+    Shape shape;
+    shape.traitors = {0, 1, 2};
+    TestCluster cluster(shape);
+    const BlockPtr first = cluster.block(0, View(0), cluster.genesis(), Hlc(cluster.wall_ms + 100, 0), "first");
+    const BlockPtr second = cluster.block(0, View(0), first->ref(), Hlc(), "second");
+    ASSERT_LT(second->header.hlc, first->header.hlc);
+    Certificate commit{CertKind::commit, View(0), second->header, {}, {}};
+    for (const std::size_t voter : shape.traitors) {
+        commit.votes.push_back(cluster.vote(voter, View(0), second->ref(), second->ref()));
+    }
+    ASSERT_TRUE(cluster.inject(0, lagging, Blocks{{first->header, second->header}, commit, {first, second}, {}, {}}));
+    cluster.end_batch(lagging);
+    EXPECT_EQ(cluster.status(lagging).prep, second->ref());
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test::catch_up
