@@ -414,7 +414,8 @@ void Core::Conductor::on_recover(MemberIndex from, const Recover& message) {
 
 void Core::Conductor::answer_recover(MemberIndex to) {
     const auto nonce = amnesia_.open_question(to, tick_);
-    if (!nonce) {
+    // A postponed request can be older than this replica's discovery that it has lost votes.
+    if (!nonce || voter_.decided().amnesiac) {
         return;
     }
     if (auto proof = view_changes_.prove_view(*nonce, voter_.decided(), journal_.durable())) {

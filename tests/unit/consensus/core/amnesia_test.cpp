@@ -325,5 +325,23 @@ TEST(RandomLosses, amnesiacs_that_vote_are_found_out) {
     EXPECT_NE(unsafe, 0U);
 }
 
+TEST(PostponedRecover, gets_no_response_from_a_replica_that_has_become_amnesiac) {
+    const auto responses = [](bool becomes_amnesiac) {
+        Shape shape;
+        shape.traitors = {3};
+        TestCluster cluster(shape);
+        cluster.inject(3, 1, Recover{1});
+        cluster.inject(3, 1, Recover{1});  // The response to this one has to wait for a second.
+        if (becomes_amnesiac) {
+            cluster.inject(3, 1, Echo{cluster.vote(1, View(5), {Height(1), {}}), {}});
+        }
+        EXPECT_EQ(cluster.status(1).amnesiac, becomes_amnesiac);
+        cluster.run(150);
+        return std::ranges::count_if(cluster.sent_by(1), [](const Packet& packet) { return is<RecoverAck>(packet); });
+    };
+    EXPECT_EQ(responses(false), 2);
+    EXPECT_EQ(responses(true), 1);
+}
+
 }  // namespace
 }  // namespace loyal::consensus::test
