@@ -484,6 +484,9 @@ void SimReplica::finish_sync() {
         return after(context_.scenario.disk.write_back_us, [this] { finish_sync(); });
     }
     if (!done) {
+        if (done.error().code == Errc::conflict) {  // No disk fault excuses a second committed chain.
+            return context_.world.violation(fmt::format("replica {}: log: {}", id_.value, done.error().message));
+        }
         failed_sync_ = std::exchange(syncing_, {});
         return disk_failed("log", done.error());
     }

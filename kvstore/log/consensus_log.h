@@ -112,7 +112,7 @@ class ConsensusLog {
     // Durably writes the records of all the requests in `group`, in one atomic write (group commit). The same write
     // also performs one step of any pending log truncation, even if `group` is empty. On Errc::disk_full or Errc::io,
     // none of the records counts as written. After a failed sync the process must exit, because the contents of the
-    // disk are unknown.
+    // disk are unknown. It must also exit on Errc::conflict, which reports a commit that contradicts an earlier one.
     [[nodiscard]] Result<void> append(const std::vector<consensus::Persist>& group);
 
     // Sets the height at which a recreated log starts. This is for a replica that lost its log but still has its state

@@ -89,7 +89,19 @@ Result<void> ConsensusLog::write(const Fill& fill) {
         return LogRecords::Group{std::move(draft.records), {draft.next - 1, draft.first, draft.base, draft.voting}};
     };
     TRY(records_->write(compose));
+    // After a restart, the core does not know the committed blocks above a corrupt one. More than f Byzantine replicas
+    // can then make it commit a block that contradicts the log.
+    Result<void> indexed;
+    for (const std::unique_lock guard(mutex_); const IndexChange& change : draft.changes) {
+        const Result<void> changed = change(index_);
+        indexed = indexed ? changed : indexed;
+    }
     follow(draft);
+    if (!indexed) {
+        return fail(Errc::conflict,
+                    indexed.error().message +
+                        "; more than f replicas may be Byzantine, so keep the data directories and compare them");
+    }
     return {};
 }
 
@@ -144,17 +156,13 @@ void ConsensusLog::add_block(const consensus::BlockRecord& record, Draft& draft)
     }
 }
 
-// Updates the in-memory state after the group has become durable.
+// Updates the rest of the in-memory state after the group has become durable and has been indexed.
 void ConsensusLog::follow(Draft& draft) {
     voting_ = draft.voting;
     next_ = draft.next;
     first_ = draft.first;
     fresh_ = false;
     const std::unique_lock guard(mutex_);
-    for (const IndexChange& change : draft.changes) {
-        const auto changed = change(index_);
-        LOYAL_ASSERT(changed.has_value(), "the consensus core must commit only one chain");
-    }
     if (voting_) {
         index_.forget_below(*voting_);
     }

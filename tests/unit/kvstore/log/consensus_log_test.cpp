@@ -135,15 +135,17 @@ TEST(ConsensusLog, a_commit_waits_for_blocks_that_come_later) {
     EXPECT_EQ(log->committed(), Height(3));
 }
 
-TEST(ConsensusLogDeathTest, a_commit_beside_the_committed_chain_is_a_bug) {
+TEST(ConsensusLog, a_commit_beside_the_committed_chain_is_an_error) {
     Log log(Log::In::files);
     const auto chain = chain_on(nullptr, 2);
     const auto other = chain_on(nullptr, 3, 20, View(1));
     append_blocks(log, chain);
     append_blocks(log, other);
     log.append({commit_of(chain[1])});
-    EXPECT_DEATH(log.append({commit_of(other[2])}), "one chain");
-    // The child wrote that record before it noticed. It is not believed.
+    const auto appended = log->append({{consensus::PersistId(1), {commit_of(other[2])}}});
+    ASSERT_FALSE(appended);
+    EXPECT_EQ(appended.error().code, Errc::conflict);
+    // The record was written before the conflict was detected. The next startup rejects it.
     log.reopen();
     EXPECT_EQ(log->committed(), Height(2));
     EXPECT_EQ(log.recover().committed, chain[1]->ref());
