@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "base/assert.h"
 #include "consensus/messages.h"
 #include "kvstore/state/snapshot_pace.h"
 #include "kvstore/state/state_engine.h"
@@ -65,6 +66,7 @@ class TreeEngine final : public StateEngine {
     Result<void> write(const Generation& generation, consensus::Height from, Durability durability, bool) override {
         const SortedChanges sorted(generation);
         const StateMeta& meta = generation.meta;
+        LOYAL_ASSERT(from < meta.height, "a flush must advance the height");
         const bool is_only_for_proofs = grid_.any() && meta.snapshot == meta.hlc && !pace_.is_for_backup(meta.hlc) &&
                                         !grid_.has(meta.height) && !is_extra_checkpoint(meta, grid_);
         const bool is_kept = is_only_for_proofs ? !pace_.is_paused(meta.hlc) : is_kept_state(grid_, meta);

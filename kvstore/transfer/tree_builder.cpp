@@ -347,6 +347,9 @@ Result<bool> TreeBuilder::select_versions() {
     if (is_done) {
         has_more_batches_ = scan_->has_more();
         batch_ = scan_->take_sorted();
+        if (std::ranges::adjacent_find(batch_, {}, &VersionRef::id) != batch_.end()) {
+            return fail(Errc::corrupted, "two records of the state's tree refer to the same version");
+        }
         batch_opened_ = 0;
         phase_ = Phase::versions;
     }

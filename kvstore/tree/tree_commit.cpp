@@ -1,6 +1,5 @@
 #include "kvstore/tree/tree_commit.h"
 
-#include "base/assert.h"
 #include "kvstore/tree/reached_height.h"
 
 namespace loyal::kvstore {
@@ -9,7 +8,10 @@ Result<void> commit_tree(Store& store, const TreeCommit& commit, Durability dura
     TreeWriter writer(store, commit.transaction_bytes);
     const TreeRoot before = TRY(writer.begin());
     TRY(check_tree_reaches(before, commit.base));
-    LOYAL_ASSERT(before.height < commit.label.height, "a tree commit must advance the height");
+    if (before.height >= commit.label.height) {
+        return fail(Errc::corrupted, "the state store is at height " + std::to_string(before.height.value) +
+                                         ", ahead of the executed blocks");
+    }
     for (const SegmentBuilder& segment : commit.segments) {
         TRY(writer.append(segment));
     }

@@ -7,6 +7,9 @@ namespace loyal::kvstore {
 
 namespace {
 
+// Inner nodes have at least two children, so no valid tree is nearly this high.
+constexpr std::size_t tree_levels_max = 128;
+
 // Feeds all records of the new tree to a TreeAssembler, except that it reuses an unchanged subtree whole
 // if a node has just ended on each of that subtree's levels.
 class TreeMerger final : private NodeSink {
@@ -55,6 +58,9 @@ class TreeMerger final : private NodeSink {
     // The last node of a level was ended by the end of the tree and not by its content, so it is never reused.
     Result<void> rewrite(const NodeRef& ref, bool is_last) {
         const NodeView node = TRY(read_tree_node(txn_, ref));
+        if (node.level() >= tree_levels_max) {
+            return fail(Errc::corrupted, "the state's tree has too many levels");
+        }
         replaced(ref.number);
         Bytes key;
         for (std::size_t i = 0; i < node.size(); ++i) {
@@ -75,7 +81,7 @@ class TreeMerger final : private NodeSink {
     Result<void> add_unchanged(std::size_t level, ByteView last_key, const NodeRef& child) {
         if (tree_.are_empty_below(level)) {
             const bool is_reusable = shifted_max_ || !provisional_.contains(child.number);
-            return is_reusable ? tree_.add_child(level, last_key, child) : rewrite(child, false);
+            return is_reusable ? reuse(level, last_key, child) : rewrite(child, false);
         }
         if (!shifted_max_ || shifted_ < *shifted_max_) {
             ++shifted_;
@@ -91,7 +97,22 @@ class TreeMerger final : private NodeSink {
                 TRY(cut(below));
             }
         }
+        return reuse(level, last_key, child);
+    }
+
+    Result<void> reuse(std::size_t level, ByteView last_key, const NodeRef& child) {
+        TRY(advance_to(last_key));
         return tree_.add_child(level, last_key, child);
+    }
+
+    // Verifies that the keys of the new tree ascend. A state transfer verifies only digests, so more than f Byzantine
+    // replicas can supply a tree in any order.
+    Result<void> advance_to(ByteView key) {
+        if (!key_less(last_key_, key)) {
+            return fail(Errc::corrupted, "the keys of the state's tree are out of order");
+        }
+        last_key_.assign(key.begin(), key.end());
+        return {};
     }
 
     // Ends an inner node that has only one child so far, with the first child of the unchanged node `next`. If that
@@ -102,6 +123,7 @@ class TreeMerger final : private NodeSink {
         Bytes key;
         for (std::size_t i = 0; i < node.size(); ++i) {
             node.copy_key(i, key);
+            TRY(advance_to(key));
             (void)tree_.builder(node.level()).add_child(key, node.child(i));
             if ((i == 0 && node.size() > 2) || i + 1 == node.size()) {
                 TRY(cut(node.level()));
@@ -123,6 +145,7 @@ class TreeMerger final : private NodeSink {
                 return {};
             }
         }
+        TRY(advance_to(key));
         return tree_.add_record(key, content);
     }
 
@@ -130,6 +153,7 @@ class TreeMerger final : private NodeSink {
 
     Result<void> apply_change() {
         if (const auto& content = changes_.front().content) {
+            TRY(advance_to(change_key_));
             TRY(tree_.add_record(change_key_, *content));
         }
         changes_ = changes_.subspan(1);
@@ -150,6 +174,7 @@ class TreeMerger final : private NodeSink {
     const ReadTxn& txn_;
     std::span<const TreeChange> changes_;  // The changes that have not been applied yet.
     Bytes change_key_;                     // The tree key of the first of them.
+    Bytes last_key_;                       // The highest key that has been added to the new tree.
     NodeSink& sink_;
     ProvisionalNodes& provisional_;
     std::optional<std::size_t> shifted_max_;

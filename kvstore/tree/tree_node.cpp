@@ -82,7 +82,9 @@ Result<NodeView> NodeView::parse(ByteView encoded, bool has_numbers) {
         }
         const std::size_t suffix_bytes = load_number<std::uint16_t>(node.entries_, begin);
         const std::size_t key_end = begin + node_length_bytes + suffix_bytes;
-        if (key_end > end || node.prefix_.size() + suffix_bytes == 0 ||
+        const std::size_t key_bytes = node.prefix_.size() + suffix_bytes;
+        // A key is the prefix of a node that has no other entry, so the same bound applies to it.
+        if (key_end > end || key_bytes == 0 || key_bytes > node_prefix_bytes_max ||
             (is_inner && end - key_end != child_content_bytes)) {
             return malformed_tree_node();
         }

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "kvstore/state/key_tally.h"
+#include "kvstore/transfer/tree_builder.h"
 #include "kvstore/tree/tree_commit.h"
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_scrubber.h"
@@ -472,6 +473,69 @@ TEST(Tree, a_node_that_names_itself_as_its_child_is_corrupt) {
     InnerNodeCache cache;
     EXPECT_EQ(find_in_tree(*txn, root, numbered_key(1, 1), cache).error().code, Errc::corrupted);
     EXPECT_EQ(TreeCursor(*txn, root, false).start({}).error().code, Errc::corrupted);
+}
+
+// Makes a leaf with valid checksums the current tree. `forge` may change the leaf's body.
+void store_leaf(Store& store, const Records& records, const std::function<void(Bytes&)>& forge) {
+    NodeBuilder builder(0);
+    for (const auto& [key, content] : records) {
+        (void)builder.add(key, content);
+    }
+    NodeBuilder::Built built = builder.take(1);
+    Bytes body(built.stored.begin() + 32, built.stored.end() - 16);
+    forge(body);
+    const auto txn = must(store.begin_write());
+    must(write_tree_roots(*txn, {{Height(1), {}, 2, built.ref}, {}}));
+    must(txn->put(tree_nodes.index, node_key(1), stored_tree_node(built.ref, body, {})));
+    must(txn->commit(Durability::lazy));
+}
+
+TEST(Tree, a_commit_finds_keys_that_are_out_of_order_corrupt) {
+    MemoryStore store;
+    const Records records{{tree_key(StateTable::locks, view_of("b")), {}},
+                          {tree_key(StateTable::locks, view_of("c")), {}}};
+    store_leaf(store, records, [](Bytes& body) { body.back() = 'a'; });
+    const Result<void> committed = commit(store, {});
+    ASSERT_FALSE(committed);
+    EXPECT_EQ(committed.error().code, Errc::corrupted);
+}
+
+TEST(Tree, a_commit_finds_a_store_that_is_ahead_of_it_corrupt) {
+    MemoryStore store;
+    must(commit(store, {}));
+    TreeCommit again;
+    again.label.height = Height(1);
+    const Result<void> committed = commit_tree(store, again, Durability::lazy);
+    ASSERT_FALSE(committed);
+    EXPECT_EQ(committed.error().code, Errc::corrupted);
+}
+
+TEST(Tree, a_key_that_is_too_long_to_be_rewritten_is_corrupt) {
+    const auto parses = [](std::uint16_t key_bytes) {
+        crypto::CanonicalWriter body;
+        body.numbers(std::uint8_t{0}, std::uint16_t{1}, std::uint16_t{0}, std::uint32_t{2} + key_bytes, key_bytes);
+        return NodeView::parse_body(body.raw(Bytes(key_bytes, 1)).view()).has_value();
+    };
+    EXPECT_TRUE(parses(8'192));
+    EXPECT_FALSE(parses(8'193));
+}
+
+TEST(Tree, a_transfer_finds_two_references_to_one_version_corrupt) {
+    Version version{view_of("a"), {}, {}, {}};
+    version.now.id = {Revision(1), 0};
+    VersionBuffer versions;
+    const Bytes entry = encode_key_entry({versions.add(version), true});
+    MemoryStore old, fresh;
+    must(commit(old,
+                {{tree_key(StateTable::keys, view_of("a")), entry}, {tree_key(StateTable::keys, view_of("b")), entry}},
+                {{{}, Revision(1)}, {}, versions.segments(), {}}));
+    const auto builder = must(TreeBuilder::begin(fresh, &old, {Height(1), roots_in(old).current.node.digest}));
+    Result<bool> more = true;
+    while (more && *more) {
+        more = builder->work();
+    }
+    ASSERT_FALSE(more);
+    EXPECT_EQ(more.error().code, Errc::corrupted);
 }
 
 TEST(KeyTally, counts_like_a_multiset) {
