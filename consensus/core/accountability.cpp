@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "consensus/evidence_parts.h"
 
 namespace loyal::consensus {
@@ -143,6 +144,8 @@ void Accountability::look_at(const ViewChange& change, Proofs& found) {
 // Looks for a conflict between two votes of one replica in the same view (E2). The pairs of voted blocks with the
 // smallest height difference are tried first, because only the shortest proof is valid.
 void Accountability::compare(const Vote& one, const Vote& other, Proofs& found) {
+    LOYAL_ASSERT(one.voter == other.voter && one.view == other.view,
+                 "E2: only votes of one replica and one view can conflict");
     if (one == other) {
         return;
     }

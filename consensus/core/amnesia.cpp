@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "crypto/canonical.h"
 
 namespace loyal::consensus {
@@ -64,6 +65,7 @@ std::optional<Recover> Amnesia::question(std::uint64_t tick, std::uint64_t wall_
         nonce_ = crypto::CanonicalReader(digest.view()).number<std::uint64_t>() | 1U;
     }
     asked_tick_ = tick;
+    LOYAL_ASSERT(nonce_ != 0, "peers take the nonce 0 for a request of an ECHO");
     return Recover{nonce_};
 }
 
@@ -74,6 +76,7 @@ View Amnesia::forgotten_up_to(View highest) const {
 // The verifier has checked that a correct replica promised the proven view. Only each peer's first response counts.
 // Later responses reflect the view changes made for this recovery, and would keep raising the target.
 std::optional<View> Amnesia::answered(MemberIndex from, const RecoverAck& message) {
+    LOYAL_ASSERT(!setup_.is_self(from), "A3: an amnesiac's own view must not count");
     if (highest_ || nonce_ == 0 || message.nonce != nonce_) {
         return std::nullopt;
     }
@@ -119,6 +122,7 @@ std::optional<std::uint64_t> Amnesia::open_question(MemberIndex from, std::uint6
 }
 
 void Amnesia::answer_sent(MemberIndex to, std::uint64_t tick) {
+    LOYAL_ASSERT(questions_[to].open, "only an open request gets a response");
     questions_[to].open = false;
     questions_[to].answered_tick = tick;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 
 const BlockTree::Node* BlockTree::find(const crypto::Digest& id) const {
@@ -33,6 +35,8 @@ void BlockTree::add_header(const crypto::Digest& id, const Header& header) {
 
 BlockTree::Node& BlockTree::add_block(const BlockPtr& block) {
     Node& node = nodes_.try_emplace(block->id, Node{block->header, nullptr, false, PersistId()}).first->second;
+    LOYAL_ASSERT(node.header.height == block->header.height && node.header.parent == block->header.parent,
+                 "a header must be stored under its own ID");
     if (node.block == nullptr) {
         node.block = block;
         count(node);
@@ -41,7 +45,9 @@ BlockTree::Node& BlockTree::add_block(const BlockPtr& block) {
 }
 
 void BlockTree::write(Node& node, PersistId persist) {
-    strangers_ -= node.block != nullptr && !node.written ? 1 : 0;
+    LOYAL_ASSERT(node.block != nullptr, "a block cannot be written before its body is known");
+    LOYAL_ASSERT(node.written || strangers_ > 0, "every unwritten block must be counted");
+    strangers_ -= node.written ? 0 : 1;
     node.written = true;
     node.persist = persist;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -46,6 +47,7 @@ CatchUp::CatchUp(const Setup& setup, const Distances& distances)
 // ---- Tracking the progress of peers
 
 void CatchUp::heard(ReplicaId from, const Propose& message) {
+    LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member proposes");
     const Header& header = message.block->header;
     Heartbeat& beat = peers_[from.value].latest;
     beat.entered = beat.promised = header.view;
@@ -62,6 +64,7 @@ void CatchUp::heard(ReplicaId from, const Propose& message) {
 // A backup replica sends only a few heartbeats per second but votes for every block, so its votes show its progress
 // sooner. A replica that votes for a block has executed the block one window below it (N3).
 void CatchUp::heard(ReplicaId from, const Vote& vote) {
+    LOYAL_ASSERT(from.value < setup_.quorum.n, "only a member votes");
     Heartbeat& beat = peers_[from.value].latest;
     beat.prepared = std::max(beat.prepared, vote.prep.height);
     beat.committed = std::max(beat.committed, vote.com.height.minus(setup_.window));
@@ -263,6 +266,7 @@ FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const 
 }
 
 std::vector<FetchRequest> CatchUp::questions(const Position& position) {
+    LOYAL_ASSERT(setup_.ms_of(position.now.tick) >= now_ms_, "ticks must not go back");
     now_ms_ = setup_.ms_of(position.now.tick);
     committed(position.now.committed);
     age_reports(position);
@@ -336,6 +340,7 @@ std::optional<ReplicaId> CatchUp::next_body_source() {
 // Requests many bodies in one FETCH. A base above the highest lock can need up to two windows of blocks that only one
 // correct replica holds, and the view's timer is already running.
 Fetch CatchUp::want_bodies(const std::vector<BlockRef>& missing) {
+    LOYAL_ASSERT(!missing.empty(), "a request by ID must name a block");
     Fetch fetch{Fetch::What::by_id, Height(), {}};
     for (std::size_t i = 0; i < std::min(missing.size(), limits::fetch_ids_max); ++i) {
         wanted_.emplace(missing[i].id, Wanted{missing[i].height, std::nullopt});
@@ -456,6 +461,7 @@ bool CatchUp::may_send_by_id(ReplicaId to, const crypto::Digest& first, std::uin
 }
 
 bool CatchUp::may_send_new_view(ReplicaId to, std::uint64_t tick) {
+    LOYAL_ASSERT(to.value < last_new_view_served_.size(), "only a member may fetch a NEW-VIEW");
     std::uint64_t& served = last_new_view_served_[to.value];
     if (served != 0 && tick - served < setup_.ticks_of(1'000)) {
         return false;

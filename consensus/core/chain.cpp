@@ -93,6 +93,8 @@ Chain::Extension Chain::extend(const BlockRef& block) {
     }
     Extension extension{tree_.path(committed_, block), false};
     const std::vector<Header>& headers = extension.headers;
+    LOYAL_ASSERT(committed_.height.plus(headers.size()) == block.height,
+                 "I7: a commit must extend the chain without a gap");
     for (std::size_t i = 0; i < headers.size(); ++i) {
         committed_ids_[headers[i].height] = i + 1 < headers.size() ? headers[i + 1].parent : block.id;
     }
@@ -123,6 +125,7 @@ const BlockTree::Node* Chain::committed_node(Height height) const {
 }
 
 Height Chain::shared_with(const BlockRef& head) const {
+    LOYAL_ASSERT(!committed_ids_.empty(), "the committed head must never be evicted");
     Height at = std::min(committed_.height, head.height);
     if (at < committed_ids_.begin()->first) {
         return Height(0);  // The chain below this height was skipped by a state transfer.
@@ -228,6 +231,7 @@ void Chain::forget_forks(std::vector<BlockRef> heads) {
 }
 
 bool Chain::halt(const std::string& why) {
+    LOYAL_ASSERT(!why.empty(), "a halt without a reason would have no effect");
     if (halted()) {
         return false;
     }
@@ -239,6 +243,7 @@ void Chain::check_invariants(bool executes) const {
     // Only committed blocks are executed (I7, I13).
     LOYAL_ASSERT(executed_ <= execute_asked_ && execute_asked_ <= committed_.height,
                  "only committed blocks may be executed");
+    LOYAL_ASSERT(certified_.height <= committed_.height, "a certified block must be committed");
     const auto known = committed_ids_.find(committed_.height);
     LOYAL_ASSERT(known != committed_ids_.end() && known->second == committed_.id,
                  "the committed head must be in committed_ids_");

@@ -126,6 +126,7 @@ void Checkpoints::executed(const Executed& block) {
 }
 
 bool Checkpoints::committed(const Header& header, const Now& now) {
+    LOYAL_ASSERT(header.height <= now.committed, "only a committed header certifies a root");
     remember(header, now.committed);
     return header.checkpoint.value != 0 && check_root(header.checkpoint, now);
 }
@@ -157,6 +158,7 @@ void Checkpoints::remember(const Header& header, Height committed) {
 }
 
 void Checkpoints::certified(Height top, const Now& now) {
+    LOYAL_ASSERT(top <= now.committed, "only a committed block makes a checkpoint stable");
     for (const auto& [checkpoint, known] : certified_roots_) {
         if (checkpoint > stable_.height && known.carrier <= top) {
             stable_ = {checkpoint, known.root};
@@ -244,6 +246,7 @@ void Checkpoints::note_proven(const StateRoot& root, Height executed) {
 // An offer matters only if its checkpoint is above the local committed head. A peer keeps all blocks above its newest
 // checkpoint, so with a lower checkpoint it could have sent the requested blocks.
 bool Checkpoints::offered(ReplicaId from, const CheckpointProof& proof, const Now& now) {
+    LOYAL_ASSERT(from.value < offers_.size(), "only a source of blocks may offer a checkpoint");
     const StateRoot root = proof.root();
     note_proven(root, now.executed);
     if (root.height <= now.committed && !state_lost() && setup_.rules.has("S6-forward")) {
@@ -335,6 +338,7 @@ void Checkpoints::check_invariants(Height executed) const {
     // An announced stable checkpoint is never above the executed height, and a lost state is always being fetched (S4,
     // S6).
     LOYAL_ASSERT(stable_told_ <= executed, "a stable checkpoint must not be above the executed height");
+    LOYAL_ASSERT(stable_told_ <= stable_.height, "the stable checkpoint must never move back");
     LOYAL_ASSERT(!state_lost() || transfer_.has_value(), "a lost state must have a transfer in progress");
 }
 

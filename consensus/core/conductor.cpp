@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/overloaded.h"
 
 namespace loyal::consensus {
@@ -175,6 +176,8 @@ void Core::Conductor::end_batch() {
     execute_committed();
     vote();
     follow_up();
+    LOYAL_ASSERT(!journal_.has_to_write() && journal_.written() == voter_.decided(),
+                 "N8: a batch must not end with an unwritten record or voting state");
 }
 
 void Core::Conductor::write_batch() {

@@ -176,6 +176,7 @@ void Core::Conductor::accept_held() {
 }
 
 void Core::Conductor::accept(const BlockPtr& block) {
+    LOYAL_ASSERT(!chain_.halted(), "a halted replica must not accept a block");
     chain_.add_proposal(block, tick_);
     write_block(block->id);
     voter_.accept(block);
@@ -301,6 +302,7 @@ void Core::Conductor::learn_lock() {
     if (overtaken) {
         unanimity_.overtaken();
     }
+    LOYAL_ASSERT(voter_.lock_certificate().has_value(), "I4: a new lock must have a certificate");
     journal_.write(LockRecord{*voter_.lock_certificate()});
 }
 
@@ -343,6 +345,7 @@ void Core::Conductor::learn_commit() {
 
 // Stores the commit certificate of a block that was already committed without one, for example by a fast commit.
 void Core::Conductor::certify(const BlockRef& block, const Certificate& certificate) {
+    LOYAL_ASSERT(block.height <= chain_.committed().height, "a block must be committed before it is certified");
     if (chain_.relation(block) != Relation::yes) {
         return;
     }
@@ -400,7 +403,10 @@ void Core::Conductor::commit(const BlockRef& block, std::optional<Certificate> c
     }
     bool view_ended = false;
     for (const Header& header : headers) {
-        const BlockTree::Node& node = *chain_.committed_node(header.height);
+        const BlockTree::Node* const committed = chain_.committed_node(header.height);
+        LOYAL_ASSERT(committed != nullptr && committed->block != nullptr,
+                     "a block must not be committed without its body");
+        const BlockTree::Node& node = *committed;
         const bool of_view = header.view == voter_.entered();
         write_block(node.block->id);  // Needed if this replica never voted for the block.
         fetch_budget_.committed(header, checkpoints_.stable());

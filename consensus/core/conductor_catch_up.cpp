@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/core/conductor.h"
 
@@ -238,6 +239,7 @@ bool Core::Conductor::take_committed() {
         if (next == nullptr || next->block == nullptr) {
             break;
         }
+        LOYAL_ASSERT(next->block->id == next->id, "a fetched body must belong to its certified header");
         chain_.add(next->block);
         bytes += next->block->body->size();
         reached = {next->header.height, next->id};
@@ -358,6 +360,7 @@ void Core::Conductor::on_echo(ReplicaId from, const Echo& message) {
 }
 
 void Core::Conductor::become_amnesiac(const std::string& why) {
+    LOYAL_ASSERT(!voter_.decided().amnesiac, "a recovery in progress must not be restarted");
     voter_.become_amnesiac();
     amnesia_.restart();
     journal_.forget_sends();  // This batch's messages were based on an incomplete voting state (A2).

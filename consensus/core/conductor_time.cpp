@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "consensus/core/conductor.h"
 
 namespace loyal::consensus {
@@ -72,6 +73,8 @@ void Core::Conductor::relay_envelopes() {
 }
 
 void Core::Conductor::relay(Envelope envelope) {
+    LOYAL_ASSERT(voter_.in_view() && !setup_.leads(voter_.entered()),
+                 "only a backup replica that is in a view relays envelopes");
     if (times_primary()) {
         turnaround_.relayed(envelope, proposals_.pool(), instant());
     }

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/core/conductor.h"
 
@@ -27,6 +28,7 @@ void Core::Conductor::start_view_change(View view, ViewChangeReason why) {
     pacemaker_.left_view(why, voter_.entered(), voter_.promised(), by_plan);
     ranking_.promised(view, tick_ + pacemaker_.progress_ticks(view));
     end_amnesia_if_proven(view);
+    LOYAL_ASSERT(!voter_.must_stay_silent(), "A2: an amnesiac must not sign a VIEW-CHANGE");
     voter_.promise(view);
     const ViewChange& message =
         view_changes_.start(voter_.decided(), voter_.lock_certificate(), headers_to_report(), tick_);
@@ -386,6 +388,7 @@ void Core::Conductor::enter_view(const NewView& message) {
 }
 
 void Core::Conductor::wait_for_base(const NewView& message) {
+    LOYAL_ASSERT(setup_.crash_mode, "only crash mode postpones a view until its base has arrived");
     if (const auto& waiting = view_changes_.waiting(); !waiting || waiting->base.block != message.base.block) {
         catch_up_.needs_base(message);
     }
@@ -411,7 +414,10 @@ void Core::Conductor::accept_base() {
     for (const Header& header : chain_.tree().path(chain_.committed(), voter_.base())) {
         const crypto::Digest id = header_id(setup_.context, header);
         write_block(id);
-        proposals_.accepted(*chain_.tree().find(id)->block);
+        const BlockTree::Node* node = chain_.tree().find(id);
+        LOYAL_ASSERT(node != nullptr && node->block != nullptr,
+                     "V5: a base must not be accepted while a body is missing");
+        proposals_.accepted(*node->block);
     }
 }
 
@@ -436,6 +442,7 @@ void Core::Conductor::examine_block(const BlockPtr& block) {
 // Publishes the evidence of an equivocation. It starts a view change only if the equivocation is in this replica's
 // current view; otherwise a Byzantine replica could use it to force a jump to a distant view (pitfall 28).
 void Core::Conductor::on_equivocation(const BlockPtr& first, const BlockPtr& second) {
+    LOYAL_ASSERT(first->id != second->id, "an equivocation needs two different blocks");
     if (setup_.crash_mode) {
         return;
     }

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 namespace {
 
@@ -84,6 +86,7 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
     entries_.push_back(std::move(entry));
     const Place place = std::prev(entries_.end());
     by_digest_.emplace(envelope.digest, place);
+    LOYAL_ASSERT(by_digest_.size() == entries_.size(), "every pooled envelope must be indexed once");
     by_session_[{envelope.client, envelope.session}].push_back(place);
     enqueue(place);
     if (relayed_by) {
@@ -93,6 +96,8 @@ bool EnvelopePool::add(const Envelope& envelope, std::uint64_t tick, bool at_lea
 }
 
 void EnvelopePool::enqueue(Place place) {
+    LOYAL_ASSERT(!place->in_chain && !place->priority_of,
+                 "an envelope in a block or with priority must not queue again");
     holdings_.add(place->owner, place->number, place->envelope.bytes.size(), place);
     block_turns_.add({place->owner, place->number, block_cost(place->envelope), place});
 }
@@ -118,6 +123,8 @@ void EnvelopePool::dequeue(Place place) {
 }
 
 void EnvelopePool::evict(const Principal& victim, Place place) {
+    LOYAL_ASSERT(!place->in_chain && !place->priority_of && !place->room_of,
+                 "C2: an envelope that a timer depends on must not be evicted");
     crowded_out_.push_back({victim});
     remove(place);
 }
@@ -151,6 +158,7 @@ void EnvelopePool::leave_relay_queues(Place place) {
     if (const auto peer = std::exchange(place->priority_of, std::nullopt)) {
         RelayQueue& queue = relay_queues_.at(*peer);
         queue.remove(place->envelope);
+        LOYAL_ASSERT(queue.operations >= place->envelope.count, "a quota must not be freed twice");
         queue.operations -= place->envelope.count;
     }
     if (const auto peer = std::exchange(place->room_of, std::nullopt)) {
@@ -161,7 +169,9 @@ void EnvelopePool::leave_relay_queues(Place place) {
     }
     for (auto& [peer, queue] : relay_queues_) {
         if (place->waits_with.test(peer.value)) {
-            queue.waiting.erase(std::find(queue.waiting.begin(), queue.waiting.end(), place));
+            const auto waits = std::find(queue.waiting.begin(), queue.waiting.end(), place);
+            LOYAL_ASSERT(waits != queue.waiting.end(), "a waiting relay must be in the queue of its peer");
+            queue.waiting.erase(waits);
         }
     }
     place->waits_with.reset();
@@ -174,6 +184,8 @@ void EnvelopePool::grant_priority() {
     for (auto& [peer, queue] : relay_queues_) {
         while (!queue.waiting.empty()) {
             const Place place = queue.waiting.front();
+            LOYAL_ASSERT(place->waits_with.test(peer.value) && !place->priority_of && !place->in_chain,
+                         "only an unproposed relay without priority may wait for it");
             if (!queue.has_room(place->envelope, relayed_envelopes_max, relayed_bytes_max) ||
                 queue.operations + place->envelope.count > relayed_operations_max_) {
                 break;
@@ -199,6 +211,7 @@ void EnvelopePool::remove(Place place) {
     dequeue(place);
     by_digest_.erase(envelope.digest);
     const auto session = by_session_.find({envelope.client, envelope.session});
+    LOYAL_ASSERT(session != by_session_.end(), "a pooled envelope must be listed in its session");
     std::erase(session->second, place);
     if (session->second.empty()) {
         by_session_.erase(session);
@@ -260,6 +273,7 @@ std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
     for (std::size_t taken = 0; !turns.empty() && taken < batch.size() + postponed_max; ++taken) {
         const Queue::Item turn = taken == 0 && next_in_line_ ? *next_in_line_ : turns.next();
         const Place entry = turn.value;
+        LOYAL_ASSERT(!entry->in_chain, "an envelope that is in a block must not be proposed again");
         turns.serve(turn);
         if (entry->priority_of) {
             leave_turns(turns, *entry);
@@ -281,6 +295,8 @@ std::vector<Envelope> EnvelopePool::next_batch(std::size_t bytes_target) const {
             break;
         }
     }
+    LOYAL_ASSERT(batch.size() <= limits::block_envelopes_max && operations <= limits::block_ops_max,
+                 "peers reject a block that exceeds the limits");
     return batch;
 }
 
@@ -324,6 +340,7 @@ std::vector<EnvelopePool::Place> EnvelopePool::give_relay_slots(std::uint64_t ti
     }
     while (!relay_turns_.empty()) {
         const Queue::Item turn = relay_turns_.next();
+        LOYAL_ASSERT(!turn.value->in_chain, "an envelope that is in a block must not be relayed");
         const Envelope& envelope = turn.value->envelope;
         if (policy.bounded &&
             (!open.has_room(envelope, relayed_envelopes_max, relayed_bytes_max) ||
@@ -368,6 +385,7 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
 }
 
 bool EnvelopePool::relay_newest(std::uint64_t tick) {
+    LOYAL_ASSERT(!entries_.empty(), "a sample must be in the pool");
     Share open;
     std::size_t operations = 0;
     for (const Entry& entry : entries_) {
@@ -470,6 +488,7 @@ void EnvelopePool::mark_in_chain(const Block& block) {
         if (found == by_digest_.end() || found->second->in_chain) {
             continue;
         }
+        LOYAL_ASSERT(!block_turns_.empty(), "an unproposed envelope must be queued");
         if (const Queue::Item turn = next_in_line_ ? *next_in_line_ : block_turns_.next();
             turn.value == found->second) {
             block_turns_.serve(turn);

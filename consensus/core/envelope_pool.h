@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/core/member_index.h"
 #include "consensus/holdings.h"
@@ -195,6 +196,7 @@ class EnvelopePool {
             bytes += envelope.bytes.size();
         }
         void remove(const Envelope& envelope) {
+            LOYAL_ASSERT(envelopes > 0 && bytes >= envelope.bytes.size(), "a quota must not be freed twice");
             --envelopes;
             bytes -= envelope.bytes.size();
         }

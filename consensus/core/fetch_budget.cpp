@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -42,6 +43,8 @@ void FetchBudget::committed(const Header& header, Height stable) {
         sizes_.pop_front();
         first_ = first_.next();
     }
+    LOYAL_ASSERT(earned_by_kept_ >= 0 && earned_by_kept_ <= earned_,
+                 "a truncated block must give back exactly what it earned");
 }
 
 // A peer cannot save more credit than it needs to fetch the whole log. The steady rate is such that f peers together
@@ -78,6 +81,7 @@ std::uint64_t FetchBudget::price_of_unknown(const ServeCommitted& response) {
     }
     Peer& peer = peers_.at(response.to.value);
     const Height from = std::max(response.from, Height(1));
+    LOYAL_ASSERT(from < first_, "a block that was committed since startup has a known size");
     const std::size_t depth = first_.value - from.value;
     peer.unknown_starts.resize(std::max(peer.unknown_starts.size(), depth + 1));
     if (peer.unknown_starts[depth]) {

@@ -4,9 +4,13 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 
 std::optional<PersistId> Journal::flush(const VotingState& decided) {
+    LOYAL_ASSERT(decided.promised >= written_.promised && decided.entered >= written_.entered,
+                 "a log write must not take back a view");
     std::optional<PersistId> id;
     if (!forced_.empty() || decided != written_ || overdue_) {
         id = last_id_ = next_id();
@@ -23,6 +27,7 @@ std::optional<PersistId> Journal::flush(const VotingState& decided) {
         out_.emit(std::move(persist));
     }
     for (Send& message : behind_) {
+        LOYAL_ASSERT(message.after <= last_id_, "a message may wait only for a log write that has been requested");
         out_.emit(std::move(message));
     }
     behind_.clear();

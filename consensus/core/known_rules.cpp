@@ -2,6 +2,8 @@
 
 #include <functional>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 namespace {
 
@@ -48,6 +50,7 @@ std::uint8_t KnownRules::witnessed_by(std::size_t count, std::uint64_t tick) con
         said.push_back(setup_.is_self(member) ? everybody(tick) : word_of(member, tick).everybody);
     }
     std::sort(said.begin(), said.end(), std::greater<>());
+    LOYAL_ASSERT(count >= 1 && count <= said.size(), "the witnesses must be some of the members");
     return said[count - 1];
 }
 

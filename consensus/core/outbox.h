@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "consensus/input_effect.h"
 
 namespace loyal::consensus {
@@ -15,10 +16,16 @@ class Outbox {
  public:
     // After open(), all emitted effects are appended to `effects`, until close() is called. The Conductor calls open()
     // before it processes an input, and close() afterwards.
-    void open(Effects& effects) { effects_ = &effects; }
+    void open(Effects& effects) {
+        LOYAL_ASSERT(effects_ == nullptr, "the core must not be entered again during a step");
+        effects_ = &effects;
+    }
     void close() { effects_ = nullptr; }
 
-    void emit(Effect effect) { effects_->push_back(std::move(effect)); }
+    void emit(Effect effect) {
+        LOYAL_ASSERT(effects_ != nullptr, "an effect may be emitted only during a step");
+        effects_->push_back(std::move(effect));
+    }
     // Requests that a message be sent to replica `to`, or to all other replicas if `to` is nullopt. The message is sent
     // only once the log write with the ID `after` is durable.
     void send(std::optional<ReplicaId> to, PeerMessage message, PersistId after = PersistId()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/core/envelope_pool.h"
 
@@ -78,6 +79,7 @@ std::uint64_t Pacemaker::least_progress_ms() const {
 // Returns the progress timeout Tp: 8 times the expected ordering latency or 6 round trips, clamped to [Tmin, Tmax],
 // then doubled for each backoff step and capped at Tmax again (T1, T2, T6). It always covers slow votes (T8).
 std::uint64_t Pacemaker::progress_ms(View view, std::uint64_t backoff) const {
+    LOYAL_ASSERT(backoff <= backoff_max, "T6: the backoff must stay within its limit");
     const Options& options = setup_.options;
     const std::uint64_t latency = options.adaptive && setup_.rules.has("T2")
                                       ? leaders_.expected_latency_ms(setup_.leader_of(view))
@@ -168,6 +170,7 @@ void Pacemaker::start(View view, std::uint64_t tick) {
 // The timeouts double after every view that committed nothing, unless it ended in a planned rotation (T6). A primary
 // that timed out is recorded as replaced only when the next view is entered.
 void Pacemaker::left_view(ViewChangeReason why, View entered, View promised, bool by_plan) {
+    LOYAL_ASSERT(entered <= promised, "I1: the promised view must not be below the entered one");
     const bool leaves_view = entered == promised;
     const bool joined_by_plan = why == ViewChangeReason::joined && by_plan;
     const bool ends_by_plan =
@@ -304,7 +307,9 @@ std::uint64_t Pacemaker::ticks_waited(std::uint64_t since, std::uint64_t tick) c
         std::min<std::uint64_t>(committed_bytes_.since(since), (setup_.quorum.n - 1) * EnvelopePool::relayed_bytes_max);
     const std::uint64_t blocks = setup_.window + queued_blocks + relayed_bytes / full_block_bytes_min;
     const std::uint64_t excused_until = executed_blocks_.reached(since, blocks).value_or(tick);
-    return tick - since - (executing_.since(since + 1) - executing_.since(excused_until + 1));
+    const std::uint64_t excused = executing_.since(since + 1) - executing_.since(excused_until + 1);
+    LOYAL_ASSERT(since <= tick && excused <= tick - since, "execution cannot excuse more time than has passed");
+    return tick - since - excused;
 }
 
 // Ordering latency runs from when the primary was given the envelope (C2) until the commit. It excludes execution,
@@ -327,6 +332,7 @@ void Pacemaker::ordered(const Block& block, View view, const std::vector<std::ui
 }
 
 void Pacemaker::prepared(std::uint64_t appended_tick, std::uint64_t tick) {
+    LOYAL_ASSERT(appended_tick <= tick, "a block must be accepted before it is prepared");
     if (appended_tick != 0) {
         suspects_.prepared(setup_.ms_of(tick - appended_tick));
     }
@@ -335,6 +341,7 @@ void Pacemaker::prepared(std::uint64_t appended_tick, std::uint64_t tick) {
 // The time that the distance and the size of the blocks explain is left out, because the timeouts already allow for
 // both.
 void Pacemaker::voted(std::uint64_t appended_tick, std::uint64_t tick) {
+    LOYAL_ASSERT(appended_tick <= tick, "a block must be accepted before it is committed");
     if (appended_tick == 0) {
         return;
     }
@@ -594,6 +601,7 @@ std::uint64_t Pacemaker::relay_again_ticks(View view, std::uint64_t relayed_byte
 }
 
 void Pacemaker::fill(Status& status, View view, std::uint64_t tick) const {
+    LOYAL_ASSERT(status.suspicion.empty(), "the statistics must be listed by replica index");
     for (std::size_t i = 0; i < setup_.quorum.n; ++i) {
         const ReplicaId replica(static_cast<std::uint16_t>(i));
         PeerSuspicion suspicion;

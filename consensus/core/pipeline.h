@@ -12,6 +12,7 @@
 #include <map>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/core/distances.h"
 #include "consensus/core/envelope_pool.h"
@@ -26,6 +27,8 @@ class Pipeline {
     Pipeline(const Setup& setup, const Distances& distances) : setup_(setup), distances_(distances) {}
 
     void proposed(const Header& header, Instant now) {
+        LOYAL_ASSERT(in_flight_.empty() || in_flight_.back().height < header.height,
+                     "a primary must propose only one block per view and height");
         unsettled_bytes_ += header.body_bytes;
         in_flight_.push_back({header.height, now, header.body_bytes, unsettled_bytes_, header.envelopes == 1});
         if (header.body_bytes >= UplinkWindow::bytes_min && distances_.is_wide_area()) {
@@ -138,6 +141,7 @@ class Pipeline {
         return free;
     }
     void settle(Proposed& block, std::uint64_t tick) {
+        LOYAL_ASSERT(unsettled_bytes_ >= block.unsettled_bytes, "a block must be settled only once");
         settled_bytes_.add(tick, block.unsettled_bytes);
         unsettled_bytes_ -= std::exchange(block.unsettled_bytes, 0);
     }

@@ -82,6 +82,10 @@ bool Proposals::is_due(const Place& place, std::uint64_t wall_ms) const {
 // The primary proposes immediately if its previous block is prepared. Otherwise it collects envelopes until that
 // happens, or until the pipeline has a place for another block (B1 to B3).
 BlockPtr Proposals::propose(const Place& place, Height settled, bool ends, Instant now) {
+    LOYAL_ASSERT(setup_.leads(place.view) && may_go_on(),
+                 "N1: only the primary may propose, and only until its turn ends");
+    LOYAL_ASSERT(!ends || (!setup_.crash_mode && !place.decision),
+                 "L1: an END block must not end an epoch, or be proposed in crash mode");
     pipeline_.settled(settled, now.tick);
     if (last_proposed_.height > settled && !pipeline_.may_run_ahead(pool_, now)) {
         return nullptr;
@@ -163,7 +167,8 @@ void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms,
             time = Time::late;
         }
     }
-    held_.emplace(header.height, Held{block, time});
+    const bool is_first = held_.emplace(header.height, Held{block, time}).second;
+    LOYAL_ASSERT(is_first, "a second proposal for a height must be examined for equivocation and not held");
 }
 
 bool Proposals::fits(const Header& header, const Place& place) const {

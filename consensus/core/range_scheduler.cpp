@@ -4,6 +4,7 @@
 #include <iterator>
 #include <tuple>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -54,6 +55,7 @@ RangeScheduler::RangeScheduler(const Setup& setup, const Distances& distances, c
 }
 
 std::vector<FetchRequest> RangeScheduler::plan(const Demand& demand) {
+    LOYAL_ASSERT(demand.offers.size() == sources_.size(), "every source must have an offer");
     for (BlockSource& source : sources_) {
         if (source.requests().empty()) {
             continue;
@@ -137,6 +139,7 @@ void RangeScheduler::assign(const Demand& demand, std::vector<FetchRequest>& req
         probe(at, *kind, demand, requests);
         if (BlockSource* source = choose(at, *kind, demand)) {
             const RangeRequest range = range_for(*source, at, *kind, taken, demand);
+            LOYAL_ASSERT(range.count > 0, "an empty range would be requested again and again");
             requests.push_back(send_range(*source, range, demand.now_ms));
             taken.emplace(at, range);
         } else if (kind == Kind::headers) {
@@ -250,6 +253,7 @@ bool RangeScheduler::replace_slow_sources(const Demand& demand) {
 }
 
 void RangeScheduler::answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand) {
+    LOYAL_ASSERT(from.value < sources_.size(), "only a source of blocks may respond");
     BlockSource& source = sources_[from.value];
     const auto request = source.take(response, may_be_by_id, demand.now_ms);
     if (!request) {

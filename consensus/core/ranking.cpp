@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -63,6 +64,7 @@ void Ranking::interrupted(View view, std::uint64_t waited_ms) {
     const std::uint64_t longest_ms = options.recovery_rotation_ms + options.progress_max_ms +
                                      limits::body_bytes_max / distances_.lowest_bytes_per_ms();
     std::erase_if(extensions_, [&](const Extension& each) { return each.after.plus(setup_.quorum.n) <= view; });
+    LOYAL_ASSERT(least_view_ms(view.next()) <= longest_ms, "A4: the extensions of a view must stay within their limit");
     extensions_.push_back({view, std::min(length_ms, longest_ms - least_view_ms(view.next()))});
 }
 

@@ -25,6 +25,7 @@ Setup::Setup(const Options& core_options, const MessageVerifier& message_verifie
       handover(context.changes.value == 0 ? nullptr : message_verifier.membership().handovers.back().get()) {
     LOYAL_ASSERT(verifier.membership().quorum().is_sound(), "any two quorums must share a correct replica");
     LOYAL_ASSERT(window >= 1 && window <= limits::window_max, "the window must be within its limits");
+    LOYAL_ASSERT(options.tick_ms > 0, "a tick must have a length");
 }
 
 MemberIndex Setup::own_index() const {
@@ -34,6 +35,7 @@ MemberIndex Setup::own_index() const {
 }
 
 std::uint64_t Setup::elapsed_ms(Instant from, Instant to) const {
+    LOYAL_ASSERT(from.tick <= to.tick, "ticks must not go back");
     const std::uint64_t ticks = to.tick - from.tick;
     return std::clamp(to.wall_ms - from.wall_ms, ms_of(ticks - std::min<std::uint64_t>(ticks, 1)), ms_of(ticks + 1));
 }

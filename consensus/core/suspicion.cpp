@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/connection_estimate.h"
 
 namespace loyal::consensus {
@@ -47,6 +48,7 @@ std::optional<std::uint64_t> Samples::percentile(std::uint64_t percent) const {
     }
     std::vector<std::uint64_t> sorted = values_;
     const std::size_t rank = std::max<std::size_t>(1, (sorted.size() * percent + 99) / 100);
+    LOYAL_ASSERT(rank <= sorted.size(), "a percentile must not exceed 100");
     const auto place = sorted.begin() + static_cast<std::ptrdiff_t>(rank - 1);
     std::nth_element(sorted.begin(), place, sorted.end());
     return *place;
@@ -237,6 +239,7 @@ std::uint64_t WorkMeter::work_of(const ClientId& client, SessionId session, Seq 
         }
         place = reached_.emplace(key, 0).first;
         order_.push_back(key);
+        LOYAL_ASSERT(order_.size() == reached_.size(), "every session must be queued once for eviction");
     }
     const std::uint64_t end = first.value + count;
     if (end <= place->second) {
@@ -250,6 +253,7 @@ std::uint64_t WorkMeter::work_of(const ClientId& client, SessionId session, Seq 
 // ---- Sums
 
 void LatelyAdded::add(std::uint64_t tick, std::uint64_t amount) {
+    LOYAL_ASSERT(before_.empty() || before_.back().first <= tick, "the history must stay sorted by tick");
     if (before_.empty() || before_.back().first != tick) {
         before_.emplace_back(tick, total_);
     }
@@ -272,6 +276,7 @@ std::optional<std::uint64_t> LatelyAdded::reached(std::uint64_t tick, std::uint6
     }
     const auto after =
         std::partition_point(before_.begin(), before_.end(), [goal](const auto& entry) { return entry.second < goal; });
+    LOYAL_ASSERT(after != before_.begin(), "the amount must be at least 1");
     return std::prev(after)->first;
 }
 
@@ -289,6 +294,7 @@ void RecentPeak::add(std::uint64_t value, std::uint64_t now_ms) {
 // primary's own fast commits lower its entry too. With short turns, a Byzantine primary could otherwise keep `recent_`
 // high, and with it a single slow commit of a correct primary.
 void VotingTimes::add(ReplicaId primary, std::uint64_t ms, std::uint64_t now_ms) {
+    LOYAL_ASSERT(faults_ < longest_ms_.size(), "T8: there must be f+1 primaries");
     latest_ms_ = ms;
     recent_.add(ms, now_ms);
     RecentPeak& own = recent_of_.at(primary.value);

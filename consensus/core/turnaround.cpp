@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -104,6 +105,8 @@ std::optional<std::uint64_t> Turnaround::usual_of_others_ms() const {
 }
 
 void Turnaround::judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now) {
+    LOYAL_ASSERT(sample.excused_us <= excused_us_ && sample.bytes <= bytes_,
+                 "the running totals must not decrease while a sample is open");
     const auto less = [](std::uint64_t ms, std::uint64_t by_ms) { return ms - std::min(ms, by_ms); };
     const std::uint64_t waited_ms = setup_.elapsed_ms(sample.relayed, now);
     const std::uint64_t with_transfer_ms = less(waited_ms, (excused_us_ - sample.excused_us) / 1'000);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 namespace {
 
@@ -70,6 +72,7 @@ void Unanimity::overtaken() {
 }
 
 void Unanimity::stop_expecting() {
+    LOYAL_ASSERT(expected_, "one fallback must double the required run only once");
     expected_ = false;
     run_ = 0;
     needed_ = std::min(2 * needed_, needed_max);

@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 
 class UplinkWindow {
@@ -30,6 +32,7 @@ class UplinkWindow {
     [[nodiscard]] std::optional<std::uint64_t> bytes() const { return bytes_; }
 
     void prepared(const Sample& block, std::uint64_t now_ms) {
+        LOYAL_ASSERT(block.delay_ms <= block.latency_ms, "the delay must be a part of the latency");
         prepared_bytes_ += block.bytes;
         idle_ms_ = std::min(idle_ms_, block.longest_delay_ms);
         smoothed_ms_ = (3 * smoothed_ms_ + block.delay_ms) / 4;

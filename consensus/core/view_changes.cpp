@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 namespace {
 
@@ -16,6 +18,9 @@ constexpr std::uint64_t complaint_repetitions = 4;
 
 const ViewChange& ViewChanges::make(const VotingState& decided, const std::optional<Certificate>& lock_certificate,
                                     std::vector<Header> headers) {
+    LOYAL_ASSERT((decided.lock.view.before(decided.promised) && decided.prep.view < decided.promised) ||
+                     !setup_.rules.is_sound(),
+                 "V3: peers reject a VIEW-CHANGE that is not for a view after its lock and its last vote");
     ViewChange message;
     message.new_view = decided.promised;
     // A test can disable N5-lock to simulate a replica that forgets its lock.
@@ -37,6 +42,7 @@ const ViewChange& ViewChanges::make(const VotingState& decided, const std::optio
 
 const ViewChange& ViewChanges::start(const VotingState& decided, const std::optional<Certificate>& lock_certificate,
                                      std::vector<Header> headers, std::uint64_t tick) {
+    LOYAL_ASSERT(decided.promised > decided.entered, "V2: the promise must precede its VIEW-CHANGE");
     own_sent_ = tick;
     stop_waiting();
     stop_asking();
@@ -70,6 +76,8 @@ const ViewChange* ViewChanges::resend(std::uint64_t tick, std::uint64_t interval
 }
 
 bool ViewChanges::take(MemberIndex from, const ViewChange& message) {
+    LOYAL_ASSERT(message.voter == ReplicaId(from) && !setup_.is_self(from),
+                 "a VIEW-CHANGE must be counted for the peer that signed it");
     auto& known = latest_[from];
     if (known && known->new_view >= message.new_view) {
         if (message.headers.size() > known->headers.size() &&
@@ -107,6 +115,7 @@ std::optional<View> ViewChanges::view_to_join(View promised) const {
 // ---- Complaints
 
 bool ViewChanges::complain(View view, std::uint64_t tick) {
+    LOYAL_ASSERT(!setup_.crash_mode, "crash mode uses pre-votes and not complaints");
     auto& own = complaints_[setup_.own_index()];
     if (own && own->view == view && tick - own->tick < setup_.resend_ticks()) {
         return false;
@@ -129,6 +138,7 @@ std::size_t ViewChanges::complaints(View view, std::uint64_t tick) const {
 // ---- NEW-VIEW
 
 std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
+    LOYAL_ASSERT(setup_.leads(view), "only its primary may start a view");
     std::vector<ViewChange> wanting;
     Headers headers;
     for (const auto& change : latest_) {
@@ -181,6 +191,8 @@ std::optional<NewView> ViewChanges::compose(View view, Choice choice) const {
         wanting.erase(vague);
     }
     for (ViewChange& change : message.view_changes) {
+        LOYAL_ASSERT(change.lock.rank() <= message.base.rank() || !setup_.rules.is_sound(),
+                     "V4: no reported lock may outrank the base");
         change.drop_attachments();
     }
     if (!setup_.crash_mode) {
@@ -208,6 +220,7 @@ void ViewChanges::entered(const NewView& message) {
 // ---- Pre-votes
 
 PreVote ViewChanges::ask(View view, std::uint64_t tick) {
+    LOYAL_ASSERT(setup_.crash_mode, "only crash mode uses pre-votes");
     pre_vote_for_ = view;
     pre_vote_sent_ = tick;
     std::fill(pre_vote_grants_.begin(), pre_vote_grants_.end(), false);
@@ -250,6 +263,7 @@ std::optional<ViewChange> ViewChanges::echo(MemberIndex from) const {
 // response includes this replica's own state only once that state is durable.
 std::optional<RecoverAck> ViewChanges::prove_view(std::uint64_t nonce, const VotingState& decided,
                                                   const VotingState& durable) const {
+    LOYAL_ASSERT(!decided.amnesiac, "A3: an amnesiac does not know which view it has promised");
     if (!setup_.rules.has("A3-proof")) {
         return RecoverAck{nonce, View(0), std::nullopt, {}};
     }

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 
 void VoteSet::add(MemberIndex voter, const Vote& vote) {
+    LOYAL_ASSERT(vote.voter == ReplicaId(voter), "a vote must be counted for its own voter");
     std::vector<Vote>& kept = votes_[voter];
     const auto same = std::find_if(kept.begin(), kept.end(), [&](const Vote& old) { return old.view == vote.view; });
     if (same != kept.end()) {
@@ -26,6 +29,7 @@ void VoteSet::drop(MemberIndex voter, const Vote& vote) {
 }
 
 void VoteSet::prove(MemberIndex voter, const Vote& vote) {
+    LOYAL_ASSERT(vote.voter == ReplicaId(voter), "a verified vote must be recorded for its own voter");
     if (is_proven(voter, vote)) {
         return;
     }

@@ -81,6 +81,8 @@ ReadTarget Voter::read_target() const {
 // ---- Views
 
 void Voter::enter(const NewView& message) {
+    LOYAL_ASSERT(message.view > vs_.entered && message.view >= vs_.promised,
+                 "V5: a view may be entered only once, and not against a promise");
     vs_.promised = vs_.entered = message.view;
     base_ = message.base;
     base_ready_ = false;
@@ -110,6 +112,11 @@ bool Voter::accept_base() {
 // ---- Accepting
 
 void Voter::accept(const BlockPtr& block) {
+    LOYAL_ASSERT(in_view() && base_ready_, "N3: a block may be accepted only in a view whose base is accepted");
+    LOYAL_ASSERT(block->header.parent == head().id && block->header.height == head().height.next(),
+                 "I3: an accepted block must extend the prepare head");
+    LOYAL_ASSERT(block->header.view == vs_.entered || !setup_.rules.is_sound(),
+                 "N3: an accepted block must be of the current view");
     vs_.prep = {vs_.entered, block->ref()};
     if (setup_.crash_mode && setup_.rules.has("8a-accept")) {
         vs_.lock = {LockView(vs_.entered), block->ref()};  // In crash mode, accepting a block also locks it (rule 8a).
@@ -303,6 +310,9 @@ bool Voter::learn_lock(const std::vector<BlockPtr>& proposals) {
     if (!next) {
         return false;
     }
+    LOYAL_ASSERT(!vs_.lock.view.is(vs_.entered) || next->block.height > vs_.lock.block.height,
+                 "I5: a new lock must outrank the old one");
+    LOYAL_ASSERT(next->block.height <= head().height, "I4: only an accepted block may be locked");
     vs_.lock = {LockView(vs_.entered), next->block};
     lock_certificate_ = std::move(next->certificate);
     return true;
@@ -335,11 +345,15 @@ std::optional<Voter::NextLock> Voter::next_lock(const std::vector<BlockPtr>& pro
     // Use the quorum of votes whose heads are closest to the target, to keep the certificate's path short.
     const auto end =
         std::find_if(support.begin(), support.end(), [&](const Vote* vote) { return vote->prep.height < reached; });
+    LOYAL_ASSERT(static_cast<std::size_t>(end - support.begin()) >= setup_.quorum.q,
+                 "a quorum must have voted for the block to lock");
     std::transform(end - static_cast<std::ptrdiff_t>(setup_.quorum.q), end, std::back_inserter(certificate.votes),
                    [](const Vote* vote) { return *vote; });
     const Height top = certificate.votes.front().prep.height;
     for (Height height = reached.next(); height <= top; height = height.next()) {
         const BlockTree::Node* node = chain_.tree().find(ids[height.value - lower.value]);
+        LOYAL_ASSERT(node != nullptr || height > head().height,
+                     "a header that is not in the tree must be of a held proposal");
         certificate.path.push_back(node != nullptr ? node->header
                                                    : proposals[height.value - head().height.value - 1]->header);
     }
@@ -377,6 +391,7 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
         return std::nullopt;
     }
     const VoteRefs votes = votes_.of(vs_.entered);
+    LOYAL_ASSERT(votes.size() == setup_.quorum.n, "N6: a fast commit needs exactly one vote from each replica");
     const BlockTree& tree = chain_.tree();
     const BlockRef& block = (*std::min_element(votes.begin(), votes.end(), [](const Vote* a, const Vote* b) {
                                 return a->prep.height < b->prep.height;
@@ -473,6 +488,14 @@ std::optional<Vote> Voter::next_vote(std::uint64_t tick) {
         vote.com = said.lock.block;
     }
     vote.voter = setup_.options.self;
+    LOYAL_ASSERT((vote.view == vs_.entered && in_view()) || !setup_.rules.is_sound(),
+                 "I2: a replica must vote only in the view that it is in");
+    LOYAL_ASSERT(vote.com.height <= vote.prep.height || !setup_.rules.is_sound(),
+                 "I4: a commit vote must not be above its prepare vote");
+    LOYAL_ASSERT(!last_vote_ || last_vote_->view < vote.view ||
+                     (last_vote_->prep.height <= vote.prep.height && last_vote_->com.height <= vote.com.height) ||
+                     !setup_.rules.is_sound(),
+                 "I3: the votes of one view must never move back");
     if (guard("vote-is-new", last_vote_ && last_vote_->view == vote.view && last_vote_->prep == vote.prep &&
                                  last_vote_->com == vote.com)) {
         return std::nullopt;
@@ -523,6 +546,8 @@ void Voter::check_invariants() const {
     LOYAL_ASSERT(durable.promised <= vs_.promised && durable.entered <= vs_.entered,
                  "the promised and entered views must never decrease");
     LOYAL_ASSERT(durable.lock.rank() <= vs_.lock.rank(), "I5: the lock's rank never decreases");
+    LOYAL_ASSERT(base_ready_ == head_in_view(), "V5: accepting the base must move the prepare head into the view");
+    LOYAL_ASSERT(prepared_ <= head().height, "only an accepted block may count as prepared");
     // The last signed vote is covered by the durable voting state (I2, I6).
     if (last_vote_) {
         LOYAL_ASSERT(last_vote_->view <= durable.entered, "I6: a vote's view is durable");

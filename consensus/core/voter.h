@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/assert.h"
 #include "consensus/core/chain.h"
 #include "consensus/core/vote_set.h"
 #include "consensus/core/voting_start.h"
@@ -69,8 +70,15 @@ class Voter {
     [[nodiscard]] ReadTarget read_target() const;
 
     // ---- Views (protocol rules V2, V5)
-    void promise(View view) { vs_.promised = view; }
-    void lead(View view) { vs_.leading = static_cast<std::int64_t>(view.value); }
+    void promise(View view) {
+        LOYAL_ASSERT(view > vs_.promised, "V2: each promise must be for a higher view");
+        vs_.promised = view;
+    }
+    void lead(View view) {
+        LOYAL_ASSERT(setup_.leads(view) && !must_stay_silent(),
+                     "only its primary may lead a view, and not as an amnesiac");
+        vs_.leading = static_cast<std::int64_t>(view.value);
+    }
     void enter(const NewView& message);
     // Accepts the block that the new view starts from (its base). The replica then votes for that block again, so that
     // the block can commit in the new view without a new proposal (docs/internals/protocol/pitfalls.md, pitfall 11).

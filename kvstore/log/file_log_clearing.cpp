@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/assert.h"
 #include "kvstore/log/file_log_records.h"
 
 namespace loyal::kvstore {
@@ -32,6 +33,7 @@ Result<bool> FileLogRecords::clear_deleted(bool is_first) {
             TRY(next_->sync());
         }
     }
+    LOYAL_ASSERT(clearing_.has_value(), "a pass must begin with its first step");
     if (files_.size() > 1 && files_.front().file.use_count() == 1) {
         files_.front().file->remove();
         files_.pop_front();
@@ -85,9 +87,11 @@ Result<void> FileLogRecords::clear_file(Used& used) {
     std::erase_if(used.frames, [this](const FrameSpan& frame) { return frame.lowest < clearing_->below; });
     std::uint64_t from = 0;
     for (const FrameSpan& frame : used.frames) {
+        LOYAL_ASSERT(from <= frame.first, "the frames of a file must not overlap");
         TRY(file.clear(from, frame.first - from));
         from = frame.first + frame.count;
     }
+    LOYAL_ASSERT(from <= used.sectors, "the frames must lie in the used part of their file");
     TRY(file.clear(from, used.sectors - from));
     from = used.sectors + (is_receipt_at(file, used.sectors) ? page_sectors : 0);
     TRY(file.clear(from, sectors_of(file) - std::min(from, sectors_of(file))));

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::kvstore {
 
 namespace {
@@ -111,12 +113,15 @@ Result<void> FileLogRecords::go_to_next_file() {
         TRY(prepare_file());
         TRY(write_receipt());
     }
+    LOYAL_ASSERT(next_ && next_->number() == files_.back().file->number() + 1,
+                 "startup takes a gap in the file numbers for a lost file");
     files_.push_back({std::move(next_)});
     next_.reset();
     return {};
 }
 
 Result<void> FileLogRecords::write(const Compose& compose) {
+    LOYAL_ASSERT(!options_.read_only, "a read-only log must not be written");
     const Group group = TRY(compose(Moment(*this)));
     if (files_.back().sectors * sector_bytes >= file_bytes()) {
         TRY(go_to_next_file());
@@ -133,6 +138,7 @@ Result<void> FileLogRecords::write(const Compose& compose) {
         forget_doubt();
     }
     last.sectors += writer_.mark().count;
+    LOYAL_ASSERT(group_ > newest_->group, "startup ignores a frame that is not numbered above the previous one");
     used_bytes_.fetch_add(writer_.mark().count * sector_bytes, std::memory_order_relaxed);
     const std::lock_guard guard(mutex_);
     load_frame(last, {at, writer_.mark()}, head);
@@ -143,6 +149,7 @@ Result<void> FileLogRecords::write(const Compose& compose) {
 // ---- What the next writes need
 
 Result<void> FileLogRecords::prepare() {
+    LOYAL_ASSERT(!options_.read_only, "a read-only log must not grow");
     Used& last = files_.back();
     const std::uint64_t used = last.sectors * sector_bytes;
     const std::uint64_t ahead =
@@ -174,6 +181,7 @@ Result<void> FileLogRecords::write_receipt() {
 
 // Files are recycled oldest first, so that a record can never reappear after its deletion or replacement is gone.
 Result<void> FileLogRecords::prepare_file() {
+    LOYAL_ASSERT(next_ == nullptr, "the next file must be prepared only once");
     const std::uint32_t number = files_.back().file->number() + 1;
     while (files_.size() > 1 && files_.front().file.use_count() == 1) {
         std::shared_ptr<LogFile> free = std::move(files_.front().file);
@@ -191,6 +199,7 @@ Result<void> FileLogRecords::prepare_file() {
 
 // Updates used_bytes(), and deletes unused files until they no longer outnumber the files in use.
 void FileLogRecords::count_used() {
+    LOYAL_ASSERT(!files_.empty(), "a writable log must have a file");
     const auto needed =
         std::find_if(files_.begin(), std::prev(files_.end()), [](const Used& one) { return one.file.use_count() > 1; });
     auto unused = static_cast<std::size_t>(needed - files_.begin());

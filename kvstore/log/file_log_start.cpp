@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "kvstore/log/file_log_records.h"
 
 namespace loyal::kvstore {
@@ -88,6 +89,7 @@ Result<void> FileLogRecords::load() {
         auto first = TRY(LogFile::create(folder_, 1, options_.growth_bytes, *options_.system));
         files_.push_back({std::move(first)});
     }
+    LOYAL_ASSERT(!load.newest.file || load.newest.file == files_.back().file, "new frames must follow the newest one");
     if (next_ && next_->number() != files_.back().file->number() + 1) {
         next_->remove();
         next_.reset();
@@ -183,6 +185,7 @@ Result<void> FileLogRecords::write_again(const Newest& newest) {
     }
     const auto used =
         std::find_if(files_.begin(), files_.end(), [&](const Used& one) { return one.file == newest.file; });
+    LOYAL_ASSERT(used != files_.end(), "the newest frame must be in an open file");
     return used->file->write(newest.frame.first, sectors);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/assert.h"
 #include "crypto/canonical.h"
 #include "crypto/xxh3.h"
 
@@ -42,7 +43,13 @@ void put_mark(std::uint8_t* sector, const SectorMark& mark, std::uint64_t positi
     put_number(sector, checksum_of(sector, position));
 }
 
+constexpr std::size_t whole(std::size_t size, std::size_t unit) {
+    return (size + unit - 1) / unit;
+}
+
 void put_payload(Bytes& sectors, std::size_t at, ByteView bytes) {
+    LOYAL_ASSERT(whole(at + bytes.size(), sector_payload_bytes) * sector_bytes <= sectors.size(),
+                 "a payload must fit in its frame");
     while (!bytes.empty()) {
         const std::size_t within = at % sector_payload_bytes;
         const std::size_t part = std::min(bytes.size(), sector_payload_bytes - within);
@@ -63,13 +70,10 @@ Bytes encode_head(const FrameHead& head) {
     return out.take();
 }
 
-constexpr std::size_t whole(std::size_t size, std::size_t unit) {
-    return (size + unit - 1) / unit;
-}
-
 }  // namespace
 
 std::optional<SectorMark> read_mark(ByteView sector, std::uint64_t position) {
+    LOYAL_ASSERT(sector.size() == sector_bytes, "a checksum covers exactly one sector");
     const std::uint8_t* at = sector.data();
     if (number_at<std::uint64_t>(at) != checksum_of(at, position)) {
         return std::nullopt;
@@ -132,6 +136,9 @@ ByteView FrameWriter::encode(FrameHead& head, const std::map<LogSequence, Bytes>
         put_payload(sectors_, at, record);
         at += record.size();
     }
+    LOYAL_ASSERT(at <= (count - head_sectors) * sector_payload_bytes, "the second head must not overwrite a record");
+    LOYAL_ASSERT(whole(head_sectors, page_sectors) <= (count - head_sectors) / page_sectors,
+                 "the two heads must not share a page");
     put_payload(sectors_, (count - head_sectors) * sector_payload_bytes, encoded);
     mark_ = {group, file, 0, static_cast<std::uint32_t>(count), static_cast<std::uint32_t>(head_sectors)};
     SectorMark mark = mark_;
@@ -142,6 +149,8 @@ ByteView FrameWriter::encode(FrameHead& head, const std::map<LogSequence, Bytes>
 }
 
 Bytes payload_of(ByteView sectors, std::size_t at, std::size_t size) {
+    LOYAL_ASSERT(whole(at + size, sector_payload_bytes) * sector_bytes <= sectors.size(),
+                 "a payload must lie in the sectors that were read");
     Bytes bytes;
     bytes.reserve(size);
     while (bytes.size() < size) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+
 namespace loyal::kvstore {
 
 std::optional<FrameHead> read_head(const LogFile& file, const Frame& frame, HeadAt which) {
@@ -67,6 +69,8 @@ std::optional<Frame> FrameScan::next() {
         Frame frame{at - mark.index, mark};
         frame.mark.index = 0;
         if (was_finished(frame)) {
+            LOYAL_ASSERT(frame.first >= end_ && mark.group > newest_,
+                         "frames must be returned in the order of their writes");
             newest_ = mark.group;
             end_ = frame.first + mark.count;
             return frame;

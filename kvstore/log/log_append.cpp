@@ -34,6 +34,7 @@ Result<void> ConsensusLog::admit_rules(const std::vector<consensus::Persist>& gr
         }
     }
     if (newest > rules()) {
+        LOYAL_ASSERT(options_.raise_rules != nullptr, "a log of an older feature version needs a way to raise it");
         TRY(options_.raise_rules(newest));
         rules_.store(newest, std::memory_order_relaxed);
     }
@@ -80,15 +81,22 @@ Result<void> ConsensusLog::begin_above(const consensus::BlockRef& executed) {
 }
 
 Result<void> ConsensusLog::write(const Fill& fill) {
+    LOYAL_ASSERT(!options_.read_only, "a read-only log must not be written");
     Draft draft;
     std::unique_lock at_rest(commit_mutex_, std::defer_lock);
     const auto compose = [&](const View& before) -> Result<LogRecords::Group> {
         draft = new_draft();
+        const consensus::Height base = draft.base.height;
         TRY(fill(before, draft));
+        LOYAL_ASSERT(draft.next != next_, "A6: every write must add a record, or its loss would go unnoticed");
+        LOYAL_ASSERT(draft.first >= first_, "a deleted record must not come back");
+        LOYAL_ASSERT(draft.base.height >= base, "the start of the committed chain must not move back");
+        LOYAL_ASSERT(draft.voting || !voting_, "a write must not drop the voting state");
         at_rest.lock();
         return LogRecords::Group{std::move(draft.records), {draft.next - 1, draft.first, draft.base, draft.voting}};
     };
     TRY(records_->write(compose));
+    LOYAL_ASSERT(at_rest.owns_lock(), "a successful write must have composed its group");
     // After a restart, the core does not know the committed blocks above a corrupt one. More than f Byzantine replicas
     // can then make it commit a block that contradicts the log.
     Result<void> indexed;

@@ -1,5 +1,6 @@
 // Erases truncated blocks from the disk. Truncation alone only forgets them: their bytes stay in the segment files
 // until those are recycled and overwritten.
+#include "base/assert.h"
 #include "kvstore/log/consensus_log.h"
 
 namespace loyal::kvstore {
@@ -17,6 +18,8 @@ Result<void> ConsensusLog::erase_step() {
         return {};
     }
     const consensus::Height height = erase_pass_.value_or(consensus::Height(erasable_.load()));
+    LOYAL_ASSERT(height.value > erased_.load() && height.value <= erasable_.load(),
+                 "a pass must erase blocks that are truncated and not yet erased");
     const std::lock_guard at_rest(commit_mutex_);
     const auto has_more = records_->clear_deleted(!erase_pass_);
     if (!has_more) {

@@ -64,11 +64,16 @@ Result<void> LogIndex::fill(BlockRef at) {
 }
 
 void LogIndex::extend(const BlockRef& block) {
+    LOYAL_ASSERT(base_ && block.height > committed_.height, "I7: the committed chain must only grow");
     chain_.resize(block.height.value - base_->height.value);
     committed_ = block;
 }
 
 void LogIndex::advance() {
+    LOYAL_ASSERT(base_ && base_->height <= whole_.height && whole_.height <= committed_.height,
+                 "the gapless part must lie within the committed chain");
+    LOYAL_ASSERT(chain_.size() == committed_.height.value - base_->height.value,
+                 "the chain must have one slot per committed height");
     while (whole_.height < committed_.height) {
         const crypto::Digest& id = chain_[whole_.height.value - base_->height.value];
         if (id.is_zero() || block(id) == nullptr) {
@@ -141,6 +146,7 @@ void LogIndex::raise_base(const BlockRef& base) {
         committed_ = base;
     } else {
         const auto gone = static_cast<std::ptrdiff_t>(base.height.value - base_->height.value);
+        LOYAL_ASSERT(gone <= std::ssize(chain_), "the base must not pass the end of the chain");
         chain_.erase(chain_.begin(), chain_.begin() + gone);
     }
     carriers_.erase(carriers_.begin(), carriers_.lower_bound({base.height.next(), crypto::Digest()}));

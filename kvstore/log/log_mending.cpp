@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "kvstore/log/log_inside.h"
 
 namespace loyal::kvstore {
@@ -89,6 +90,8 @@ void ConsensusLog::mend_hole(LogSequence last, const Hole& hole, Draft& draft) c
         return;  // forgotten meanwhile
     }
     if (is_support(last, draft)) {
+        LOYAL_ASSERT(supports_.contains(last),
+                     "A6: a record that the voting state depends on may be replaced only by its copy");
         add_record(supports_.at(last), draft);
     }
     draft.records.insert_or_assign(last, checksummed_lost(last, std::max(hole.first, draft.first)));

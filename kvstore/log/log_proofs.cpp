@@ -3,6 +3,7 @@
 // certificate, and that certificate.
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "kvstore/log/log_inside.h"
 
@@ -52,6 +53,8 @@ Result<std::optional<consensus::CheckpointProof>> ConsensusLog::read_proof(Heigh
     if (!plan) {
         return Proof();
     }
+    LOYAL_ASSERT(plan->block || plan->installed, "a proof needs the header of the checkpoint's block");
+    LOYAL_ASSERT(!plan->headers.empty(), "a proof needs the header that carries the root");
     const auto view = TRY(records_->look());
     const RecordReader reader(*view, context_);
     consensus::CheckpointProof proof;

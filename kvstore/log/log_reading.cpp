@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "kvstore/log/log_inside.h"
 
@@ -100,6 +101,7 @@ Result<ConsensusLog::RangePlan> ConsensusLog::plan_range(Height from, Height top
     }
     const Height last = from.plus(plan.blocks.size() - 1);
     plan.end = has_certificates() ? last_certified(index_.certificates(), from, last, top) : std::min(top, last);
+    LOYAL_ASSERT(plan.end <= last, "a range must end at a block that the log holds");
     plan.blocks.resize(plan.end >= from ? plan.end.value - from.value + 1 : 0);
     if (const auto found = index_.certificates().find(plan.end); found != index_.certificates().end()) {
         plan.certificate = found->second;
@@ -129,6 +131,8 @@ Result<CommittedRange> ConsensusLog::read_range(Height from, Height top, std::si
             range.blocks.push_back(std::move(block));
         }
     }
+    LOYAL_ASSERT(!range.blocks.empty() && range.headers.size() <= limits::fetch_blocks_max,
+                 "N10: a range must have a body, and no more headers than peers accept");
     if (plan.certificate) {
         range.certificate = TRY(reader.certificate(plan.end, *plan.certificate, suspect));
     }

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "kvstore/log/log_inside.h"
 
@@ -47,6 +48,8 @@ Result<Record> ConsensusLog::read_support(const View& view, LogSequence number) 
     if (record || record.error().code != Errc::corrupted || kept == supports_.end()) {
         return record;
     }
+    LOYAL_ASSERT(std::holds_alternative<Record>(kept->second),
+                 "a copy must be of the kind that the index lists for its record");
     return std::get<Record>(kept->second);
 }
 
@@ -167,6 +170,7 @@ Result<consensus::Recovered> ConsensusLog::recover(const BlockRef& executed) con
     out.committed = whole_above(executed, out.state_lost);
     out.known_committed = index_.committed().height;
     out.certified = index_.certified(out.committed.height);
+    LOYAL_ASSERT(out.certified <= out.committed.height, "a certified block must be committed");
     return out;
 }
 

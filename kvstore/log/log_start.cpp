@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "kvstore/log/log_inside.h"
 
 namespace loyal::kvstore {
@@ -33,7 +34,10 @@ Result<void> ConsensusLog::load() {
         return {};
     }
     if (!votes_lost_.empty() || !holes_.empty() || state_damaged) {
-        return repair();
+        TRY(repair());
+        LOYAL_ASSERT(votes_lost_.empty() || (voting_ && voting_->amnesiac),
+                     "A1: a loss of votes must be durable before the core starts");
+        return {};
     }
     if (voting_) {
         index_.forget_below(*voting_);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "kvstore/log/log_inside.h"
 
@@ -73,6 +74,8 @@ void ConsensusLog::plan_truncation(Draft& draft) const {
     const std::shared_lock guard(mutex_);
     Truncation& plan = draft.truncation;
     const Height released = releasable();
+    LOYAL_ASSERT(released.value <= released_.load() && released <= index_.committed().height,
+                 "S5: only committed blocks that have been released may be truncated");
     if (released <= plan.released) {
         return;
     }

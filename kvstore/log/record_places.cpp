@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+
 namespace loyal::kvstore {
 
 Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max, bool* has_failed) {
@@ -17,6 +19,7 @@ Bytes read_record_at(const RecordPlace& place, std::size_t bytes_max, bool* has_
 
 void RecordPlaces::keep_for_looks(LogSequence number, Entry&& entry, GroupNumber until) {
     if (!looks_.empty() && *looks_.rbegin() >= entry.since) {
+        LOYAL_ASSERT(entry.since <= until, "a record must not be deleted before it is written");
         entry.until = until;
         earlier_.emplace(number, std::move(entry));
     }
@@ -25,6 +28,7 @@ void RecordPlaces::keep_for_looks(LogSequence number, Entry&& entry, GroupNumber
 void RecordPlaces::put(LogSequence number, RecordPlace place, GroupNumber since) {
     const auto found = newest_.lower_bound(number);
     if (found != newest_.end() && found->first == number) {
+        LOYAL_ASSERT(found->second.since <= since, "a record must not be replaced by an older write");
         keep_for_looks(number, std::move(found->second), since);
         found->second = Entry{std::move(place), since};
     } else {
@@ -40,7 +44,9 @@ void RecordPlaces::erase_below(LogSequence first, GroupNumber since) {
 }
 
 void RecordPlaces::end_look(GroupNumber moment) {
-    looks_.erase(looks_.find(moment));
+    const auto look = looks_.find(moment);
+    LOYAL_ASSERT(look != looks_.end(), "a snapshot must end only once");
+    looks_.erase(look);
     if (!earlier_.empty()) {
         const GroupNumber oldest = looks_.empty() ? std::numeric_limits<GroupNumber>::max() : *looks_.begin();
         std::erase_if(earlier_, [oldest](const auto& one) { return one.second.until <= oldest; });

@@ -1,5 +1,6 @@
 #include "kvstore/state/tree_layout.h"
 
+#include "base/assert.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_view.h"
 
@@ -90,6 +91,7 @@ class TreeLayout final : public KeyLayout {
 
     Result<void> fill_previous(ChangeView& change) override {
         if (std::exchange(change.previous_apart, false)) {
+            LOYAL_ASSERT(change.previous.has_value(), "a previous version that is stored apart must have an ID");
             const Version previous = TRY(read(change.previous->id));
             change.previous = previous.now;
         }

@@ -1,5 +1,6 @@
 #include "kvstore/state/tree_records.h"
 
+#include "base/assert.h"
 #include "kvstore/tree/segments.h"
 
 namespace loyal::kvstore {
@@ -20,7 +21,10 @@ class TreeRecordCursor final : public RecordCursor {
     [[nodiscard]] ByteView key() const override {
         return cursor_.at_end() || cursor_.key().front() != table_ ? ByteView() : cursor_.key().subspan(1);
     }
-    [[nodiscard]] ByteView content() const override { return cursor_.content(); }
+    [[nodiscard]] ByteView content() const override {
+        LOYAL_ASSERT(!cursor_.at_end(), "content() requires a current record");
+        return cursor_.content();
+    }
     Result<void> advance() override { return cursor_.advance(); }
     Result<void> skip_to(ByteView from) override { return cursor_.skip_to(tree_key(StateTable(table_), from)); }
 
@@ -86,6 +90,7 @@ Result<consensus::Height> TreeRecords::height() {
 }
 
 Result<std::uint64_t> TreeRecords::count_keys(ByteView begin, ByteView end) {
+    LOYAL_ASSERT(end.empty() || !key_less(end, begin), "a range must not end before it begins");
     TRY(open());
     const std::uint64_t before = TRY(keys_below(*txn_, root_.node, tree_key(StateTable::keys, begin)));
     const std::uint64_t up_to = TRY(keys_below(*txn_, root_.node, tree_bound(StateTable::keys, end)));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "base/assert.h"
 #include "base/big_endian.h"
 #include "crypto/canonical.h"
 #include "crypto/checksum.h"
@@ -88,7 +89,10 @@ class DeadMarks {
         return txn.put(tree_dead.index, key, crypto::with_checksum(checksum_name(segment), key, bits_));
     }
 
-    void set(std::size_t index) { bits_[index / 8] |= static_cast<std::uint8_t>(1U << (index % 8)); }
+    void set(std::size_t index) {
+        LOYAL_ASSERT(index / 8 < bits_.size(), "only a version of the segment can be marked");
+        bits_[index / 8] |= static_cast<std::uint8_t>(1U << (index % 8));
+    }
     [[nodiscard]] bool has(std::size_t index) const { return (bits_[index / 8] & (1U << (index % 8))) != 0; }
 
  private:
@@ -161,6 +165,7 @@ class GarbageCollector {
 
     // Marks the first of `versions`, and those after it that are in the same segment. Returns their number.
     Result<std::size_t> mark_in_one_segment(std::span<const ChangeId> versions) {
+        LOYAL_ASSERT(!versions.empty(), "there must be a version to mark");
         const SegmentView segment = TRY(segment_of(txn_, versions.front()));
         DeadMarks marks = TRY(DeadMarks::read(txn_, segment));
         std::size_t count = 0;

@@ -69,6 +69,7 @@ Result<void> SegmentView::verify_index() const {
 }
 
 ChangeId SegmentView::id(std::size_t index) const {
+    LOYAL_ASSERT(index < size_, "the index must be within the segment");
     crypto::CanonicalReader in(index_.subspan(segment_count_bytes + index * segment_slot_bytes));
     const Revision revision(in.number<std::uint64_t>());
     return {revision, in.number<std::uint32_t>()};
@@ -84,6 +85,7 @@ Result<std::size_t> SegmentView::position_of(const ChangeId& wanted) const {
 }
 
 ByteView SegmentView::stored(std::size_t index) const {
+    LOYAL_ASSERT(index < size_, "the index must be within the segment");
     const auto end_of = [this](std::size_t at) -> std::size_t {
         const ByteView slot = index_.subspan(segment_count_bytes + at * segment_slot_bytes);
         return crypto::CanonicalReader(slot.subspan(segment_id_bytes)).number<std::uint32_t>();
@@ -150,6 +152,8 @@ void SegmentBuilder::add_encoded(const ChangeId& id, ByteView encoded) {
 }
 
 ByteView SegmentBuilder::end_version(const ChangeId& id, std::size_t size) {
+    LOYAL_ASSERT(versions_.capacity() - versions_.size() >= crypto::checksum_bytes,
+                 "a segment must not move, because views of its versions are in use");
     const ByteView encoded = ByteView(versions_).last(size);
     const auto checksum = crypto::checksum_of(version_checksum_name, checksum_key_of(id), encoded, {});
     versions_.insert(versions_.end(), checksum.begin(), checksum.end());
@@ -173,6 +177,7 @@ std::optional<ByteView> SegmentBuilder::find(const ChangeId& id) const {
 }
 
 Result<void> SegmentBuilder::write(WriteTxn& txn, ByteView key) const {
+    LOYAL_ASSERT(!empty(), "an empty segment must be erased and not written");
     crypto::CanonicalWriter out(bytes() - versions_.size());
     out.number(static_cast<std::uint32_t>(slots_.size()));
     for (const Slot& slot : slots_) {
@@ -207,6 +212,7 @@ void VersionBuffer::append(VersionBuffer&& newer) {
 }
 
 std::optional<ByteView> VersionBuffer::find(const ChangeId& id) const {
+    LOYAL_ASSERT(first_ids_.size() == segments_.size(), "every segment must have its first ID listed");
     if (first_ids_.empty() || id < first_ids_.front()) {
         return std::nullopt;
     }

@@ -1,5 +1,6 @@
 #include "kvstore/tree/tree_entries.h"
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
 #include "kvstore/tree/tree_digests.h"
@@ -33,6 +34,7 @@ crypto::Digest digest_of_record(std::uint8_t table, ByteView key, ByteView conte
 }
 
 bool is_key_entry(ByteView tree_key, ByteView content) {
+    LOYAL_ASSERT(!tree_key.empty(), "a tree key must begin with its table");
     return tree_key.front() == static_cast<std::uint8_t>(StateTable::keys) && content.size() == key_entry_bytes;
 }
 
@@ -47,12 +49,14 @@ std::size_t version_bytes(const Version& version) {
 }
 
 void append_version(Bytes& out, const Version& version) {
+    const std::size_t before = out.size();
     crypto::CanonicalWriter writer(std::move(out));
     writer.number(static_cast<std::uint16_t>(version.key.size())).raw(version.key);
     write_version(writer, version.now);
     const ChangeId previous = version.previous.value_or(ChangeId{});  // No change has revision 0.
     writer.numbers(previous.revision.value, previous.part, static_cast<std::uint8_t>(version.author.size()));
     out = writer.raw(version.author).raw(version.now.value).take();
+    LOYAL_ASSERT(out.size() - before == version_bytes(version), "version_bytes() must match the encoding");
 }
 
 Result<Version> decode_version(ByteView encoded) {
@@ -82,6 +86,7 @@ Bytes encode_key_entry(const KeyEntry& entry) {
     crypto::CanonicalWriter out(key_entry_bytes);
     out.number(static_cast<std::uint8_t>(entry.exists));
     write_ref(out, entry.version);
+    LOYAL_ASSERT(out.view().size() == key_entry_bytes, "a key's entry is recognized by its size");
     return out.take();
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::kvstore {
 
 namespace {
@@ -32,6 +34,7 @@ class TreeMerger final : private NodeSink {
         while (!changes_.empty()) {
             TRY(apply_change());
         }
+        LOYAL_ASSERT(!is_cutting_, "a cut must mark the node that it ends");
         if (!shifted_max_) {
             provisional_.clear();
         }
@@ -156,6 +159,9 @@ class TreeMerger final : private NodeSink {
             TRY(advance_to(change_key_));
             TRY(tree_.add_record(change_key_, *content));
         }
+        LOYAL_ASSERT(changes_.size() == 1 || changes_[0].table < changes_[1].table ||
+                         (changes_[0].table == changes_[1].table && key_less(changes_[0].key, changes_[1].key)),
+                     "the changes must be sorted, without duplicates");
         changes_ = changes_.subspan(1);
         shifted_ = 0;
         load_change_key();
@@ -206,6 +212,7 @@ Result<void> TreeAssembler::add_record(ByteView tree_key, ByteView content) {
 }
 
 Result<void> TreeAssembler::add_child(std::size_t level, ByteView last_key, const NodeRef& child) {
+    LOYAL_ASSERT(are_empty_below(level), "a subtree must not overtake the records of an unfinished node");
     return builder(level).add_child(last_key, child) ? end_node(level) : Result<void>();
 }
 

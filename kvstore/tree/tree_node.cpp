@@ -98,6 +98,7 @@ std::size_t NodeView::end_of(std::size_t index) const {
 }
 
 ByteView NodeView::entry(std::size_t index) const {
+    LOYAL_ASSERT(index < size_, "the index must be within the node");
     const std::size_t begin = index == 0 ? 0 : end_of(index - 1);
     return entries_.subspan(begin, end_of(index) - begin);
 }
@@ -124,6 +125,7 @@ bool NodeView::has_key_at(std::size_t index, ByteView key) const {
 }
 
 NodeRef NodeView::child(std::size_t index) const {
+    LOYAL_ASSERT(!is_leaf(), "a leaf has no children");
     crypto::CanonicalReader in(content(index));
     const auto number = children_.empty() ? 0 : load_number<std::uint64_t>(children_, index * node_number_bytes);
     return {number, in.digest(), in.number<std::uint64_t>(), in.number<std::uint64_t>(), level() - 1};
@@ -162,6 +164,7 @@ std::uint64_t NodeView::keys_before(std::size_t count) const {
 }
 
 std::uint64_t NodeView::records_before(std::size_t count) const {
+    LOYAL_ASSERT(count <= size_, "the count must be within the node");
     std::uint64_t records = is_leaf() ? count : 0;
     for (std::size_t i = 0; !is_leaf() && i < count; ++i) {
         records += child(i).records;
@@ -234,6 +237,7 @@ bool NodeBuilder::add(ByteView key, ByteView content) {
 }
 
 bool NodeBuilder::add_child(ByteView last_key, const NodeRef& child) {
+    LOYAL_ASSERT(level_ > 0, "a leaf has no children");
     children_.push_back(child.number);
     last_child_ = child;
     crypto::CanonicalWriter content(child_content_bytes);
@@ -268,6 +272,8 @@ bool NodeBuilder::ends_here() const {
 }
 
 NodeBuilder::Built NodeBuilder::take(std::uint64_t number) {
+    LOYAL_ASSERT(!slots_.empty(), "a node must have an entry");
+    LOYAL_ASSERT(children_.size() == (level_ > 0 ? slots_.size() : 0), "each entry of an inner node must have a child");
     crypto::CanonicalWriter out(sizeof(crypto::Digest) + encoded_bytes() + crypto::checksum_bytes);
     out.digest({});  // filled in below
     out.numbers(static_cast<std::uint8_t>(level_), static_cast<std::uint16_t>(slots_.size()),

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
+
 namespace loyal::kvstore {
 
 void InnerNodeCache::use_for(const NodeRef& root) {
@@ -71,6 +73,7 @@ Result<void> TreeCursor::skip_to(ByteView from) {
 }
 
 Result<void> TreeCursor::descend(ByteView from) {
+    LOYAL_ASSERT(!path_.empty(), "a descent must start at a node");
     while (true) {
         Step& last = path_.back();
         const std::size_t found = last.node.lower_bound(from);

@@ -1,5 +1,6 @@
 #include "kvstore/tree/tree_writer.h"
 
+#include "base/assert.h"
 #include "kvstore/tree/tree_tables.h"
 
 namespace loyal::kvstore {
@@ -42,11 +43,13 @@ Result<TreeRoot> TreeWriter::begin() {
 }
 
 Result<void> TreeWriter::append(const SegmentBuilder& segment) {
+    LOYAL_ASSERT(txn_ != nullptr && !segment.empty(), "append() requires begin(), and a version");
     TRY(segment.write(*txn_, history_key(segment.last())));
     return count_written(segment.bytes());
 }
 
 Result<NodeBuilder::Built> TreeWriter::store(NodeBuilder& node) {
+    LOYAL_ASSERT(txn_ != nullptr, "store() requires begin()");
     NodeBuilder::Built built = node.take(next_node_++);
     TRY(txn_->append(tree_nodes.index, node_key(built.ref.number), built.stored));
     TRY(count_written(built.stored.size()));
@@ -60,6 +63,9 @@ void TreeWriter::release(std::span<const ChangeId> versions) {
 // The kept roots are read again, because another thread can have released some between two transactions.
 Result<void> TreeWriter::finish(const NodeRef& root, const TreeLabel& label, Durability durability,
                                 const ProvisionalNodes& provisional) {
+    LOYAL_ASSERT(txn_ != nullptr, "finish() requires begin(), and must be called only once");
+    LOYAL_ASSERT(!label.is_kept || provisional.empty(),
+                 "a kept tree must be canonical, because all replicas compare its root");
     TreeRoots roots = TRY(read_tree_roots(*txn_));
     TRY(write_garbage(*txn_, label.height, roots.kept, std::move(garbage_)));
     if (roots.current.is_provisional || !provisional.empty()) {

@@ -1,10 +1,12 @@
 #include "kvstore/tree/version_scan.h"
 
+#include "base/assert.h"
 #include "kvstore/tree/tree_reader.h"
 
 namespace loyal::kvstore {
 
 Result<bool> VersionScan::step(const ReadTxn& txn, std::size_t records_max) {
+    LOYAL_ASSERT(records_max > 0, "a step must make progress");
     TreeCursor cursor(txn, root_, false);
     TRY(cursor.start(next_key_));
     std::vector<VersionRef> versions;

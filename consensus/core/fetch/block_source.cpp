@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/limits.h"
 
 namespace loyal::consensus {
@@ -50,7 +51,8 @@ void BlockSource::sent(RangeRequest request, std::uint64_t now_ms) {
         arrived_bytes_.reset();
     }
     if (requests_.size() >= 2 * ServeCommitted::pipelined_max) {
-        requests_.pop_front();  // It is late, because the late requests come first.
+        LOYAL_ASSERT(requests_.front().late, "the late requests must come first, and only they may be dropped");
+        requests_.pop_front();
     }
     if (exceeded_ms_ && now_ms - *exceeded_ms_ > source_unlimited_ms) {
         exceeded_ms_.reset();
@@ -199,6 +201,7 @@ std::uint64_t BlockSource::overdue_ms() const {
 }
 
 std::uint64_t BlockSource::silent_ms(std::uint64_t now_ms) const {
+    LOYAL_ASSERT(now_ms >= turn_ms_ && now_ms >= heard_ms_, "ticks must not go back");
     return now_ms - std::max(turn_ms_, heard_ms_);
 }
 

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace loyal::consensus {
 
 // The first header that arrives for a height stays. Two certified headers can differ only if more than f replicas are
@@ -43,6 +45,7 @@ void FetchedBlocks::set_body(Certified& entry, BlockPtr block) {
     certified_bytes_ += block->body->size();
     entry.block = std::move(block);
     for (auto highest = certified_.rbegin(); certified_bytes_ > bytes_max; ++highest) {
+        LOYAL_ASSERT(highest != certified_.rend(), "only buffered bodies may be counted");
         if (const BlockPtr dropped = std::exchange(highest->second.block, nullptr)) {
             certified_bytes_ -= dropped->body->size();
         }
@@ -67,6 +70,7 @@ void FetchedBlocks::add_proposal(const BlockPtr& block, bool replaces) {
 }
 
 void FetchedBlocks::drop_proposal(std::map<Height, BlockPtr>::iterator at) {
+    LOYAL_ASSERT(proposal_bytes_ >= at->second->body->size(), "every buffered proposal must be counted");
     proposal_bytes_ -= at->second->body->size();
     proposals_.erase(at);
 }
@@ -81,6 +85,8 @@ void FetchedBlocks::committed(Height height) {
         certified_bytes_ -= block == nullptr ? 0 : block->body->size();
         certified_.erase(certified_.begin());
     }
+    LOYAL_ASSERT((!certified_.empty() || certified_bytes_ == 0) && (!proposals_.empty() || proposal_bytes_ == 0),
+                 "an empty buffer must count no bytes");
 }
 
 void FetchedBlocks::drop_proposals_above(Height base) {
