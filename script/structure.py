@@ -116,9 +116,10 @@ FORBIDDEN = (
      LMDB),
 )
 
-# Two cycles are accepted. The fault parser looks up the Byzantine behaviors, which implement an interface in faults/.
-# The simulated world owns its clients, which use its scenario, scheduler and random numbers.
-ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/clients -> sim"}
+# Three cycles are accepted. The fault parser looks up the Byzantine behaviors, which implement an interface in faults/.
+# The simulated world owns its clients, which use its scenario, scheduler and random numbers. It also starts the
+# round-by-round schedules, which drive it.
+ACCEPTED_CIRCLES = {"faults -> faults/traitors -> faults", "sim -> sim/clients -> sim", "sim -> sim/rounds -> sim"}
 
 FILES_OF_A_KIND_MAX = 30
 

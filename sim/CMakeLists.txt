@@ -15,6 +15,7 @@ loyal_library(loyal_sim
             hosts/connections.cpp hosts/host_faults.cpp
             adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp
             random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
+            rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
             sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
             disturbances.cpp latency_checker.cpp
             sim_file_system.cpp

@@ -203,6 +203,10 @@ std::string describe(const Scenario& s) {
     if (s.governed) {
         text += "  governed   the hostile client is the admin of an organization\n";
     }
+    if (!s.schedule.empty()) {
+        return text + fmt::format("  schedule   {}; --trace prints its rounds{}\n", fmt::join(s.schedule, ","),
+                                  s.twins.empty() ? "" : "; the Byzantine replica has a twin");
+    }
     text += fmt::format("  faults     {} until {} ms\n", s.plan.size(), s.faults_end_us / ms);
     for (const PlannedFault& planned : s.plan) {
         text += "    " + text_of(planned) + "\n";

@@ -160,6 +160,7 @@ int swarm(Arguments arguments) {
             fmt::print("... and {} more\n", report.failures.size() - failures_told_max);
             break;
         }
+        arguments.reduction.mix.prefix = failure.prefix;
         fmt::print("FAIL seed {}: {}\n  replay: {}\n", failure.seed, first_line(failure.reason),
                    arguments.reduction.command(failure.seed));
     }
@@ -172,6 +173,9 @@ int swarm(Arguments arguments) {
                static_cast<double>(report.ran) / seconds(), report.failures.size(), summary(report.totals),
                milliseconds(report.totals.recovery_us));
     fmt::print("an operation used at most {:.0f} % of its latency bound\n", 100 * report.totals.latency_share);
+    if (options.mix.kind == MixKind::rounds) {
+        fmt::print("{} protocol states reached\n", report.states);
+    }
     if (const Endurance::Longest& steady = report.totals.steady; options.mix.kind == MixKind::steady) {
         fmt::print(
             "under steady load: longest time without a vote {:.1f} ms, slowest request {:.1f} ms, at most {} correct "
@@ -275,7 +279,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
            fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
                        "steady load after the faults; hostile-client adds a client that breaks the protocol; mutate "
                        "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
-                       "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall",
+                       "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall; "
+                       "rounds chooses the receivers of each round of each view",
                        fmt::join(names, ", ")))
         ->check(CLI::IsMember(names).description(""));
     app.add_option(
@@ -310,6 +315,10 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_flag("--throttle", arguments.reduction.throttles,
                  "Make replicas refuse range operations as busy and delay watch events at random during the fault "
                  "phase, as they do under load");
+    app.add_option("--prefix", mix.prefix,
+                   "With --mix rounds: begin with this schedule, as printed in a replay command, and let the seed "
+                   "choose the rest")
+        ->delimiter(',');
     add_geography_options(app, mix);
     add_load_options(app, mix.load);
 }
@@ -365,6 +374,9 @@ int main_of(int argc, char** argv) {
         ->check(CLI::Range(1, 256));
     swarm_command->add_option("--failures", arguments.swarm.failures_max,
                               "Stop after this many failed seeds (default: 0, which runs all seeds)");
+    swarm_command->add_flag_callback(
+        "--unguided", [&arguments] { arguments.swarm.guided = false; },
+        "With --mix rounds: start every seed afresh, instead of continuing schedules that reached rare states");
     add_without(*swarm_command, arguments);
     add_mix(*swarm_command, arguments);
 

@@ -7,6 +7,7 @@
 #include "sim/host_faults.h"
 #include "sim/planner.h"
 #include "sim/random.h"
+#include "sim/rounds/rounds.h"
 #include "sim/scenario_geography.h"
 
 namespace loyal::sim {
@@ -511,7 +512,10 @@ const char* conflicting_option(const Mix& mix) {
     if (names_geography && (mix.kind == MixKind::steady || mix.kind == MixKind::slow_disks)) {
         return "--geography";
     }
-    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
+    if (mix.kind == MixKind::rounds && (names_geography || mix.failures == Failures::crash_stop)) {
+        return names_geography ? "--geography" : "--failure-model crash-stop";
+    }
+    if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks || mix.kind == MixKind::rounds) {
         const bool changes_members = mix.members_every.value_or(0) != 0;
         return mix.timing ? "--timing" : mix.disk_faults ? "--disk-faults" : changes_members ? "--members" : nullptr;
     }
@@ -522,6 +526,9 @@ const char* conflicting_option(const Mix& mix) {
 }
 
 Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
+    if (mix.kind == MixKind::rounds) {
+        return make_rounds_scenario(seed, mix);
+    }
     if (mix.kind == MixKind::load || mix.kind == MixKind::slow_disks) {
         Scenario scenario =
             mix.kind == MixKind::load ? make_load_scenario(seed, mix) : make_slow_disks_scenario(seed, mix);

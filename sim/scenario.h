@@ -298,6 +298,9 @@ struct Scenario {
     std::vector<std::uint16_t> traitors;
     std::vector<PlannedFault> plan;  // The faults to inject, sorted by time.
     std::vector<Cue> cues;
+    // If not empty, a round-by-round schedule takes the place of the fault plan (see rounds/rounds.h). The first number
+    // is the seed of the cluster's shape, and each further one is the seed of one view.
+    std::vector<std::uint32_t> schedule;
     std::vector<std::uint16_t> twins;  // Byzantine replicas that run as two processes with one key (see host.h).
     TimeUs faults_end_us = 2 * second;
     // Time limit for recovery: all operations must complete within this time after faults have stopped.
@@ -357,6 +360,7 @@ enum class MixKind : std::uint8_t {
     // Runs in which all disks are slow, or stall repeatedly, under a steady load. Only planned rotations may end a
     // view.
     slow_disks,
+    rounds,  // Short runs in which the seed decides who receives each round of each view (see rounds/rounds.h).
 };
 struct MixName {
     MixKind kind;
@@ -370,6 +374,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::load, "load"},
     MixName{MixKind::erasure, "erasure"},
     MixName{MixKind::slow_disks, "slow-disks"},
+    MixName{MixKind::rounds, "rounds"},
 };
 [[nodiscard]] const char* name_of(MixKind kind);
 
@@ -432,6 +437,8 @@ struct Mix {
     std::optional<std::uint64_t> mbit = {};
     std::optional<std::size_t> large_bytes = {};
     LoadShape load = {};
+    // With MixKind::rounds: the beginning of Scenario::schedule. The seed chooses the rest.
+    std::vector<std::uint32_t> prefix = {};
 };
 
 // Checks that the options in `mix` are compatible with the selected family of scenarios (`mix.kind`). Returns the name

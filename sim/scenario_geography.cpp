@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "faults/fault_model.h"
+#include "sim/rounds/rounds.h"
 #include "sim/sim_signer.h"
 
 namespace loyal::sim {
@@ -149,6 +150,9 @@ Result<void> check_mix(const Mix& mix) {
     const auto refuse = [](const std::string& why) { return fail(Errc::invalid_argument, why); };
     if (const char* option = conflicting_option(mix)) {
         return refuse(fmt::format("--mix {} cannot be combined with {}; omit one of them", name_of(mix.kind), option));
+    }
+    if (mix.prefix.size() > (mix.kind == MixKind::rounds ? schedule_prefix_max : 0)) {
+        return refuse(fmt::format("--prefix needs --mix rounds, and takes at most {} numbers", schedule_prefix_max));
     }
     const std::string name = mix.geography.value_or(Mix::geography_some);
     if (name != Mix::geography_some && name != Mix::geography_none && name != Mix::geography_random) {

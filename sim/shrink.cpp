@@ -65,6 +65,7 @@ Scenario Reduction::apply(std::uint64_t seed) const {
 std::string Reduction::command(std::uint64_t seed) const {
     std::string text = fmt::format("loyal-sim run --seed {}", seed);
     text += mix.kind != MixKind::ordinary ? fmt::format(" --mix {}", name_of(mix.kind)) : "";
+    text += mix.prefix.empty() ? "" : fmt::format(" --prefix {}", fmt::join(mix.prefix, ","));
     if (keep) {
         text += keep->empty() ? " --keep none" : fmt::format(" --keep {}", fmt::join(*keep, ","));
     }

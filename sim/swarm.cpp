@@ -9,11 +9,13 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <map>
 #include <memory>
 #include <optional>
 #include <type_traits>
 
 #include "base/assert.h"
+#include "sim/rounds/guide.h"
 
 namespace loyal::sim {
 namespace {
@@ -203,8 +205,10 @@ void add(RunNumbers& total, const RunNumbers& one) {
 // Worker i runs the seeds first+i, first+i+jobs, ...; a new worker takes over behind a seed that ended the old one.
 class Swarm {
  public:
-    Swarm(const SwarmOptions& options, const std::function<void(const SwarmReport&)>& progress)
-        : options_(options), progress_(progress) {}
+    using MixOf = std::function<Mix(std::uint64_t seed)>;
+
+    Swarm(const SwarmOptions& options, const std::function<void(const SwarmReport&)>& progress, MixOf mix_of)
+        : options_(options), progress_(progress), mix_of_(std::move(mix_of)) {}
 
     [[nodiscard]] SwarmReport run() {
         const std::size_t jobs = std::max<std::size_t>(1, options_.jobs);
@@ -236,12 +240,12 @@ class Swarm {
             return;
         }
         lane.worker = std::make_unique<Worker>(
-            [seed = lane.next, end, step = lanes_step(), mix = options_.mix,
+            [seed = lane.next, end, step = lanes_step(), mix_of = mix_of_,
              edit = options_.edit]() mutable -> std::optional<Scenario> {
                 if (seed >= end) {
                     return {};
                 }
-                Scenario scenario = make_scenario(seed, mix);
+                Scenario scenario = make_scenario(seed, mix_of(seed));
                 if (edit) {
                     edit(scenario);
                 }
@@ -312,14 +316,63 @@ class Swarm {
 
     const SwarmOptions& options_;
     const std::function<void(const SwarmReport&)>& progress_;
+    MixOf mix_of_;
     std::vector<Lane> lanes_;
     SwarmReport report_;
 };
 
+// Runs the seeds in generations of a fixed size. The guide learns only between two generations, and in the order of the
+// seeds, so a seed's schedule does not depend on the number of workers.
+SwarmReport run_generations(const SwarmOptions& options, const std::function<void(const SwarmReport&)>& progress) {
+    constexpr std::uint64_t generation_seeds = 50;
+    Guide guide;
+    const auto mix_of = [&](std::uint64_t seed) {
+        Mix mix = options.mix;
+        mix.prefix = options.guided && mix.prefix.empty() ? guide.prefix_for(seed) : mix.prefix;
+        return mix;
+    };
+    std::map<std::uint64_t, RunNumbers> results;
+    SwarmOptions generation = options;
+    generation.on_run = [&](std::uint64_t seed, const RunResult& result) {
+        if (result.passed) {
+            results.emplace(seed, result.numbers);
+        }
+        if (options.on_run) {
+            options.on_run(seed, result);
+        }
+    };
+    SwarmReport report;
+    while (report.ran < options.seeds && (options.failures_max == 0 || report.failures.size() < options.failures_max)) {
+        generation.first = options.first + report.ran;
+        generation.seeds = std::min(generation_seeds, options.seeds - report.ran);
+        generation.failures_max = options.failures_max == 0 ? 0 : options.failures_max - report.failures.size();
+        SwarmReport part = Swarm(generation, {}, mix_of).run();
+        report.ran += part.ran;
+        add(report.totals, part.totals);
+        for (SwarmFailure& failure : part.failures) {
+            failure.prefix = mix_of(failure.seed).prefix;
+            report.failures.push_back(std::move(failure));
+        }
+        Guide next = guide;
+        for (const auto& [seed, numbers] : std::exchange(results, {})) {
+            next.learn(make_scenario(seed, mix_of(seed)).schedule, numbers);
+        }
+        guide = std::move(next);
+        report.states = guide.states();
+        if (progress) {
+            progress(report);
+        }
+    }
+    return report;
+}
+
 }  // namespace
 
 SwarmReport run_swarm(const SwarmOptions& options, const std::function<void(const SwarmReport&)>& progress) {
-    return Swarm(options, progress).run();
+    if (options.mix.kind == MixKind::rounds) {
+        return run_generations(options, progress);
+    }
+    return Swarm(options, progress, [&](std::uint64_t) { return options.mix; }).run();
 }
 
 RunResult run_isolated(const Scenario& scenario, bool throttles, std::uint64_t time_max_s) {

@@ -25,6 +25,8 @@ struct SwarmOptions {
     EditScenario edit;
     bool go_on = false;      // If true, a run continues after a failed check (see RunOptions::go_on).
     bool throttles = false;  // See RunOptions::throttles.
+    // With MixKind::rounds: if true, some seeds continue the schedules that reached rare states (see rounds/guide.h).
+    bool guided = true;
     // Called with the result of each run, not necessarily in seed order.
     std::function<void(std::uint64_t seed, const RunResult&)> on_run;
 };
@@ -32,6 +34,7 @@ struct SwarmOptions {
 struct SwarmFailure {
     std::uint64_t seed = 0;
     std::string reason;
+    std::vector<std::uint32_t> prefix = {};  // The Mix::prefix that a guided swarm gave this seed. A replay needs it.
 };
 
 struct SwarmReport {
@@ -40,6 +43,7 @@ struct SwarmReport {
     // The combined statistics of all runs. Most fields are sums. The highest view, the recovery time and the latency of
     // the slowest operation are maxima.
     RunNumbers totals;
+    std::size_t states = 0;  // With MixKind::rounds: the number of different abstract states that the runs reached.
 };
 
 // Runs the seeds and returns the results. Calls `progress` periodically with the results so far.

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/governed_clients.h"
 #include "sim/random_changes.h"
+#include "sim/rounds/rounds.h"
 
 namespace loyal::sim {
 
@@ -406,6 +407,8 @@ void World::end_faults() {
     trace_.event("faults-end", 0);
     drops = nullptr;
     parts = nullptr;
+    drops_request = nullptr;
+    drops_response = nullptr;
     for (Host& host : hosts_) {
         host.record.crashes_entering.reset();
         host.hears_of_epochs = host.ends_epochs = true;
@@ -623,6 +626,9 @@ void World::check_histories(RunNumbers& numbers) {
 }
 
 RunResult run_scenario(const Scenario& scenario, const RunOptions& options) {
+    if (!scenario.schedule.empty()) {
+        return run_rounds(scenario, options);
+    }
     World world(scenario, options);
     std::optional<RandomChanges> changes;
     if (scenario.changes_of_members > 0) {

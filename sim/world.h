@@ -3,6 +3,7 @@
 // changes, each replica and client learns of a change independently.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -82,6 +83,9 @@ struct RunNumbers {
     // most bytes of fetched blocks and state that were sent to one replica.
     TimeUs catch_up_us = 0;
     std::uint64_t fetched_bytes = 0;
+    // With Scenario::schedule: the abstract state of the cluster after each view (see rounds/rounds.h), followed by
+    // zeros.
+    std::array<std::uint32_t, 16> states = {};
 };
 
 struct RunResult {
@@ -126,6 +130,9 @@ class World final : private ClientWorld {
     // An optional test hook that separates clients from hosts. If it returns true for a pair, the client neither
     // connects to that host nor learns of membership changes from it.
     std::function<bool(std::size_t client, const Host& host)> parts;
+    // Optional hooks like `drops`, for the requests of clients and for the responses to them.
+    std::function<bool(std::size_t client, const Host& to, const wire::ClientMessage& message)> drops_request;
+    std::function<bool(const Host& from, std::size_t client, const wire::ReplicaMessage& message)> drops_response;
     // Delivers the message as if `from` had sent it. Returns false if the receiver rejected it.
     bool inject(const Host& from, Host& to, const consensus::PeerMessage& message);
 
@@ -162,6 +169,7 @@ class World final : private ClientWorld {
 
  private:
     friend class Host;
+    friend class Rounds;
 
     struct ClientLink {
         replica::LinkId id = 0;

@@ -428,6 +428,9 @@ void World::client_request(std::size_t client, ReplicaId to, const wire::ClientM
         return;
     }
     Host& server = *links_[client][to.value].server;
+    if (drops_request && drops_request(client, server, message)) {
+        return;
+    }
     auto frame = std::make_shared<Bytes>(wire::encode(message));
     const std::uint64_t id =
         is_probe(message) ? 0 : observe_sent(static_cast<std::uint16_t>(first_client + client), server.party, message);
@@ -464,6 +467,9 @@ void World::client_send(const Host& from, replica::LinkId link, const wire::Repl
         return;
     }
     const std::size_t client = ends->second.first;
+    if (drops_response && drops_response(from, client, message)) {
+        return;
+    }
     const ReplicaId index(static_cast<std::uint16_t>(ends->second.second));
     auto frame = std::make_shared<Bytes>(wire::encode(message));
     const std::uint64_t id =

@@ -92,6 +92,24 @@ void SimClient::submit(Operation operation, client::OnWrite done) {
     pump();
 }
 
+void SimClient::start_put() {
+    ++outstanding_;
+    Call call = begin(false);
+    call.op.kind = Kind::put;
+    call.op.value = new_value();
+    kvstore::Put put{bytes_of(call.key), bytes_of(*call.op.value)};
+    write(std::move(call), std::move(put));
+    pump();
+}
+
+void SimClient::start_get() {
+    ++outstanding_;
+    Call call = begin(false);
+    Range range{bytes_of(call.key)};
+    read(std::move(call), std::move(range));
+    pump();
+}
+
 void SimClient::admitted() {
     may_ask_ = true;
     issue();

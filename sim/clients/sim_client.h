@@ -74,6 +74,9 @@ class SimClient {
     // checked against the reference model.
     void submit(kvstore::Operation operation, client::OnWrite done);
     void run_scripted(const ScriptedOperation& scripted);
+    // These two start an operation on a key of the workload now, however many are pending. It is checked as usual.
+    void start_put();
+    void start_get();
     // Tells a client that started without permissions that it has been granted them, so that it starts its workload
     // (see WorkloadShape::newcomer).
     void admitted();

@@ -9,6 +9,8 @@ loyal_test(sim_test
 loyal_test(sim_mutants_test SOURCES mutants_test.cpp LINK loyal_sim LABELS sim)
 # Tests of silent connections, and searches for the defects that silence, corrected clocks and slow disks once caused.
 loyal_test(sim_hosts_test SOURCES hosts_test.cpp LINK loyal_sim LABELS sim)
+# Tests of the round-by-round schedules and of the swarm that they guide.
+loyal_test(sim_rounds_test SOURCES rounds_test.cpp LINK loyal_sim LABELS sim)
 # Tests of disks that fail, corrupt data, lose data or revert to an older image, both individually and in a swarm.
 loyal_test(sim_disk_faults_test SOURCES disk_faults_test.cpp erasure_test.cpp LINK loyal_sim LABELS sim)
 # Runs each Byzantine behavior in a whole cluster. The cluster must withstand up to f Byzantine replicas, and the
