@@ -374,10 +374,10 @@ EnvelopePool::Due EnvelopePool::to_relay(std::uint64_t tick, const RelayPolicy& 
         if (due.relay.size() < relays_at_once_max && (is_new || tick - entry.relayed_tick >= policy.again + transfer)) {
             if (is_new) {
                 entry.at_leader_tick = tick;
+                queued_bytes_ += envelope.bytes.size();  // A primary could cause repeats to hold up other relays.
             }
             entry.held_back = false;
             entry.relayed_tick = tick;
-            queued_bytes_ += envelope.bytes.size();
             due.relay.push_back(envelope);
         }
     }
