@@ -3,12 +3,15 @@
 // rejects the block, which leads to a view change.
 //
 // `bad-checkpoint`: the header carries an invented checkpoint height and root, which a replica that is catching up
-// would trust.
+// would trust. With the argument `root`, the primary changes only the root in the headers that must carry one, so that
+// nothing but a comparison of the roots reveals the lie.
 //
 // `wrong-execution`: the replica's state machine computes wrong results. Clients receive wrong outcomes and values,
 // which are identical at all replicas with this behaviour. The headers that it proposes carry a wrong digest of the
 // executed state. As a backup replica it votes correctly: if it compared headers with its wrong digests, it would
-// reject every block and be effectively silent, which is a weaker attack.
+// reject every block and be effectively silent, which is a weaker attack. With the argument `twice`, it only
+// repeats an envelope in each of its blocks, as if the envelope should execute twice.
+#include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
 
@@ -45,6 +48,12 @@ class FalseHeaders : public FaultModel {
 void false_checkpoint(Header& header, Envelopes&) {
     header.checkpoint = header.height;
     header.checkpoint_root = crypto::digest_of("false-root", header.parent.view());
+}
+
+void false_root(Header& header, Envelopes&) {
+    if (header.checkpoint.value != 0) {
+        header.checkpoint_root = crypto::digest_of("false-root", header.parent.view());
+    }
 }
 
 // ---- wrong-execution
@@ -123,18 +132,51 @@ class WrongExecution final : public FalseHeaders {
     }
 };
 
-Result<std::unique_ptr<FaultModel>> make_bad_checkpoint(const FaultContext& context, const std::string&) {
-    return std::make_unique<FalseHeaders>(context, false_checkpoint);
+void repeat_envelope(Header&, Envelopes& envelopes) {
+    if (!envelopes.empty()) {
+        envelopes.push_back(envelopes.front());
+    }
+}
+
+Result<void> check_only_mode(const std::string& argument, const std::string& mode) {
+    if (argument.empty() || argument == mode) {
+        return {};
+    }
+    return fail(Errc::invalid_argument,
+                "unknown mode " + faults::quoted(argument) + "; use " + mode + ", or no argument");
+}
+
+Result<void> check_false_part(const std::string& argument) {
+    return check_only_mode(argument, "root");
+}
+
+Result<void> check_execution_mode(const std::string& argument) {
+    return check_only_mode(argument, "twice");
+}
+
+Result<std::unique_ptr<FaultModel>> make_wrong_execution(const FaultContext& context, const std::string& argument) {
+    TRY(check_execution_mode(argument));
+    if (argument.empty()) {
+        return std::make_unique<WrongExecution>(context);
+    }
+    return std::make_unique<FalseHeaders>(context, repeat_envelope);
+}
+
+Result<std::unique_ptr<FaultModel>> make_bad_checkpoint(const FaultContext& context, const std::string& argument) {
+    TRY(check_false_part(argument));
+    return std::make_unique<FalseHeaders>(context, argument.empty() ? false_checkpoint : false_root);
 }
 
 }  // namespace
 
 const BehaviourKind traitors::bad_checkpoint{
-    {"bad-checkpoint", "", "as primary, puts a false checkpoint into its blocks", "signs a false summary"},
-    make_bad_checkpoint};
+    {"bad-checkpoint", "[root]", "as primary, puts a false checkpoint into its blocks", "signs a false summary"},
+    make_bad_checkpoint,
+    check_false_part};
 const BehaviourKind traitors::wrong_execution{
-    {"wrong-execution", "", "returns wrong results to clients and, as primary, proposes a wrong state digest",
+    {"wrong-execution", "[twice]", "returns wrong results to clients and, as primary, proposes a wrong state digest",
      "miscalculates on purpose"},
-    make<WrongExecution>};
+    make_wrong_execution,
+    check_execution_mode};
 
 }  // namespace loyal::faults

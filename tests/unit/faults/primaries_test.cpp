@@ -101,6 +101,20 @@ TEST_F(PrimariesTest, a_reorderer_holds_no_more_than_it_may_and_nothing_as_a_bac
     EXPECT_EQ(fault->submit(admitted("k", 1)).size(), 1U);
 }
 
+TEST_F(PrimariesTest, a_false_root_leaves_the_blocks_without_a_checkpoint_alone) {
+    const auto block = this->block(1, genesis().id, {"a"});
+    const auto fault = make("bad-checkpoint=root");
+    EXPECT_EQ(only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block->id, block->id);
+}
+
+TEST_F(PrimariesTest, a_repeated_envelope_is_proposed_twice) {
+    const auto block = this->block(1, genesis().id, {"a"});
+    const auto fault = make("wrong-execution=twice");
+    const auto told = only<Propose>(fault->to_peer({replica(1), Propose{block, {}}})).block;
+    ASSERT_EQ(told->envelopes.size(), 2U);
+    EXPECT_EQ(told->envelopes.front().digest, told->envelopes.back().digest);
+}
+
 TEST_F(PrimariesTest, a_false_checkpoint_is_told_to_all_alike_and_voted_for) {
     const auto fault = make("bad-checkpoint");
     const auto block = this->block(1, genesis().id, {"a"});
