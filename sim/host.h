@@ -10,6 +10,7 @@
 
 #include "sim/adversary.h"
 #include "sim/checkers/epoch_ledger.h"
+#include "sim/checkers/recovery_checker.h"
 #include "sim/checkers/signing_ledger.h"
 #include "sim/sim_replica.h"
 
@@ -40,6 +41,7 @@ class Host final : private ReplicaWorld {
     struct Record {
         SigningLedger signatures;
         EpochLedger epochs = {};
+        RecoveryChecker recovery = {};
         // These flags track whether a correct replica is unknowingly running on wrong data. The checkers then count it
         // as faulty.
         // - `put_back`: its disk was rolled back to an old image, and it has not noticed that votes are missing.

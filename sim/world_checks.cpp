@@ -15,6 +15,10 @@ namespace {
 
 constexpr std::size_t waiting_sends_max = 64;
 
+Finding about(const Host& host, const Finding& finding) {
+    return finding && host.is_correct() ? Finding(fmt::format("replica {} {}", host.number, *finding)) : Finding();
+}
+
 }  // namespace
 
 void World::report(const Finding& finding) {
@@ -37,6 +41,7 @@ void World::on_recovered(Host& host, const consensus::Recovered& recovered) {
     if (recovered.voting.amnesiac) {
         host.record.put_back = host.record.unaware = false;
     }
+    host.record.recovery.started(recovered.voting);
     if (auto finding = host.record.signatures.recovered(recovered)) {
         violation(fmt::format("replica {} recovered: {}", host.number, *finding));
     }
@@ -54,10 +59,13 @@ void World::on_durable(Host& host, const std::vector<consensus::Persist>& group)
         host.record.signatures.durable(persist.records);
         if (host.is_correct()) {
             note_clock(host);
-            validity_.durable(host.number, persist.records);
+            // A replica with a faulty disk may compare a proposal with a wrong state.
+            const bool has_true_state = !host.record.signatures.disk_lies() && !host.record.ever_deceived;
+            report(about(host, validity_.durable(host.number, persist.records, has_true_state)));
         }
         for (const consensus::LogRecord& record : persist.records) {
             if (const auto* state = std::get_if<consensus::VotingState>(&record)) {
+                report(about(host, host.record.recovery.durable(*state)));
                 crash_if_entering(host, *state);
             }
         }
@@ -69,6 +77,7 @@ void World::on_crashed(Host& host) {
     ++crashes_;
     host.record.put_back = host.record.put_back || host.record.unaware;  // it forgot what the echo told it
     host.record.views.reset();
+    host.record.recovery.crashed();
     host.record.rogue_links.clear();
     disturbances_.crashed(host.number);
     traffic_.stop_judging();
@@ -159,6 +168,7 @@ void World::on_root(Host& host, const consensus::StateRoot& root) {
         violation(fmt::format("DIVERGENCE: replica {} has a different state root than another replica at height {}",
                               host.number, root.height.value));
     }
+    report(validity_.root_computed(root));
 }
 
 void World::on_installed(Host& host, const consensus::Recovered& recovered) {
@@ -201,6 +211,7 @@ void World::on_step(Host& host, const consensus::CoreState& status) {
         }
         observe(Observer::Happening::note, host, "may have lost votes");
     }
+    report(about(host, record.recovery.stepped(status)));
     record.views = {status.promised, status.entered};
     if (status.entered > highest_view_) {
         highest_view_ = status.entered;
@@ -237,7 +248,10 @@ void World::check_step(const Host& host, const consensus::CoreState& status) {
         violation(fmt::format("replica {} reports a diverged state, but its state was never corrupted", host.number));
     }
     if (is_current_member(host)) {
-        report(endurance_.step(host.process.id(), status, chain_));
+        if (const Finding finding = endurance_.step(host.process.id(), status, chain_)) {
+            only_slow_ = only_slow_ || !failure_;
+            violation(*finding);
+        }
     }
 }
 
@@ -323,6 +337,7 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (!from.is_correct()) {
         return;
     }
+    from.record.recovery.sent(message, from.process.id());
     if (auto finding = from.record.epochs.sent(message, from.membership, from.is_member(), end_of(from.epoch()))) {
         violation(fmt::format("replica {} {}", from.number, *finding));
     }

@@ -274,6 +274,7 @@ void World::forget_clock(Host& victim) {
         victim.start();
     } else if (lone_clock_ && lone_clock_->blocks >= learned_after_blocks &&
                !all_within(3 * precision_us + commit_us)) {
+        only_slow_ = only_slow_ || !failure_;
         violation(
             fmt::format("CLOCK: the clock of replica {} still disagrees with the others {} blocks after it was reset",
                         lone_clock_->host->number, lone_clock_->blocks));

@@ -221,6 +221,7 @@ void World::deliver_to_peer(const Sent& sent, Host& to, const Arrival& arrival, 
     if (std::holds_alternative<consensus::Blocks>(sent.frame.message()) && !to.process.expects_blocks(*index)) {
         return;
     }
+    to.record.recovery.received(sent.frame.message(), to.process.id(), sent.from->is_correct());
     // Decoding what a correct replica encoded gives the same message: now and then that is tried.
     if (sent.from->is_correct() && arrival.entropy % 1'000'000 >= scenario_.codec_ppm) {
         return to.process.receive(*index, to.verifier->own(sent.frame.message()));

@@ -3,15 +3,27 @@
 #include <fmt/format.h>
 
 #include <set>
+#include <utility>
 
 namespace loyal::sim {
+namespace {
 
-void ValidityChecker::durable(std::size_t replica, const std::vector<consensus::LogRecord>& records) {
+bool repeats_envelope(const consensus::Block& block) {
+    std::set<crypto::Digest> seen;
+    return block.header.execution_rules >= 1 &&
+           std::ranges::any_of(block.envelopes, [&](const auto& each) { return !seen.insert(each.digest).second; });
+}
+
+}  // namespace
+
+Finding ValidityChecker::durable(std::size_t replica, const std::vector<consensus::LogRecord>& records,
+                                 bool has_true_state) {
     ReplicaLog& log = logs_[replica];
     for (const consensus::LogRecord& record : records) {
         if (const auto* stored = std::get_if<consensus::BlockRecord>(&record)) {
-            const consensus::Header& header = stored->block->header;
-            blocks_.try_emplace(stored->block->id, Stored{header.view, header.parent, stored->block->signature});
+            if (const consensus::Block& block = *stored->block; !blocks_.contains(block.id)) {
+                blocks_.emplace(block.id, Stored{block.header, block.signature, repeats_envelope(block)});
+            }
         } else if (const auto* entered = std::get_if<consensus::NewViewRecord>(&record)) {
             log.bases[entered->message.view] = entered->message.base.block.height;
         } else if (const auto* commit = std::get_if<consensus::CommitRecord>(&record)) {
@@ -19,30 +31,70 @@ void ValidityChecker::durable(std::size_t replica, const std::vector<consensus::
         }
     }
     // A replica that accepts a block and enters the next view in one batch names that block in its VIEW-CHANGE only.
+    Finding first;
     for (const consensus::LogRecord& record : records) {
+        Finding finding;
         if (const auto* voting = std::get_if<consensus::VotingState>(&record)) {
-            accept(log, voting->prep);
+            finding = accept(log, voting->prep, has_true_state);
         } else if (const auto* change = std::get_if<consensus::ViewChangeRecord>(&record)) {
-            accept(log, change->message.last_prep);
+            finding = accept(log, change->message.last_prep, has_true_state);
         }
+        first = first ? first : finding;
     }
+    return first;
+}
+
+Finding ValidityChecker::root_computed(const consensus::StateRoot& root) {
+    if (roots_.try_emplace(root.height, root.root).first->second == root.root) {
+        return {};
+    }
+    return fmt::format("VALIDITY: a correct replica accepted a block with a false root of checkpoint {} (N3)",
+                       root.height.value);
+}
+
+const char* ValidityChecker::check_accepted(const Stored& block) {
+    const consensus::Header& header = block.header;
+    if (block.repeats_envelope) {
+        return "it contains an envelope twice";
+    }
+    if (const std::size_t executed = header.executed.value;
+        executed > 0 && (executed >= digests_.size() || header.executed_digest != digests_[executed])) {
+        return "no correct replica has computed its execution digest";
+    }
+    if (header.checkpoint.value != 0 && root_computed({header.checkpoint, header.checkpoint_root})) {
+        return "its checkpoint root is false";
+    }
+    const auto parent = blocks_.find(header.parent);
+    const bool may_count_on =
+        parent == blocks_.end() ? header.height.value > 1 : header.hlc.packed == parent->second.header.hlc.packed + 1;
+    if (!may_count_on && header.hlc.wall_ms() > latest_clock_ms_ + precision_ms_) {
+        return "its timestamp is ahead of every correct replica's clock";
+    }
+    return nullptr;
 }
 
 // Marks the blocks of the head's view that lie above that view's base and above what the replica knew to be committed.
-void ValidityChecker::accept(const ReplicaLog& log, const consensus::Prepared& head) {
+Finding ValidityChecker::accept(const ReplicaLog& log, const consensus::Prepared& head, bool checks) {
     const auto base = log.bases.find(head.view);
     if (base == log.bases.end() && !consensus::opens_epoch(head.view)) {
-        return;
+        return {};
     }
+    Finding finding;
     const consensus::Height floor = base == log.bases.end() ? log.committed : std::max(log.committed, base->second);
     for (consensus::BlockRef at = head.block; at.height > floor;) {
         const auto found = blocks_.find(at.id);
-        if (found == blocks_.end() || found->second.view != head.view) {
-            return;
+        if (found == blocks_.end() || found->second.header.view != head.view) {
+            break;
         }
-        found->second.accepted = true;
-        at = {at.height.minus(1), found->second.parent};
+        Stored& block = found->second;
+        block.accepted = true;
+        if (const char* violated = checks && !std::exchange(block.checked, true) ? check_accepted(block) : nullptr) {
+            finding = fmt::format("accepted block {} of view {} at height {}, but {} (N3)", at.id.short_hex(),
+                                  head.view.value, at.height.value, violated);
+        }
+        at = {at.height.minus(1), block.header.parent};
     }
+    return finding;
 }
 
 Finding ValidityChecker::committed(const consensus::Membership& membership, const consensus::Block& block,
@@ -92,16 +144,12 @@ const char* ValidityChecker::check_content(const consensus::Membership& membersh
     if (!is_signed(primary, consensus::SignDomain::propose, block.id, blocks_.at(block.id).signature)) {
         return "the primary of its view did not sign it";
     }
-    std::set<crypto::Digest> seen;
     for (const consensus::Envelope& envelope : block.envelopes) {
         if (!is_signed(envelope.key, consensus::SignDomain::submit, envelope.digest, envelope.signature)) {
             return "it contains an envelope that its client did not sign";
         }
-        if (!seen.insert(envelope.digest).second && header.execution_rules >= 1) {
-            return "it contains an envelope twice";
-        }
     }
-    return nullptr;
+    return repeats_envelope(block) ? "it contains an envelope twice" : nullptr;
 }
 
 const char* ValidityChecker::check_position(const consensus::Membership& membership,

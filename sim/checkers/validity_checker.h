@@ -3,6 +3,7 @@
 // - Some correct replica accepted the block as a proposal, in the view in which it was proposed, and logged that.
 //   Obtaining the block through a view change or a commit certificate does not count.
 // - The block meets those validation rules that can be verified from the committed chain alone.
+// It also checks the content of each block when a correct replica first accepts it, even if the block never commits.
 // The checker reads only log records and blocks. It shares no logic with the consensus core or the message verifier.
 #pragma once
 
@@ -26,7 +27,10 @@ class ValidityChecker {
 
     // ---- Functions through which the simulation reports what correct replicas did
     // Notes the log records that a replica made durable. `replica` is any number that identifies it for the whole run.
-    void durable(std::size_t replica, const std::vector<consensus::LogRecord>& records);
+    // If `has_true_state` is true, the blocks that the replica accepted with these records are checked.
+    Finding durable(std::size_t replica, const std::vector<consensus::LogRecord>& records, bool has_true_state = false);
+    // Checks a checkpoint's root against the blocks that were accepted with a root for that checkpoint.
+    [[nodiscard]] Finding root_computed(const consensus::StateRoot& root);
     void clock_read(std::uint64_t wall_ms) { latest_clock_ms_ = std::max(latest_clock_ms_, wall_ms); }
 
     // Checks a committed block. Call it once per height, in order. `membership` is the membership of the block's epoch,
@@ -37,19 +41,20 @@ class ValidityChecker {
 
  private:
     struct Stored {
-        consensus::View view;
-        crypto::Digest parent;
+        consensus::Header header;
         // The primary's signature on the block, taken from the first copy that any replica logged. Later copies may
         // lack it, because a block that is fetched with its commit certificate needs no signature.
         crypto::Signature signature;
-        bool accepted = false;
+        bool repeats_envelope = false;
+        bool accepted = false, checked = false;
     };
     struct ReplicaLog {
         std::map<consensus::View, consensus::Height> bases;
         consensus::Height committed;
     };
 
-    void accept(const ReplicaLog& log, const consensus::Prepared& head);
+    [[nodiscard]] Finding accept(const ReplicaLog& log, const consensus::Prepared& head, bool checks);
+    [[nodiscard]] const char* check_accepted(const Stored& block);
     // These two functions check a block's content and its position in the chain. Each returns a description of the
     // violated rule, or null if the block is valid.
     [[nodiscard]] const char* check_content(const consensus::Membership& membership,
@@ -62,6 +67,7 @@ class ValidityChecker {
     std::uint64_t latest_clock_ms_ = 0;  // The latest wall-clock time that any correct replica has read so far, in ms.
     std::unordered_map<crypto::Digest, Stored> blocks_;
     std::map<std::size_t, ReplicaLog> logs_;
+    std::map<consensus::Height, crypto::Digest> roots_;  // The first root of each checkpoint, computed or accepted.
     consensus::Header parent_;  // Header of the last committed block, which is the parent of the next block to check.
     consensus::Height extra_checkpoint_;  // The height of the last one, or 0.
     std::uint64_t extra_checkpoints_ = 0;

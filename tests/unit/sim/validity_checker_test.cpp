@@ -58,6 +58,11 @@ class ValidityCheckerTest : public ::testing::Test {
         voting.prep = {view_, voted->ref()};
         checker_.durable(0, {consensus::BlockRecord{voted}, voting});
     }
+    [[nodiscard]] std::string accept(const consensus::BlockPtr& accepted) {
+        consensus::VotingState voting;
+        voting.prep = {view_, accepted->ref()};
+        return checker_.durable(0, {consensus::BlockRecord{accepted}, voting}, true).value_or("");
+    }
     [[nodiscard]] std::string commit(const consensus::BlockPtr& committed) {
         head_ = committed->ref();
         return checker_.committed(membership_, *committed, committed->id).value_or("");
@@ -98,6 +103,25 @@ TEST_F(ValidityCheckerTest, a_block_that_was_fetched_as_committed_is_not_accepte
 TEST_F(ValidityCheckerTest, envelopes_are_checked_again) {
     EXPECT_THAT(vote_and_commit(block({envelope(nullptr)})), testing::HasSubstr("did not sign"));
     EXPECT_THAT(vote_and_commit(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
+}
+
+TEST_F(ValidityCheckerTest, an_accepted_block_is_checked_even_if_it_never_commits) {
+    EXPECT_EQ(vote_and_commit(block({envelope(&client_)})), "");
+    EXPECT_EQ(accept(block({envelope(&client_)})), "");
+    EXPECT_THAT(accept(block({envelope(&client_), envelope(&client_)})), testing::HasSubstr("twice"));
+    EXPECT_FALSE(checker_.root_computed({consensus::Height(1), head_.id}));
+    const std::vector<std::pair<const char*, Edit>> defects{
+        {"digest", [](auto& header) { header.executed_digest = {}; }},
+        {"root", [](auto& header) { header.checkpoint = consensus::Height(1); }},
+        {"timestamp", [](auto& header) { header.hlc = consensus::Hlc(1'251, 0); }}};
+    for (const auto& [expected, edit] : defects) {
+        EXPECT_THAT(accept(block({envelope(&client_)}, edit)), testing::HasSubstr(expected));
+    }
+}
+
+TEST_F(ValidityCheckerTest, an_accepted_root_is_checked_when_the_true_one_is_computed) {
+    EXPECT_EQ(accept(block({envelope(&client_)}, [](auto& header) { header.checkpoint = consensus::Height(4); })), "");
+    EXPECT_TRUE(checker_.root_computed({consensus::Height(4), crypto::digest_of("test", view_of("root"))}));
 }
 
 TEST_F(ValidityCheckerTest, headers_are_checked_again) {
