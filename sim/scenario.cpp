@@ -389,6 +389,44 @@ Scenario make_mutating_scenario(std::uint64_t seed, const Mix& mix) {
     return s;
 }
 
+// In other runs, a Byzantine replica is rarely the primary when its lie matters, and the backup replicas are never slow
+// to compute a root.
+Scenario make_bad_primary_scenario(std::uint64_t seed, const Mix& mix) {
+    Scenario s;
+    s.seed = seed;
+    Random random(seed, shape_stream);
+    shape_cluster(s, random, mix);
+    s.n = 4;
+    s.window = random.between(1, 2);
+    s.checkpoint_interval = 4 * s.window;
+    shape_network(s, random);
+    shape_machines(s, random);
+    s.disk.root_lag_us = random.one_in(2) ? random.between(1, 60) * ms : 0;
+    s.faults_end_us = 500 * ms;
+    s.workload.operations = 15;
+    s.workload.think_us = random.between(5, 30) * ms;
+    s.workload.mix.puts = 60;
+    faults::Behaviour lie;
+    TimeUs begin = random.below(100) * ms;
+    switch (random.below(6)) {
+        case 0: lie = {"bad-checkpoint", "root"}; break;
+        case 1: lie = {"wrong-execution", ""}; break;
+        case 2: lie = {"clock-lie", "+" + std::to_string(random.between(100, 3'000)) + "ms"}; break;
+        case 3: lie = {"wrong-execution", "twice"}; break;
+        case 4: lie = {"mutate", ""}; break;
+        default:  // The primary grants leases with old timestamps, and its successors expire them.
+            lie = {"clock-lie", "-" + std::to_string(random.between(100, s.core.message_delay_ms)) + "ms"};
+            begin = 0;
+            s.core.tenure_ms = random.between(300, 1'000);
+            s.core.tenure_blocks = consensus::Options().tenure_blocks;
+            s.workload.mix.leases = 80;
+            s.faults_end_us = 5 * second;
+    }
+    s.traitors = {0};
+    s.plan.push_back({begin, faults::Order{{faults::Who::Role::ids, {0}}, faults::Fault(faults::Lies{{lie}})}});
+    return s;
+}
+
 Scenario make_faulty_scenario(std::uint64_t seed, const Mix& mix) {
     Scenario scenario;
     scenario.seed = seed;
@@ -503,7 +541,10 @@ const char* conflicting_option(const Mix& mix) {
     if (mix.kind == MixKind::hostile_client && mix.basic) {
         return "--basic";
     }
-    if (mix.kind == MixKind::mutate) {  // it chooses disk faults itself
+    if (mix.kind == MixKind::bad_primary && (mix.timing || mix.members_every.value_or(0) != 0)) {
+        return mix.timing ? "--timing" : "--members";
+    }
+    if (mix.kind == MixKind::mutate || mix.kind == MixKind::bad_primary) {  // They choose their own faults.
         const bool has_no_liars = mix.failures.value_or(Failures::byzantine) != Failures::byzantine;
         return has_no_liars ? "a crash failure model" : mix.disk_faults ? "--disk-faults" : nullptr;
     }
@@ -536,8 +577,9 @@ Scenario make_scenario(std::uint64_t seed, const Mix& mix) {
         choose_state_format(scenario, mix);
         return scenario;
     }
-    Scenario scenario =
-        mix.kind == MixKind::mutate ? make_mutating_scenario(seed, mix) : make_faulty_scenario(seed, mix);
+    Scenario scenario = mix.kind == MixKind::mutate        ? make_mutating_scenario(seed, mix)
+                        : mix.kind == MixKind::bad_primary ? make_bad_primary_scenario(seed, mix)
+                                                           : make_faulty_scenario(seed, mix);
     scenario.compares_settings = mix.kind == MixKind::mutate;
     add_geography(scenario, mix);
     add_host_faults(scenario, mix);

@@ -155,6 +155,7 @@ struct DiskShape {
     // The size of the log's segment files, and the step by which they grow. 0 means loyald's.
     std::uint64_t segment_bytes = 0, growth_bytes = 0;
     bool erases_log = false;  // If true, the replicas erase all truncated blocks from the segment files.
+    TimeUs root_lag_us = 0;  // Replica i reports the root of a checkpoint i times this much after it is computed.
 };
 // The share of each operation type in the workload, in percent. The remainder are single-key reads.
 struct OperationMix {
@@ -353,6 +354,8 @@ enum class MixKind : std::uint8_t {
     // Runs with many attacks by a client that breaks the protocol's rules, mostly on a healthy network (see
     // hostile_client.h).
     hostile_client,
+    // Short runs in which a Byzantine primary proposes invalid blocks, for example with a false root or timestamp.
+    bad_primary,
     mutate,  // Short runs in which every Byzantine replica sends randomly altered messages.
     load,    // A measurement: closed-loop callers load a cluster that has the default configuration (see LoadShape).
     // Runs with faults of all kinds, a long checkpoint interval and frequent erasures, which take extra checkpoints.
@@ -370,6 +373,7 @@ inline constexpr std::array mix_names{
     MixName{MixKind::ordinary, "ordinary"},
     MixName{MixKind::steady, "steady"},
     MixName{MixKind::hostile_client, "hostile-client"},
+    MixName{MixKind::bad_primary, "bad-primary"},
     MixName{MixKind::mutate, "mutate"},
     MixName{MixKind::load, "load"},
     MixName{MixKind::erasure, "erasure"},

@@ -129,7 +129,9 @@ bool SimReplica::keep_state() {
 void SimReplica::root_ready(const kvstore::StateRoot& root) {
     context_.trace.event("root", id_.value, root.height.value, brief(root.root));
     context_.world.on_root(id_, root);
-    post([this, root] { node_->checkpoint_ready(root); });
+    const auto tell = [this, root] { post([this, root] { node_->checkpoint_ready(root); }); };
+    const TimeUs lag_us = context_.scenario.disk.root_lag_us * id_.value;
+    lag_us == 0 ? tell() : after(lag_us, tell);
 }
 
 // Scrubbing also finds corruption in records that no request reads.
