@@ -10,7 +10,7 @@ loyal_library(loyal_sim
     SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp checkers/linearizability.cpp
             checkers/performance.cpp checkers/signing_ledger.cpp checkers/store_model.cpp checkers/traffic_checker.cpp
             checkers/validity_checker.cpp bandwidth.cpp scenario_geography.cpp
-            checkers/recovery_checker.cpp
+            checkers/recovery_checker.cpp rules/rule_search.cpp rules/rule_table.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
             clients/sim_client_script.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
             hosts/connections.cpp hosts/host_faults.cpp

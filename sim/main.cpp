@@ -9,6 +9,7 @@
 #include <csignal>
 #include <cstdio>
 #include <map>
+#include <random>
 #include <thread>
 
 #include "base/default_signals.h"
@@ -16,6 +17,7 @@
 #include "base/limits.h"
 #include "consensus/rules.h"
 #include "crypto/identity.h"
+#include "sim/rules/rule_search.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
 
@@ -29,6 +31,13 @@ struct Arguments {
     Reduction reduction;
     SwarmOptions swarm;
     std::size_t runs_max = 400;
+};
+
+struct RulesArguments {
+    std::vector<std::string> rules;
+    std::optional<std::uint64_t> first;
+    std::uint64_t seeds = 2'000;
+    bool replays = false;
 };
 
 // script/traces extracts this line and compares it between builds, so its wording must not change.
@@ -203,6 +212,25 @@ int shrink_seed(const Arguments& arguments) {
     return 1;
 }
 
+int search_rules(const RulesArguments& arguments) {
+    const std::vector<std::string> rules = arguments.rules.empty() ? rules_with_evidence() : arguments.rules;
+    const std::uint64_t first = arguments.first.value_or(std::random_device()());
+    return print_removed_rules(rules, first, arguments.seeds, arguments.replays) ? 0 : 1;
+}
+
+CLI::App* add_rules_command(CLI::App& app, RulesArguments& arguments) {
+    CLI::App* command = app.add_subcommand(
+        "rules", "Remove each safety rule in turn, and search for a seed that fails. Example: loyal-sim rules C4 H2");
+    command->add_option("rule", arguments.rules, "Rules to remove (default: all safety rules and some liveness rules)")
+        ->check(CLI::IsMember(rules_with_evidence()).description(""));
+    command->add_option("--first", arguments.first, "First seed of each search (default: random)")
+        ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
+    command->add_option("--seeds", arguments.seeds, "Maximum number of seeds per rule (default: 2000)")
+        ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{INT64_MAX}).description(""));
+    command->add_flag("--replays", arguments.replays, "Also print the command that replays each violation");
+    return command;
+}
+
 void add_reduction(CLI::App& app, Arguments& arguments) {
     app.add_option("--seed", arguments.seed, "Seed from which the scenario is generated")->required();
     app.add_option("--keep", arguments.keep,
@@ -277,7 +305,8 @@ void add_mix(CLI::App& app, Arguments& arguments) {
     app.add_option_function<std::string>(
            "--mix", choose,
            fmt::format("Family of scenarios: {}. The default, ordinary, injects faults of all kinds; steady adds a "
-                       "steady load after the faults; hostile-client adds a client that breaks the protocol; mutate "
+                       "steady load after the faults; hostile-client adds a client that breaks the protocol; "
+                       "bad-primary makes the primary propose invalid blocks; mutate "
                        "makes Byzantine replicas send mutated messages; load measures throughput, latency and traffic; "
                        "erasure adds frequent erasures and snapshots; slow-disks makes all disks slow or stall; "
                        "rounds chooses the receivers of each round of each view",
@@ -387,6 +416,9 @@ int main_of(int argc, char** argv) {
     add_mix(*shrink_command, arguments);
     shrink_command->add_option("--runs", arguments.runs_max, "Maximum number of runs to try (default: 400)");
 
+    RulesArguments rules_arguments;
+    const CLI::App* rules_command = add_rules_command(app, rules_arguments);
+
     crypto::initialize();
     try {
         app.parse(argc, argv);
@@ -396,6 +428,9 @@ int main_of(int argc, char** argv) {
         }
     } catch (const CLI::ParseError& error) {
         return app.exit(error) == 0 ? 0 : 2;
+    }
+    if (rules_command->parsed()) {
+        return search_rules(rules_arguments);
     }
     Mix& mix = arguments.reduction.mix;
     mix.geography = mix.geography.value_or(Mix::geography_some);

@@ -276,7 +276,7 @@ class Swarm {
             } else if (stream_ended) {
                 worker_ended(lane);
             } else if (lane.worker->silent_for(options_.seed_time_max_s)) {
-                fail(lane, fmt::format("the run did not finish within {} s", options_.seed_time_max_s));
+                fail(lane, fmt::format("the run did not finish within {} s", options_.seed_time_max_s), true);
             }
         }
         if (progress_) {
@@ -290,7 +290,7 @@ class Swarm {
         if (options_.on_run) {
             options_.on_run(report.seed, report.result);
         }
-        if (!report.result.passed) {
+        if (!report.result.passed && (!options_.only_unsafe || report.result.numbers.unsafe != 0)) {
             report_.failures.push_back({report.seed, report.result.failure});
         }
     }
@@ -301,9 +301,11 @@ class Swarm {
         }
         fail(lane, lane.worker->last_words());
     }
-    void fail(Lane& lane, const std::string& reason) {
+    void fail(Lane& lane, const std::string& reason, bool hangs = false) {
         ++report_.ran;
-        report_.failures.push_back({lane.next, reason});
+        if (!options_.only_unsafe || !hangs) {
+            report_.failures.push_back({lane.next, reason});
+        }
         if (options_.on_run) {
             RunResult result;
             result.failure = reason;

@@ -1,90 +1,52 @@
-// Each rule left out must be noticed by the swarm: a checker that cannot fail checks nothing. Rules whose absence needs
-// a schedule that random runs do not find are tested one by one in tests/unit/consensus (protocol.md §21).
-#include <gtest/gtest.h>
+// Tests the table of rule switches and the search for removed rules, and runs the seeds that once found a bug.
+// `loyal-sim rules` runs the search for all rules.
+#include <gmock/gmock.h>
 
+#include "consensus/rules.h"
 #include "crypto/identity.h"
+#include "sim/rules/rule_search.h"
 #include "sim/swarm.h"
 
 namespace loyal::sim {
 namespace {
 
-struct Mutant {
-    std::string name;
-    std::vector<std::string> rules_off;
-    std::string expected;     // part of the reason
-    std::uint64_t first = 1;  // where the search begins: at the seed that found it last, if that is far
-    bool disk_faults = false;
-    MixKind mix = MixKind::ordinary;
-};
-void PrintTo(const Mutant& mutant, std::ostream* out) {
-    *out << mutant.name;
+TEST(RuleTable, classifies_every_switch_once) {
+    std::vector<std::string> names;
+    for (const RuleEntry& entry : rule_table()) {
+        names.emplace_back(entry.name);
+    }
+    EXPECT_THAT(names, ::testing::UnorderedElementsAreArray(consensus::rule_switches()));
 }
 
-class MutantsTest : public ::testing::TestWithParam<Mutant> {};
-
-TEST_P(MutantsTest, is_found_within_a_thousand_seeds) {
-    crypto::initialize();
-    SwarmOptions options;
-    options.first = GetParam().first;
-    options.seeds = 1'000;
-    options.jobs = 1;  // the first failing seed is then always the same
-    options.failures_max = 1;
-    options.mix.kind = GetParam().mix;
-    options.mix.basic = GetParam().mix != MixKind::hostile_client;
-    options.mix.disk_faults = GetParam().disk_faults;
-    if (options.first != 1) {  // The seed was found in format 2, and the format changes the schedule.
-        options.mix.state_format = consensus::StateFormat::linked_tables;
+TEST(RuleTable, has_evidence_for_every_safety_rule) {
+    for (const RuleEntry& entry : rule_table()) {
+        EXPECT_FALSE(entry.kind == RuleClass::safety && std::holds_alternative<std::monostate>(entry.evidence))
+            << entry.name;
+        if (const auto* search = std::get_if<RuleSearch>(&entry.evidence)) {
+            EXPECT_TRUE(find_removal(entry.name, entry.kind, *search, 1, 0).has_value()) << entry.name;
+            EXPECT_TRUE(search->masked_by.empty() || std::ranges::count(consensus::rule_switches(), search->masked_by))
+                << entry.name;
+        }
     }
-    options.edit = [](Scenario& scenario) {
-        scenario.core.rules_off = GetParam().rules_off;
-        scenario.state_rules_off = GetParam().rules_off;
-    };
-    const SwarmReport report = run_swarm(options);
-    ASSERT_FALSE(report.failures.empty()) << report.ran << " seeds passed without " << GetParam().name;
-    EXPECT_NE(report.failures.front().reason.find(GetParam().expected), std::string::npos)
-        << "seed " << report.failures.front().seed << ": " << report.failures.front().reason;
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    Swarm, MutantsTest,
-    ::testing::Values(
-        Mutant{"deduplication", {"C4"}, "DUPLICATE"},  // a retry executes again
-        Mutant{"read_target", {"R2"}, "STALE"},        // a read does not wait for its lock
-        Mutant{"new_views_take_up_votes", {"V4-fast"}, "a certified block conflicts", 9553},
-        Mutant{"durable_before_send", {"D1", "guard"}, "durable"},
-        Mutant{"restarted_leader", {"D3", "guard"}, "durable"},        // it goes on leading
-        Mutant{"trusted_committed_height", {"8c"}, "AGREEMENT", 629},  // crash mode, pitfall 18
-        Mutant{"base_is_a_lock", {"8a"}, ""},                          // crash mode, pitfall 17
-        Mutant{"accepting_is_locking", {"8a-accept"}, "lock"},
-        Mutant{"base_is_voted_for_again", {"V5-revote"}, ""},  // pitfall 11; in crash mode a base is a lock
-        Mutant{"path_of_a_certificate", {"cert-path"}, ""},    // pitfall 8
-        Mutant{"time_counts_on", {"H1-parent"}, "LIVENESS", 261},
-        Mutant{"clocks_outlive_processes", {"H4-kept"}, "LIVENESS", 383},
-        Mutant{"clocks_learn_from_what_is_committed", {"H4-merge"}, "CLOCK", 99},
-        Mutant{"the_door_ends_nothing", {"C6"}, "denied", 430},
-        // In this seed a slow disk causes the lone timeout. The seed passes if only T8-disk is off.
-        Mutant{"a_lone_time_out_is_no_promise", {"V1-complaint", "T8-disk"}, "SILENT", 997, false, MixKind::steady},
-        Mutant{"gaps_are_asked_for", {"N10-gap"}, "SILENT", 710, false, MixKind::steady},
-        Mutant{"backups_repeat_admission", {"C2-readmit"}, "VIEW CHANGE", 1, false, MixKind::hostile_client},
-        Mutant{"timeouts_follow_the_disks", {"T8-disk"}, "VIEW CHANGE", 1, false, MixKind::slow_disks},
-        Mutant{"margin_of_leases", {"H5-margin"}, "LEASE", 1911}, Mutant{"amnesia_is_silent", {"A2"}, "", 1, true},
-        Mutant{"rotations_for_amnesiacs_are_rare", {"A4-rate"}, "LIVENESS", 1, true}),
-    [](const auto& one) { return one.param.name; });
-
-TEST(ClockStepsInSimulation, corrected_clocks_are_followed_only_with_rule_H6) {
+bool finds(std::string_view rule, RuleClass kind, const RuleSearch& search, std::uint64_t seeds) {
     crypto::initialize();
-    std::uint64_t seed = 1;
-    while (!make_scenario(seed).steps_clocks || make_scenario(seed).ending != Ending::recover) {
-        ASSERT_LT(++seed, 1'000U);
-    }
-    SwarmOptions options;
-    options.first = seed;
-    options.seeds = 1;
-    EXPECT_TRUE(run_swarm(options).failures.empty()) << "seed " << seed;
-    options.edit = [](Scenario& scenario) { scenario.core.rules_off = {"H6"}; };
-    const SwarmReport report = run_swarm(options);
-    ASSERT_EQ(report.failures.size(), 1U) << "seed " << seed;
-    EXPECT_NE(report.failures.front().reason.find("has not stepped"), std::string::npos);
+    return find_removal(rule, kind, search, 1, seeds).value().has_value();
+}
+
+TEST(RuleSearches, a_stall_is_no_safety_violation) {
+    EXPECT_TRUE(finds("T8-disk", RuleClass::liveness, {"slow-disks"}, 3));
+    EXPECT_FALSE(finds("T8-disk", RuleClass::safety, {"slow-disks"}, 3));
+}
+
+TEST(RuleSearches, a_failure_that_the_other_rule_of_a_pair_causes_does_not_count) {
+    EXPECT_TRUE(finds("horizon", RuleClass::safety, {"hostile-client"}, 10));
+    EXPECT_FALSE(finds("S1-lean", RuleClass::safety, {"hostile-client", RuleSearch::Faults::of_mix, "horizon"}, 10));
+}
+
+TEST(RuleSearches, an_unknown_mix_is_an_error) {
+    EXPECT_FALSE(find_removal("C4", RuleClass::safety, {"no-such-mix"}, 1, 1).has_value());
 }
 
 struct FoundSeed {

@@ -1,0 +1,105 @@
+#include "sim/rules/rule_table.h"
+
+namespace loyal::sim {
+namespace {
+
+using Faults = RuleSearch::Faults;
+
+void add_safety_rules(std::vector<RuleEntry>& table) {
+    const auto add = [&table](std::string_view name, auto evidence) {
+        table.push_back({name, RuleClass::safety, evidence});
+    };
+    // Votes, locks, view changes and reads.
+    for (const char* name : {"8a", "8a-accept", "8c", "8c-own"}) {
+        add(name, RuleSearch{"rounds", Faults::crashes});
+    }
+    for (const char* name : {"D1", "D3", "N5-lock", "N8", "V2-frozen"}) {
+        add(name, RuleSearch{"rounds", Faults::of_mix, "guard"});
+    }
+    for (const char* name : {"N6", "N6-locked", "N6-second", "R2", "R2-vote", "V2", "V4", "V4-fast", "V5-distinct",
+                             "V5-lock-view", "V5-view", "base-durable", "cert-base", "cert-path", "quorum-overlap"}) {
+        add(name, RuleSearch{"rounds"});
+    }
+    // Without this vote, a replica also continues from its old head instead of the view's base.
+    add("V5-revote", RuleSearch{"ordinary"});
+    add("guard", Redundant{"It refuses only messages that A2, D1, D3, N5-lock, N8 and V2-frozen already prevent. Each "
+                           "of those rules is removed together with it."});
+
+    // The validity of blocks and certificates, and time.
+    for (const char* name : {"G5-wait", "H2", "H5-margin", "N3-equal", "S3-wait", "S4-root"}) {
+        add(name, RuleSearch{"bad-primary"});
+    }
+    add("V1", RuleSearch{"rounds"});
+    add("N9", RuleSearch{"ordinary", Faults::byzantine});
+
+    // Clients.
+    add("C4", RuleSearch{"ordinary"});
+    add("C6", RuleSearch{"ordinary"});
+    add("horizon", RuleSearch{"hostile-client"});
+
+    // Lost disks and state transfer.
+    add("A1-echo", RuleSearch{"ordinary", Faults::disks});
+    add("A2", RuleSearch{"ordinary", Faults::disks, "guard"});
+    add("A3-proof", RuleSearch{"ordinary", Faults::disks});
+    // This needs a Byzantine replica, a partition and a lost disk together.
+    add("A5-M2", DirectedTest{"Pitfall10.old_promises_are_waited_out"});
+    add("S6-forward", RuleSearch{"ordinary", Faults::disks_and_crashes});
+
+    // Membership changes.
+    add("G5", RuleSearch{"ordinary", Faults::members});
+    add("G2", DirectedTest{"Schedule4.a_certificate_of_the_epoch_before_proves_no_base_below_its_end"});
+    add("G8-echo", DirectedTest{"Schedule6.an_image_from_two_epochs_ago_is_put_back"});
+    add("G8-end", DirectedTest{"Schedule21.who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin"});
+    add("G8-folder", DirectedTest{"Schedule5.a_newcomer_votes_loses_its_disk_and_joins_again"});
+    add("G12", DirectedTest{"Schedule9.a_client_reads_from_a_quorum_that_stayed_behind"});
+}
+
+// Only the rules whose removal a swarm finds within seconds have a search.
+void add_liveness_rules(std::vector<RuleEntry>& table) {
+    const auto add = [&table](std::string_view name, RuleSearch search) {
+        table.push_back({name, RuleClass::liveness, search});
+    };
+    add("A4-rate", {"ordinary", Faults::disks});
+    add("A6-repair", {"ordinary", Faults::disks});
+    add("C2-readmit", {"hostile-client"});
+    add("H1-parent", {"ordinary"});
+    add("H4-merge", {"ordinary"});
+    add("H6", {"ordinary"});
+    add("T8-disk", {"slow-disks"});
+    // clang-format off
+    for (const char* name : {
+             "A4-longer", "C2", "C2-room", "H2-announced", "H3", "H4-kept", "L2-transfer", "N10", "N10-asked",
+             "N10-budget", "N10-gap", "N10-wanted", "N2-rules", "N3-birth", "N3-rules", "S6-own", "T1", "T1-behind",
+             "T1-executing", "T1-leader", "T1-pending", "T1-transfer", "T2", "T2-bytes", "T3-backlog", "T4-backoff",
+             "T5", "T6", "T6-keep", "T8-votes", "V1-complaint", "V2-after-commit", "V2-headers", "V4-body",
+             "V4-time", "V5-lower-base", "V6-forks", "V6-log", "W1", "quorum-available"}) {
+        // clang-format on
+        table.push_back({name, RuleClass::liveness});
+    }
+}
+
+void add_speed_rules(std::vector<RuleEntry>& table) {
+    // clang-format off
+    for (const char* name : {
+             "B3", "B3-bytes", "C2-copy", "L1", "L2", "L3", "L4", "N10-arrives", "N10-behind", "N10-transit",
+             "N5-settle", "N5-wait", "N6-fast", "N9-late", "S1-lean", "S6-others", "T2-others", "T2-seen", "T3",
+             "T3-latency", "T3-rate", "T4-phi", "T7", "V1-end", "W2-quorum"}) {
+        // clang-format on
+        table.push_back({name, RuleClass::speed});
+    }
+}
+
+}  // namespace
+
+const std::vector<RuleEntry>& rule_table() {
+    static const std::vector<RuleEntry> table = [] {
+        std::vector<RuleEntry> entries;
+        add_safety_rules(entries);
+        add_liveness_rules(entries);
+        add_speed_rules(entries);
+        return entries;
+    }();
+    return table;
+}
+
+}  // namespace loyal::sim
