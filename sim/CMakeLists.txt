@@ -7,27 +7,28 @@ loyal_library(loyal_reference_model
 # loyal_sim: the deterministic simulator. It runs the production core, node, state machine, log and client session with
 # a simulated network, clock, disk and signatures. It does not use the real transport.
 loyal_library(loyal_sim
-    SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp checkers/linearizability.cpp
-            checkers/performance.cpp checkers/signing_ledger.cpp checkers/store_model.cpp checkers/traffic_checker.cpp
-            checkers/validity_checker.cpp bandwidth.cpp scenario_geography.cpp
-            checkers/recovery_checker.cpp rules/rule_search.cpp rules/rule_table.cpp
+    SOURCES checkers/chain_checker.cpp checkers/change_ledger.cpp checkers/epoch_ledger.cpp
+            checkers/linearizability.cpp checkers/performance.cpp checkers/recovery_checker.cpp
+            checkers/signing_ledger.cpp checkers/store_model.cpp checkers/traffic_checker.cpp
+            checkers/validity_checker.cpp
             clients/greedy_client.cpp clients/hostile_client.cpp clients/operation_source.cpp clients/sim_client.cpp
-            clients/sim_client_script.cpp clients/sim_client_model.cpp clients/sim_watch.cpp
-            hosts/connections.cpp hosts/host_faults.cpp
-            adversary.cpp describe.cpp endurance.cpp fault_mix.cpp host.cpp network.cpp planner.cpp planner_disks.cpp
-            random_changes.cpp scenario.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp sim_signer.cpp
+            clients/sim_client_model.cpp clients/sim_client_script.cpp clients/sim_watch.cpp
+            devices/bandwidth.cpp devices/network.cpp devices/sim_file_system.cpp devices/sim_signer.cpp
+            devices/sim_store.cpp devices/trace.cpp
+            adversary.cpp connections.cpp describe.cpp disturbances.cpp endurance.cpp fault_mix.cpp host.cpp
+            host_faults.cpp latency_checker.cpp planner.cpp planner_disks.cpp random_changes.cpp scenario.cpp
+            scenario_geography.cpp shrink.cpp sim_disk.cpp sim_recovery.cpp sim_replica.cpp swarm.cpp
+            view_change_checker.cpp witness.cpp world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp
+            world_faults.cpp world_messages.cpp
             rounds/forger.cpp rounds/guide.cpp rounds/rounds.cpp
-            sim_store.cpp swarm.cpp trace.cpp view_change_checker.cpp witness.cpp
-            disturbances.cpp latency_checker.cpp
-            sim_file_system.cpp
-            world.cpp world_checks.cpp world_cues.cpp world_epochs.cpp world_faults.cpp world_messages.cpp
+            rules/rule_search.cpp rules/rule_table.cpp
     PUBLIC loyal_reference_model loyal_node loyal_faults loyal_client loyal_kvstore loyal_consensus loyal_wire
     PRIVATE fmt::fmt)
 
-add_executable(loyal-sim main.cpp)
+add_executable(loyal-sim program/main.cpp)
 target_link_libraries(loyal-sim PRIVATE loyal_sim loyal_help fmt::fmt CLI11::CLI11 loyal_flags)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
-    target_sources(loyal-sim PRIVATE allocation.cpp)
+    target_sources(loyal-sim PRIVATE program/allocation.cpp)
     target_link_options(loyal-sim PRIVATE LINKER:--no-as-needed)
     target_link_libraries(loyal-sim PRIVATE mimalloc)
 endif()

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "consensus/messages.h"
-#include "sim/random.h"
+#include "sim/devices/random.h"
+#include "sim/devices/scheduler.h"
 #include "sim/scenario.h"
-#include "sim/scheduler.h"
 
 namespace loyal::sim {
 

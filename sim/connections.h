@@ -13,8 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "sim/devices/trace.h"
 #include "sim/scenario.h"
-#include "sim/trace.h"
 #include "wire/keepalive.h"
 
 namespace loyal::sim {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "faults/fault.h"
-#include "sim/random.h"
+#include "sim/devices/random.h"
 
 namespace loyal::sim {
 

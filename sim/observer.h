@@ -10,8 +10,8 @@
 #include "kvstore/state/state_machine.h"
 #include "replica/node/message_summary.h"
 #include "sim/checkers/linearizability.h"
+#include "sim/devices/scheduler.h"
 #include "sim/fact.h"
-#include "sim/scheduler.h"
 
 namespace loyal::sim {
 

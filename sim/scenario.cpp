@@ -4,9 +4,9 @@
 #include <array>
 
 #include "kvstore/operation/rights.h"
+#include "sim/devices/random.h"
 #include "sim/host_faults.h"
 #include "sim/planner.h"
-#include "sim/random.h"
 #include "sim/rounds/rounds.h"
 #include "sim/scenario_geography.h"
 

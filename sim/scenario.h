@@ -14,7 +14,7 @@
 #include "consensus/core.h"
 #include "faults/order.h"
 #include "sim/cue.h"
-#include "sim/network.h"
+#include "sim/devices/network.h"
 
 namespace loyal::sim {
 
@@ -155,7 +155,7 @@ struct DiskShape {
     // The size of the log's segment files, and the step by which they grow. 0 means loyald's.
     std::uint64_t segment_bytes = 0, growth_bytes = 0;
     bool erases_log = false;  // If true, the replicas erase all truncated blocks from the segment files.
-    TimeUs root_lag_us = 0;  // Replica i reports the root of a checkpoint i times this much after it is computed.
+    TimeUs root_lag_us = 0;   // Replica i reports the root of a checkpoint i times this much after it is computed.
 };
 // The share of each operation type in the workload, in percent. The remainder are single-key reads.
 struct OperationMix {

@@ -6,8 +6,8 @@
 
 #include "base/limits.h"
 #include "faults/fault_model.h"
+#include "sim/devices/sim_signer.h"
 #include "sim/rounds/rounds.h"
-#include "sim/sim_signer.h"
 
 namespace loyal::sim {
 namespace {

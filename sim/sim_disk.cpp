@@ -12,7 +12,7 @@
 #include "kvstore/tree/tree_reader.h"
 #include "kvstore/tree/tree_roots.h"
 #include "kvstore/tree/tree_tables.h"
-#include "sim/sim_file_system.h"
+#include "sim/devices/sim_file_system.h"
 #include "sim/sim_replica.h"
 
 namespace loyal::sim {

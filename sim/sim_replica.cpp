@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/principals.h"
 #include "replica/node/serve_committed.h"
-#include "sim/sim_file_system.h"
+#include "sim/devices/sim_file_system.h"
 
 namespace loyal::sim {
 

@@ -25,11 +25,11 @@
 #include "replica/state/state_recovery.h"
 #include "replica/state/state_upkeep.h"
 #include "sim/checkers/reference_model.h"
-#include "sim/clock.h"
+#include "sim/devices/clock.h"
+#include "sim/devices/sim_signer.h"
+#include "sim/devices/sim_store.h"
+#include "sim/devices/trace.h"
 #include "sim/scenario.h"
-#include "sim/sim_signer.h"
-#include "sim/sim_store.h"
-#include "sim/trace.h"
 
 namespace loyal::sim {
 

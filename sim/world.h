@@ -22,10 +22,10 @@
 #include "sim/clients/hostile_client.h"
 #include "sim/clients/sim_client.h"
 #include "sim/connections.h"
+#include "sim/devices/network.h"
 #include "sim/endurance.h"
 #include "sim/host.h"
 #include "sim/latency_checker.h"
-#include "sim/network.h"
 #include "sim/view_change_checker.h"
 #include "sim/witness.h"
 

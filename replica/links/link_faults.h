@@ -1,6 +1,6 @@
 // LinkFaults decides what happens to each frame on one outgoing connection with an injected network fault (the `net`
 // faults of faults/fault.h). It has no sockets or timers; FaultyLinks applies its decisions. The faults have the same
-// meaning in the simulator (sim/network.cpp):
+// meaning in the simulator (sim/devices/network.cpp):
 // - cut, drop: the frame is lost, always or with the given probability.
 // - rate: frames are sent at the given bytes per second. A frame is lost if more than held_bytes_max is already
 //   waiting, as at a congested router.

@@ -10,7 +10,7 @@
 
 #include "consensus/envelope.h"
 #include "consensus/verifier.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::sim {
 

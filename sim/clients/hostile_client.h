@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "sim/clients/operation_source.h"
+#include "sim/devices/trace.h"
 #include "sim/scenario.h"
-#include "sim/trace.h"
 #include "wire/client_messages.h"
 
 namespace loyal::sim {

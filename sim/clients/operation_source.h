@@ -7,8 +7,8 @@
 
 #include "consensus/policy.h"
 #include "kvstore/operation/operation.h"
-#include "sim/random.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/random.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::sim {
 

@@ -17,10 +17,10 @@
 #include "sim/checkers/linearizability.h"
 #include "sim/checkers/performance.h"
 #include "sim/clients/sim_watch.h"
+#include "sim/devices/sim_signer.h"
+#include "sim/devices/trace.h"
 #include "sim/observer.h"
 #include "sim/scenario.h"
-#include "sim/sim_signer.h"
-#include "sim/trace.h"
 
 namespace loyal::sim {
 

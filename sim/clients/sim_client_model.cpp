@@ -6,7 +6,7 @@
 
 #include "sim/clients/operation_source.h"
 #include "sim/clients/sim_client.h"
-#include "sim/clock.h"
+#include "sim/devices/clock.h"
 
 namespace loyal::sim {
 

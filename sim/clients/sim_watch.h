@@ -11,7 +11,7 @@
 
 #include "client/session.h"
 #include "sim/checkers/change_ledger.h"
-#include "sim/random.h"
+#include "sim/devices/random.h"
 #include "sim/scenario.h"
 
 namespace loyal::sim {

@@ -11,7 +11,7 @@
 
 #include "consensus/verifier.h"
 #include "consensus/view_change_safety.h"
-#include "sim/random.h"
+#include "sim/devices/random.h"
 
 namespace loyal::sim {
 

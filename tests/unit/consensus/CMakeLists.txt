@@ -1,5 +1,5 @@
 # The support library compiles in the simulator's signer, so that the tests need not link the whole simulator.
-add_library(consensus_test_support STATIC test_cluster.cpp test_cluster_state.cpp schedules.cpp checkpoint_schedules.cpp adversary.cpp state_trouble.cpp disk_losses.cpp timed_cluster.cpp prosecutor.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp)
+add_library(consensus_test_support STATIC test_cluster.cpp test_cluster_state.cpp schedules.cpp checkpoint_schedules.cpp adversary.cpp state_trouble.cpp disk_losses.cpp timed_cluster.cpp prosecutor.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp)
 target_link_libraries(consensus_test_support PUBLIC loyal_consensus GTest::gtest PRIVATE loyal_flags)
 
 loyal_test(consensus_test
@@ -54,6 +54,6 @@ if(LOYAL_SANITIZE)
 endif()
 # Tests of configurations, epoch-change certificates, and how the verifier treats messages from other epochs.
 loyal_test(epochs_test
-    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_guard.cpp ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
+    SOURCES checkpoint_grid_test.cpp handover_test.cpp roster_test.cpp skipped_guard.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_consensus
     LABELS unit memory)

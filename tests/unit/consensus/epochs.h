@@ -7,7 +7,7 @@
 #include "consensus/governance.h"
 #include "consensus/verifier.h"
 #include "crypto/identity.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::consensus::test {
 

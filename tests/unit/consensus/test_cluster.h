@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "consensus/core.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::consensus::test {
 

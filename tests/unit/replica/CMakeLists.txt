@@ -4,15 +4,15 @@ loyal_waits_more_than_it_computes()
 loyal_test(node_test
     SOURCES node/signing_guard_test.cpp node/send_gate_test.cpp node/read_queue_test.cpp node/return_routes_test.cpp node/replies_test.cpp
             node/node_test.cpp node/receipt_cache_test.cpp node/clock_sync_test.cpp node/clock_world_test.cpp node/peer_reports_test.cpp node/quorum_first_test.cpp node/refused_frames_test.cpp node/serve_committed_test.cpp workers/scrub_pace_test.cpp
-            ${PROJECT_SOURCE_DIR}/sim/sim_signer.cpp
+            ${PROJECT_SOURCE_DIR}/sim/devices/sim_signer.cpp
     LINK loyal_node rapidcheck rapidcheck_gtest
     LABELS unit)
 loyal_test(state_recovery_test
-    SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
+    SOURCES node/state_recovery_test.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_store.cpp
     LINK loyal_node
     LABELS unit memory)
 loyal_test(state_repair_test
-    SOURCES node/state_repair_test.cpp ${PROJECT_SOURCE_DIR}/sim/sim_store.cpp
+    SOURCES node/state_repair_test.cpp ${PROJECT_SOURCE_DIR}/sim/devices/sim_store.cpp
     LINK loyal_node
     LABELS unit memory)
 # Tests of loyald's components that use sockets (on 127.0.0.1), threads or directories.

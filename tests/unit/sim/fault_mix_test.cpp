@@ -6,7 +6,7 @@
 #include <string>
 
 #include "faults/fault_model.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::sim {
 namespace {

@@ -1,8 +1,8 @@
-#include "sim/random.h"
+#include "sim/devices/random.h"
 
 #include <gtest/gtest.h>
 
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::sim {
 namespace {

@@ -1,5 +1,5 @@
 // The simulated file system must lose what a real one may lose, and the production log must survive that.
-#include "sim/sim_file_system.h"
+#include "sim/devices/sim_file_system.h"
 
 #include <gtest/gtest.h>
 

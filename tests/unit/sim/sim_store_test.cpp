@@ -1,4 +1,4 @@
-#include "sim/sim_store.h"
+#include "sim/devices/sim_store.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "crypto/identity.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::sim {
 namespace {

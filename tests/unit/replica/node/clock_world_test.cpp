@@ -4,9 +4,9 @@
 
 #include <functional>
 
-#include "sim/clock.h"
-#include "sim/random.h"
-#include "sim/scheduler.h"
+#include "sim/devices/clock.h"
+#include "sim/devices/random.h"
+#include "sim/devices/scheduler.h"
 #include "tests/unit/replica/node/node_world.h"
 
 namespace loyal::replica::test {

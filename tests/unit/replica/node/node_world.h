@@ -12,7 +12,7 @@
 #include "base/limits.h"
 #include "kvstore/operation/operation.h"
 #include "replica/node/node.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::replica::test {
 

@@ -4,7 +4,7 @@
 
 #include "consensus/receipt.h"
 #include "replica/node/signing_guard.h"
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 namespace loyal::replica {
 namespace {

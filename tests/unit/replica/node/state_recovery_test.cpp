@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "sim/sim_store.h"
+#include "sim/devices/sim_store.h"
 #include "tests/unit/kvstore/log_support.h"
 
 namespace loyal::replica {

@@ -5,7 +5,7 @@
 #include <random>
 
 #include "replica/state/state_recovery.h"
-#include "sim/sim_store.h"
+#include "sim/devices/sim_store.h"
 #include "tests/unit/kvstore/tree/tree_support.h"
 
 namespace loyal::replica {

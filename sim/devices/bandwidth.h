@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/scheduler.h"
+#include "sim/devices/scheduler.h"
 #include "wire/fragments.h"
 
 namespace loyal::sim {

@@ -1,4 +1,4 @@
-#include "sim/sim_signer.h"
+#include "sim/devices/sim_signer.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "sim/bandwidth.h"
+#include "sim/devices/bandwidth.h"
 
 #include <algorithm>
 

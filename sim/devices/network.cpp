@@ -1,4 +1,4 @@
-#include "sim/network.h"
+#include "sim/devices/network.h"
 
 #include "base/limits.h"
 

@@ -12,7 +12,7 @@
 #include <optional>
 
 #include "kvstore/log/file_system.h"
-#include "sim/sim_store.h"
+#include "sim/devices/sim_store.h"
 
 namespace loyal::sim {
 

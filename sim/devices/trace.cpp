@@ -1,4 +1,4 @@
-#include "sim/trace.h"
+#include "sim/devices/trace.h"
 
 #include <fmt/format.h>
 

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "crypto/digest.h"
-#include "sim/scheduler.h"
+#include "sim/devices/scheduler.h"
 
 namespace loyal::sim {
 

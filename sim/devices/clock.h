@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "faults/fault.h"
-#include "sim/scheduler.h"
+#include "sim/devices/scheduler.h"
 
 namespace loyal::sim {
 

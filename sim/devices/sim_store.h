@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "kvstore/store/store.h"
-#include "sim/random.h"
+#include "sim/devices/random.h"
 
 namespace loyal::sim {
 

@@ -8,9 +8,9 @@
 
 #include "faults/fault.h"
 #include "faults/geography.h"
-#include "sim/bandwidth.h"
-#include "sim/random.h"
-#include "sim/scheduler.h"
+#include "sim/devices/bandwidth.h"
+#include "sim/devices/random.h"
+#include "sim/devices/scheduler.h"
 
 namespace loyal::sim {
 
