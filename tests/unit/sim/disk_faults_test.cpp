@@ -253,12 +253,6 @@ TEST(DiskFaultSeeds, a_store_that_loses_all_its_records_is_not_taken_for_an_empt
     expect_repair_in_format_3(2799);
 }
 
-// The replica restarts with a state that is ahead of its log, and then loses the state. The cluster is idle, so the
-// only checkpoint that peers serve is one whose block the log had lost.
-TEST(DiskFaultSeeds, a_state_transfer_can_target_a_checkpoint_whose_block_was_repaired) {
-    expect_repair_in_format_3(2017);
-}
-
 // The replica restarts during a transfer, and receives a response to a request of its previous process.
 TEST(DiskFaultSeeds, a_response_to_an_earlier_transfer_does_not_make_a_peer_look_faulty) {
     expect_repair_in_format_3(2339);

@@ -198,6 +198,18 @@ TEST_F(CheckpointsAlone, the_own_root_makes_a_certified_checkpoint_stable) {
     EXPECT_EQ(all_of<Stable>(effects).size(), 1U);
 }
 
+// The cluster is idle, so the only checkpoint that peers serve is one whose block the log had lost.
+TEST_F(CheckpointsAlone, a_state_transfer_can_target_a_checkpoint_whose_block_was_repaired) {
+    const Now now{Height(20), Height(20), 1};
+    EXPECT_FALSE(checkpoints.computed({Height(10), root("mine")}, now));
+    EXPECT_TRUE(checkpoints.restored(carrying(20, root("theirs")), Height(20), now));
+    EXPECT_EQ(all_of<FetchState>(effects).back().checkpoint.height, Height(0));
+    Header repaired;
+    repaired.height = Height(10);
+    EXPECT_FALSE(checkpoints.restored(repaired, Height(20), now));
+    EXPECT_EQ(all_of<FetchState>(effects).back().checkpoint.height, Height(10));
+}
+
 TEST_F(CheckpointsAlone, one_peer_alone_is_doubted_for_a_second) {
     EXPECT_FALSE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 100}));
     EXPECT_FALSE(checkpoints.offered(ReplicaId(1), proof(50), {Height(5), Height(5), 199}));
