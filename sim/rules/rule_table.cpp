@@ -17,11 +17,13 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
         add(name, RuleSearch{"rounds", Faults::of_mix, "guard"});
     }
     for (const char* name : {"N6", "N6-locked", "N6-second", "R2", "R2-vote", "V2", "V4", "V4-fast", "V5-distinct",
-                             "V5-lock-view", "V5-view", "base-durable", "cert-base", "cert-path", "quorum-overlap"}) {
+                             "V5-view", "base-durable", "cert-base", "cert-path", "quorum-overlap"}) {
         add(name, RuleSearch{"rounds"});
     }
     // Without this vote, a replica also continues from its old head instead of the view's base.
     add("V5-revote", RuleSearch{"ordinary"});
+    add("V5-lock-view", Redundant{"The highest lock needs a certificate. One from the new view or a later one extends "
+                                  "all commits of earlier views, so it is a safe base."});
     add("guard", Redundant{"It refuses only messages that A2, D1, D3, N5-lock, N8 and V2-frozen already prevent. Each "
                            "of those rules is removed together with it."});
 
