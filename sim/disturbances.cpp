@@ -116,7 +116,8 @@ void Disturbances::injected(const faults::Fault& fault, const std::vector<std::s
             set(Cause::full_disk, false, hosts);
         }
     } else if (const auto* disk = std::get_if<faults::Disk>(&fault)) {
-        if (disk->kind == faults::Disk::Kind::slow && hits_all) {  // The timeouts must follow such a delay (T8).
+        // Adaptive timeouts must follow a delay of all disks (T8). Fixed ones cannot.
+        if (disk->kind == faults::Disk::Kind::slow && hits_all && scenario_.core.adaptive) {
             sync_delay_us_ = std::max(sync_delay_us_, disk->value * ms);
         } else if (disk->kind == faults::Disk::Kind::slow) {
             delay(Cause::delayed_disk, disk->value * ms, hosts);
