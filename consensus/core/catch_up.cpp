@@ -291,7 +291,7 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
     for (FetchRequest& request : ranges_.plan(demand(position))) {
         questions.push_back(std::move(request));
     }
-    if (auto question = ask_for_damaged()) {
+    if (auto question = ask_for_repair(position)) {
         questions.push_back(std::move(*question));
     }
     return questions;
@@ -431,18 +431,20 @@ void CatchUp::log_damaged(const std::vector<BlockRef>& blocks) {
 }
 
 // Requests the lowest corrupt block from each peer in turn, because a peer may have truncated the block or may have a
-// corrupt copy too.
-std::optional<FetchRequest> CatchUp::ask_for_damaged() {
-    if (damaged_.empty() ||
+// corrupt copy too. A header that a state transfer needs is requested in the same way.
+std::optional<FetchRequest> CatchUp::ask_for_repair(const Position& position) {
+    if ((damaged_.empty() && !position.missing_header) ||
         !is_due(repair_rotation_, repair_heartbeats * setup_.options.heartbeat_ms, setup_.options.progress_max_ms)) {
         return std::nullopt;
     }
-    const auto [lowest, highest] = std::minmax_element(
-        damaged_.begin(), damaged_.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
-    const auto count =
-        std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max);
-    const Fetch fetch{
-        Fetch::What::committed, lowest->second, {}, static_cast<std::uint32_t>(count), limits::fetch_bytes_max};
+    Fetch fetch{Fetch::What::committed, position.missing_header.value_or(Height()), {}, 1, limits::fetch_bytes_max};
+    if (!damaged_.empty()) {
+        const auto [lowest, highest] = std::minmax_element(
+            damaged_.begin(), damaged_.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
+        fetch.from = lowest->second;
+        fetch.blocks_max = static_cast<std::uint32_t>(
+            std::min<std::uint64_t>(highest->second.value - lowest->second.value + 1, limits::fetch_blocks_max));
+    }
     const auto peer = next_peer(repair_rotation_, anybody);
     return peer ? std::optional(ask(repair_rotation_, *peer, fetch)) : std::nullopt;
 }

@@ -35,10 +35,11 @@ class CatchUp {
         Height prepared;
         bool gap = false;  // True if this replica missed some proposals of the current view and has to fetch them.
         bool state_lost = false;
-        std::size_t unsynced = 0;       // Number of log writes that are not durable yet.
-        std::uint64_t last_commit = 0;  // Tick of the last commit.
-        std::uint64_t timeout_ms = 0;   // The current progress timeout of the view.
-        std::vector<BlockRef> missing;  // Blocks whose bodies this replica needs in order to vote or commit.
+        std::optional<Height> missing_header;  // See Checkpoints::missing_header().
+        std::size_t unsynced = 0;              // Number of log writes that are not durable yet.
+        std::uint64_t last_commit = 0;         // Tick of the last commit.
+        std::uint64_t timeout_ms = 0;          // The current progress timeout of the view.
+        std::vector<BlockRef> missing;         // Blocks whose bodies this replica needs in order to vote or commit.
     };
 
     // ---- Tracking the progress of peers
@@ -139,7 +140,7 @@ class CatchUp {
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaId peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaId> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);
-    [[nodiscard]] std::optional<FetchRequest> ask_for_damaged();
+    [[nodiscard]] std::optional<FetchRequest> ask_for_repair(const Position& position);
 
     const Setup& setup_;
     const Distances& distances_;

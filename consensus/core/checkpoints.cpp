@@ -332,6 +332,17 @@ void Checkpoints::remind(std::uint64_t tick) {
     }
 }
 
+std::optional<Height> Checkpoints::missing_header(Height committed) const {
+    if (!state_lost() || !transfer_ || !setup_.grid.any()) {
+        return std::nullopt;
+    }
+    const Height carrier = setup_.grid.up_to(committed), newest = setup_.grid.before(carrier);
+    if (newest <= transfer_->checkpoint.height) {
+        return std::nullopt;
+    }
+    return headers_.contains(newest) ? carrier : newest;
+}
+
 void Checkpoints::check_invariants(Height executed) const {
     LOYAL_ASSERT(roots_.size() <= 3 && certified_roots_.size() <= 4 && headers_.size() <= 4,
                  "too many checkpoints are kept in memory");

@@ -70,6 +70,10 @@ class Checkpoints {
     // Repeats the request for a state transfer (the FetchState effect) if the transfer is still unfinished 30 seconds
     // after the last request. Called on each timer tick.
     void remind(std::uint64_t tick);
+    // If a block up to `committed` carries a newer checkpoint than the one that the transfer targets, the log has lost
+    // that block or the checkpoint's own. Returns the height of the header that must be fetched, because in an idle
+    // cluster no later block supplies it.
+    [[nodiscard]] std::optional<Height> missing_header(Height committed) const;
 
     [[nodiscard]] bool state_lost() const { return !loss_.why.empty(); }
     [[nodiscard]] const StateLost& loss() const { return loss_; }

@@ -32,6 +32,7 @@ CatchUp::Position Core::Conductor::position() const {
     position.gap = position.in_view && position.base_ready && voter_.head().height >= chain_.committed().height &&
                    proposals_.lacks_any(voter_.head());
     position.state_lost = checkpoints_.state_lost();
+    position.missing_header = checkpoints_.missing_header(chain_.committed().height);
     position.unsynced = journal_.under_way();
     position.last_commit = pacemaker_.last_commit();
     position.timeout_ms = setup_.ms_of(pacemaker_.progress_ticks(voter_.entered()));
@@ -141,6 +142,11 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
         store_again(block);
     }
     const CatchUp::Position here = position();
+    for (const Header& header : message.headers) {  // They lead to a commit certificate, or the peer is trusted.
+        if (here.missing_header && header.height <= here.now.committed) {
+            (void)checkpoints_.restored(header, header.height, here.now);  // The state is already lost.
+        }
+    }
     catch_up_.answered(from, message, here, [this](const crypto::Digest& id) { return block_in_memory(id); });
     if (message.checkpoint) {
         if (message.checkpoint->commit && message.checkpoint->commit->view >= setup_.first_view) {

@@ -226,6 +226,22 @@ TEST_P(DeceivedTest, an_old_image_of_the_disk_is_told_by_its_peers) {
     EXPECT_EQ(result.numbers.amnesias, 1U);
 }
 
+// The old log names only a checkpoint that the peers have deleted, and no new block names a later one.
+TEST_P(DeceivedTest, a_state_that_is_lost_after_a_rollback_of_the_log_is_fetched_from_an_idle_cluster) {
+    Scenario scenario = long_and_quiet();
+    scenario.workload.operations = 20;
+    scenario.workload.think_us = 22'000;
+    scenario.workload.last_operations = 0;
+    scenario.core.recovery_rotation_ms = 500;
+    std::vector<PlannedFault> plan{order(300 * ms, Kind::save_disk, 2),
+                                   order(2'500 * ms, Kind::roll_back_disk, 2, DiskPart::log),
+                                   order(2'520 * ms, Kind::start, 2)};
+    for (TimeUs i = 0; i < 12; ++i) {
+        plan.push_back(rot((3'500 + i) * ms, DiskPart::state, false));
+    }
+    EXPECT_GE(run(scenario, plan).numbers.installs, 1U);
+}
+
 TEST_P(DeceivedTest, a_state_that_diverged_is_noticed_and_replaced) {
     const RunResult result = run(quiet(), {{1 * second, SimFault{SimFault::Kind::diverge, 2}}});
     EXPECT_GE(result.numbers.installs, 1U);
