@@ -434,14 +434,17 @@ class AwaitedRequestsTest : public ::testing::Test {
         awaited_.add(charge, bytes);
         return charge;
     }
+    void another_party_is_served() { awaited_.add(std::make_shared<const Charge>(other_, 100, CpuTime()), 100); }
 
     Payer payer_{key_in("a", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    Payer other_{key_in("b", 2), std::make_shared<Account>(std::make_shared<Usage>())};
     AwaitedRequests awaited_;
     AwaitedRequests::Clock::time_point now_;
 };
 
 TEST_F(AwaitedRequestsTest, a_batch_waits_only_for_the_requests_that_arrived_before_its_end) {
     EXPECT_FALSE(awaited_.wait_until(now_));
+    another_party_is_served();
     ChargePtr early = arrives();
     EXPECT_EQ(awaited_.wait_until(now_), now_ + AwaitedRequests::wait_max);
     const ChargePtr late = arrives();
@@ -450,6 +453,7 @@ TEST_F(AwaitedRequestsTest, a_batch_waits_only_for_the_requests_that_arrived_bef
 }
 
 TEST_F(AwaitedRequestsTest, a_request_delays_one_batch_and_only_until_the_deadline) {
+    another_party_is_served();
     const ChargePtr stuck = arrives();
     const auto deadline = awaited_.wait_until(now_);
     ASSERT_TRUE(deadline);
@@ -458,7 +462,13 @@ TEST_F(AwaitedRequestsTest, a_request_delays_one_batch_and_only_until_the_deadli
     EXPECT_FALSE(awaited_.wait_until(*deadline));
 }
 
+TEST_F(AwaitedRequestsTest, one_party_alone_is_not_awaited) {
+    const ChargePtr first = arrives(), second = arrives();
+    EXPECT_FALSE(awaited_.wait_until(now_));
+}
+
 TEST_F(AwaitedRequestsTest, long_requests_and_backlogs_are_not_awaited) {
+    another_party_is_served();
     const ChargePtr long_one = arrives(AwaitedRequests::request_bytes_max + 1);
     const Charge backlog(payer_, 0, CpuTime(), AwaitedRequests::party_inputs_max);
     const ChargePtr behind_backlog = arrives();
