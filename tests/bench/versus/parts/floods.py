@@ -27,12 +27,12 @@ def selection(effort: Effort, kinds: Mapping[str, str]) -> list[tuple[str, str]]
     return list(itertools.product(names, [mode for mode in arena.MODES if mode in effort.only] or ["one"]))
 
 
-def cells_of(outcome: arena.Outcome) -> list[str]:
+def cells_of(name: str, outcome: arena.Outcome) -> list[str]:
     ratio = outcome.per_second / outcome.baseline_per_second
     missed = {
         "crashed": outcome.crashed,
         "did not arrive": not outcome.arrived,
-        "invalid": outcome.invalid > 0,
+        "invalid": outcome.invalid > 0 and not name.endswith(".invalid"),
         "view changes": outcome.view_changes > outcome.planned_view_changes,
         "failures": outcome.failures > 0,
         "latency": outcome.p99_ms >= 100,
@@ -66,7 +66,7 @@ def floods(place: Place, effort: Effort) -> Figures:
                 figures.notes.append(f"{name}, {mode}: {error}")
                 add_row(name, mode, "not measured")
                 continue
-            add_row(name, mode, *cells_of(outcome))
+            add_row(name, mode, *cells_of(name, outcome))
             for contender, rate in (("flooded", outcome.per_second), ("party absent", outcome.baseline_per_second)):
                 figures.add("writes a second", f"{name}, {mode}", "/s", contender, rate)
     figures.table = "\n".join(lines) + "\n"
