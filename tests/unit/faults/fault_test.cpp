@@ -25,6 +25,8 @@ const std::map<std::string, std::vector<std::string>>& arguments() {
         {"last-minute", {"", "0.5"}},
         {"train-estimates", {"", "distant", "near"}},
         {"announce-blocks", {"", "late", "never"}},
+        {"bad-checkpoint", {"", "root"}},
+        {"wrong-execution", {"", "twice"}},
     };
     return all;
 }
