@@ -174,7 +174,8 @@ TEST(Schedule1, a_leader_proposes_beyond_the_end_to_who_knows_of_it) {
 
 TEST(Schedule1, a_leader_proposes_beyond_the_end_to_who_has_not_heard) {
     EXPECT_EQ(propose_beyond_the_end({}, false), "");
-    EXPECT_THAT(propose_beyond_the_end({"G5-wait"}, false), HasSubstr("BEYOND"));
+    EXPECT_THAT(propose_beyond_the_end({"G5-wait"}, false),
+                HasSubstr("no correct replica has computed its execution digest"));
 }
 
 // ---- The next epoch begins on a certified last block: G6, G7
@@ -420,7 +421,7 @@ std::string recover_in_the_epoch_before(const std::vector<std::string>& rules_of
 
 TEST(Schedule21, who_voted_in_an_epoch_and_lost_its_disk_sees_that_epoch_begin) {
     EXPECT_EQ(recover_in_the_epoch_before({}), "");
-    EXPECT_THAT(recover_in_the_epoch_before({"G8-end"}), HasSubstr("TWICE"));
+    EXPECT_THAT(recover_in_the_epoch_before({"G8-end"}), HasSubstr("has lost what it signed"));
 }
 
 // ---- Who comes late: G2, G11
