@@ -16,6 +16,13 @@ bool can_serve_uncertified(const Setup& setup, const BlockPtr& block) {
     return block != nullptr && (setup.crash_mode || !block->signature.is_zero());
 }
 
+// A primary must not reveal its block before the record that it leads the view is durable. After a crash it would lead
+// that view again, and sign another block for the same height (D3).
+bool is_premature(const Setup& setup, const Journal& journal, const Proposals& proposals, const Header& header) {
+    return journal.durable_id() < proposals.leading_persist() && setup.leads(header.view) &&
+           std::cmp_less(journal.durable().leading, header.view.value);
+}
+
 }  // namespace
 
 // ---- Deciding what to fetch
@@ -84,7 +91,9 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
             std::size_t bytes = 0;
             for (const crypto::Digest& id : message.ids) {
                 BlockPtr block = block_in_memory(id);
-                if (can_serve_uncertified(setup_, block) && bytes + block->body->size() <= limits::fetch_bytes_max) {
+                if (can_serve_uncertified(setup_, block) &&
+                    !is_premature(setup_, journal_, proposals_, block->header) &&
+                    bytes + block->body->size() <= limits::fetch_bytes_max) {
                     bytes += block->body->size();
                     answer.blocks.push_back(std::move(block));
                 }
@@ -120,6 +129,7 @@ Blocks Core::Conductor::own_tail(const Fetch& request) const {
         }
         const BlockTree::Node* node = chain_.tree().find(header_id(setup_.context, header));
         if (node == nullptr || !can_serve_uncertified(setup_, node->block) ||
+            is_premature(setup_, journal_, proposals_, header) ||
             bytes + node->block->body->size() > limits::fetch_bytes_max) {
             break;
         }

@@ -1,6 +1,8 @@
 // Pitfalls of crashes and restarts (docs/internals/protocol.md §21: 2, 7, 9, 25).
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "tests/unit/consensus/schedules.h"
 
 namespace loyal::consensus::test {
@@ -87,6 +89,29 @@ TEST(Pitfall7, a_leader_that_restarts_never_proposes_in_the_same_view) {
             return cluster.status(0).promised == View(0);
         },
         {"D3"});
+}
+
+// The PROPOSE waits for the record that the replica leads, and so must a response to a FETCH.
+TEST(Pitfall7, a_primary_serves_no_block_before_it_has_recorded_that_it_leads) {
+    TestCluster cluster(shape_of({}));
+    time_out(cluster, 1);
+    time_out(cluster, 2);
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(0); });
+    cluster.replicas[1].auto_persist = false;
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.to == ReplicaId(1); });
+    cluster.submit(1, "x");
+    const BlockRef proposed = cluster.status(1).prep;
+    ASSERT_EQ(proposed.height, Height(1));
+    const auto blocks_served = [&] {
+        cluster.inject(2, 1, Fetch{Fetch::What::committed, Height(1), {}});
+        cluster.inject(0, 1, Fetch{Fetch::What::by_id, Height(), {proposed.id}});
+        return std::ranges::count_if(cluster.sent_by(1), [](const Packet& packet) {
+            return is<Blocks>(packet) && !std::get<Blocks>(packet.message).blocks.empty();
+        });
+    };
+    EXPECT_EQ(blocks_served(), 0);
+    cluster.persist_one(1);
+    EXPECT_EQ(blocks_served(), 2);
 }
 
 // A read of this replica may be answered, and with what it has executed.
