@@ -152,8 +152,10 @@ void Core::Conductor::on_blocks(ReplicaId from, const Blocks& message) {
         store_again(block);
     }
     const CatchUp::Position here = position();
-    for (const Header& header : message.headers) {  // They lead to a commit certificate, or the peer is trusted.
-        if (here.missing_header && header.height <= here.now.committed) {
+    // The headers lead to a commit certificate, or the peer is trusted. Leaked keys of an earlier epoch can certify any
+    // header within that epoch, so take only the missing one, and only if it names an earlier checkpoint.
+    for (const Header& header : message.headers) {
+        if (checkpoints_.missing_header(here.now.committed) == header.height && header.checkpoint < header.height) {
             (void)checkpoints_.restored(header, header.height, here.now);  // The state is already lost.
         }
     }
