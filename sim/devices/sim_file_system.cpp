@@ -41,7 +41,7 @@ struct SimFileSystem::Page {
 
     std::uint64_t write;  // The number of the write that stored it.
     bool is_readable = true;
-    std::array<std::uint8_t, cache_page_bytes> bytes;
+    std::array<std::uint8_t, cache_page_bytes> bytes{};
 };
 
 struct SimFileSystem::Inode {
