@@ -70,7 +70,17 @@ class Disturbances {
     [[nodiscard]] static bool is_healthy(const Scenario& scenario);
 
  private:
-    enum class Cause : std::uint8_t { unknown, links, storm, clients, slow_disk, delayed_disk, full_disk, little_space, bad_disk };
+    enum class Cause : std::uint8_t {
+        unknown,
+        links,
+        storm,
+        clients,
+        slow_disk,
+        delayed_disk,
+        full_disk,
+        little_space,
+        bad_disk
+    };
 
     // The latest period in which a replica or the cluster did not work, and the time that it then took to catch up.
     struct Lapse {
