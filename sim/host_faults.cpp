@@ -49,7 +49,7 @@ void add_shared_disks(Scenario& s, Random& random) {
         }
     };
     if (random.one_in(2)) {
-        return set_delay(0, random.between(50, 400));
+        return set_delay(6 * ms, random.between(50, 400));  // After the first write, which only the primary makes.
     }
     for (TimeUs at = random.below(s.faults_end_us / 2); at < s.faults_end_us; at += random.between(200, 1'000) * ms) {
         const std::uint64_t stall_ms = random.between(200, 1'500);

@@ -516,7 +516,8 @@ Scenario make_slow_disks_scenario(std::uint64_t seed, Mix mix) {
         s.plan.push_back({at, faults::Order{{}, faults::Fault(faults::Disk{faults::Disk::Kind::slow, delay_ms})}});
     };
     const bool stalls = random.one_in(2);
-    for (TimeUs at = 0; at < s.faults_end_us; at += random.between(500, 4'000) * ms) {
+    // Only the primary writes when a cluster first starts, and T8 does not cover a stall of that write.
+    for (TimeUs at = 6 * ms; at < s.faults_end_us; at += random.between(500, 4'000) * ms) {
         set_delay(at, random.between(longest_ms / 2, longest_ms));
         at += 2 * second;  // Longer than a client's pause, so that a write meets the delay.
         if (stalls && at < s.faults_end_us) {
