@@ -63,8 +63,8 @@ TEST(HostFaults, are_drawn_by_ordinary_seeds) {
             }
         }
         silent += is_silent ? 1 : 0;
-        slow += delayed_at == 0U ? 1 : 0;
-        stalling += delayed_at > 0U ? 1 : 0;
+        slow += delayed_at == 6 * ms ? 1 : 0;
+        stalling += delayed_at > 6 * ms ? 1 : 0;
     }
     EXPECT_GT(silent, 30U);
     EXPECT_GT(slow, 20U);
