@@ -142,6 +142,16 @@ std::uint64_t CatchUp::bytes_per_ms(ReplicaId peer) const {
                     distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
 }
 
+// Returns the highest height that w peers report as committed.
+Height CatchUp::committed_by_w() const {
+    std::vector<std::uint64_t> heights;
+    heights.reserve(peers_.size());
+    for (const Reports& peer : peers_) {
+        heights.push_back(peer.latest.committed.value);
+    }
+    return reached_by_w(setup_, std::move(heights));
+}
+
 // Returns true if w peers have reported a height as committed for longer than one full block takes to arrive.
 bool CatchUp::is_stale(const Position& position) const {
     if (awaited_ <= position.now.committed) {
@@ -156,12 +166,7 @@ bool CatchUp::is_stale(const Position& position) const {
 
 void CatchUp::age_reports(const Position& position) {
     if (awaited_ <= position.now.committed) {
-        std::vector<std::uint64_t> heights;
-        heights.reserve(peers_.size());
-        for (const Reports& peer : peers_) {
-            heights.push_back(peer.latest.committed.value);
-        }
-        awaited_ = reached_by_w(setup_, std::move(heights));
+        awaited_ = committed_by_w();
         awaited_ms_ = now_ms_;
     }
     const std::uint64_t transit = transit_ms(position);
@@ -260,6 +265,12 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
 
+// Blocks that a correct peer has committed arrive with the ranges. While a range is being fetched, a request by ID
+// would only put a second copy on the same downlink.
+bool CatchUp::needs_bodies_by_id(const Position& position) const {
+    return !position.missing.empty() && (position.missing.front().height > committed_by_w() || ranges_.busy() == 0);
+}
+
 FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const {
     rotation = {rotation.turn, peer, now_ms_, now_ms_, 0};
     return {peer, std::move(what)};
@@ -282,7 +293,7 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
             questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
-    if (!position.missing.empty() && takes_more(position) &&
+    if (needs_bodies_by_id(position) && takes_more(position) &&
         is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_body_source()) {
             questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
@@ -304,7 +315,7 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
     has_news_ = false;
     std::vector<FetchRequest> questions = ranges_.plan(demand(position));
     const auto source = std::exchange(body_source_, std::nullopt);
-    if (source && !position.missing.empty()) {
+    if (source && needs_bodies_by_id(position)) {
         questions.push_back({*source, want_bodies(position.missing)});
     }
     return questions;

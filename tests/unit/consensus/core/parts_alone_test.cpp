@@ -440,6 +440,25 @@ TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
     EXPECT_GT(asked, 1U);
 }
 
+TEST_F(CatchUpAlone, a_block_that_w_peers_have_committed_is_not_requested_by_id_beside_its_range) {
+    const auto requests_by_id = [&](std::uint64_t first_tick) {
+        std::ptrdiff_t count = 0;
+        for (std::uint64_t tick = first_tick; tick < first_tick + 20; ++tick) {
+            CatchUp::Position position = at(5, 5, tick);
+            position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
+            count += std::ranges::count(catch_up.questions(position), Fetch::What::by_id,
+                                        [](const FetchRequest& request) { return request.what.what; });
+            catch_up.receives_response(ReplicaId(1), 100'000);
+        }
+        return count;
+    };
+    distances.add_round_trip(ReplicaId(1), 1'000, 100);
+    hear(1, 9);
+    EXPECT_GT(requests_by_id(100), 1) << "the report of one peer may be false";
+    hear(2, 6);
+    EXPECT_EQ(requests_by_id(120), 0);
+}
+
 TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {
     (void)catch_up.questions(at(5, 5, 99));
     hear(1, 9);
