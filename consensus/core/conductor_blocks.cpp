@@ -119,6 +119,7 @@ void Core::Conductor::propose() {
 void Core::Conductor::on_propose(ReplicaId from, const Propose& message) {
     const View view = message.block->header.view;
     examine_block(message.block);
+    view_changes_.proposed_early(view, message.block->ref(), wall_ms_);
     if ((view != voter_.entered() || !voter_.in_view()) && setup_.rules.has("V1")) {
         return;  // Ignore proposals of other views. Only a NEW-VIEW can make this replica enter another view.
     }

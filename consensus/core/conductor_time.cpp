@@ -229,6 +229,9 @@ void Core::Conductor::on_heartbeat(MemberIndex from, const Heartbeat& message) {
     if (from == voter_.leader() && message.entered == voter_.entered() && !message.proposed.is_zero()) {
         catch_up_.receives_proposal(from, 0);
     }
+    if (from == setup_.leader_of(message.entered) && !message.proposed.is_zero()) {
+        view_changes_.proposed_early(message.entered, {message.prepared, message.proposed}, wall_ms_);
+    }
     known_rules_.told(from, message, tick_);
     const ReplicaId leader = voter_.leader();
     if (from != leader) {  // The primary's heartbeats are handled below, and count only for its current view.

@@ -272,17 +272,25 @@ void Core::Conductor::on_pre_vote_grant(MemberIndex from, const PreVoteGrant& me
 
 // ---- Entering a view (V4, V5)
 
-// Builds the NEW-VIEW (V4). In crash mode the base can be a block that only its proposer accepted, so no other replica
-// has checked its timestamp. If that timestamp is in the future, the new primary waits briefly for a quorum of
-// VIEW-CHANGE messages without the block, which proves that the block was not committed.
+// Builds the NEW-VIEW (V4). In crash mode the base can be a block that only its proposer accepted. A quorum of
+// VIEW-CHANGE messages without the block proves that it was not committed. The new primary prefers such a quorum to
+// fetching the block, because the proposer may have failed. No other replica has checked the block's timestamp either.
+// If that timestamp is in the future, the new primary waits briefly for such a quorum.
 std::optional<NewView> Core::Conductor::compose_new_view(View view) {
     const auto message = view_changes_.compose(view);
-    if (!message || !setup_.crash_mode || !setup_.rules.has("V4-time") || !is_ahead_of_time(message->base.block)) {
+    if (!message || !setup_.crash_mode) {
         return message;
     }
     const auto lowest = view_changes_.compose(view, ViewChanges::Choice::lowest_locks);
     if (!lowest) {
         return message;
+    }
+    const auto lacks_base = [this](const NewView& each) {
+        return chain_.tree().first_missing(each.base.block, chain_.committed()).has_value();
+    };
+    const bool avoids_fetch = lacks_base(*message) && !lacks_base(*lowest);
+    if (!setup_.rules.has("V4-time") || !is_ahead_of_time((avoids_fetch ? lowest : message)->base.block)) {
+        return avoids_fetch ? lowest : message;
     }
     const bool wait = is_ahead_of_time(lowest->base.block) && !view_changes_.everybody_wants(view) &&
                       pacemaker_.new_view_may_wait(tick_);
@@ -401,9 +409,13 @@ void Core::Conductor::enter_waiting_view() {
         return;
     }
     const NewView message = *waiting;
+    const ViewChanges::EarlyProposals early = view_changes_.early_proposals();
     view_changes_.stop_waiting();
     if (message.view >= voter_.promised() && message.view > voter_.entered() && !setup_.is_self(message.leader)) {
         enter_view(message);
+        for (const auto& [block, arrived_ms] : early) {
+            proposals_.expect(block, hold_floor(), arrived_ms);
+        }
     }
 }
 

@@ -217,6 +217,22 @@ void ViewChanges::entered(const NewView& message) {
     stop_asking();
 }
 
+void ViewChanges::wait_for_base(const NewView& message) {
+    waiting_ = message;
+    early_proposals_.clear();
+}
+
+void ViewChanges::stop_waiting() {
+    waiting_.reset();
+    early_proposals_.clear();
+}
+
+void ViewChanges::proposed_early(View view, const BlockRef& block, std::uint64_t wall_ms) {
+    if (waiting_ && waiting_->view == view && early_proposals_.size() < 4 * setup_.window) {
+        early_proposals_.emplace_back(block, wall_ms);
+    }
+}
+
 // ---- Pre-votes
 
 PreVote ViewChanges::ask(View view, std::uint64_t tick) {

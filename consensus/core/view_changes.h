@@ -90,9 +90,14 @@ class ViewChanges {
     [[nodiscard]] const std::optional<NewView>& new_view() const { return new_view_; }
     // Postpones a NEW-VIEW until this replica has fetched all blocks up to the one that the new view starts from (its
     // base). Used only in crash mode.
-    void wait_for_base(const NewView& message) { waiting_ = message; }
-    void stop_waiting() { waiting_.reset(); }
+    void wait_for_base(const NewView& message);
+    void stop_waiting();
     [[nodiscard]] const std::optional<NewView>& waiting() const { return waiting_; }
+    // If `view` is the postponed view, records when its primary proposed or announced `block`. The block is fetched
+    // later, and must not count as too old because of the wait (H2).
+    void proposed_early(View view, const BlockRef& block, std::uint64_t wall_ms);
+    using EarlyProposals = std::vector<std::pair<BlockRef, std::uint64_t>>;
+    [[nodiscard]] const EarlyProposals& early_proposals() const { return early_proposals_; }
 
     // ---- Pre-votes, as in Raft. In crash mode a single VIEW-CHANGE makes all replicas change views, so a replica
     // first checks that a quorum considers the primary failed.
@@ -126,6 +131,7 @@ class ViewChanges {
     std::uint64_t own_sent_ = 0;       // Tick at which this replica last sent its VIEW-CHANGE.
     std::optional<NewView> new_view_;  // The NEW-VIEW of the current view. An epoch's first view has none.
     std::optional<NewView> waiting_;
+    EarlyProposals early_proposals_;  // At most an announcement and a proposal for each block of two windows.
     std::optional<View> pre_vote_for_;
     std::uint64_t pre_vote_sent_ = 0;  // Tick at which this replica last sent a pre-vote request.
     PerMember<bool> pre_vote_grants_;

@@ -183,6 +183,39 @@ TEST(CrashMode, a_restarted_backup_is_asked_before_it_moves_everybody) {
     EXPECT_EQ(cluster.status(2).promised, View(0));
 }
 
+// R0 alone has b. It reports b in its VIEW-CHANGE, and then fails for good.
+TEST(CrashMode, a_new_primary_does_not_wait_for_a_block_that_a_quorum_lacks) {
+    TestCluster cluster(crash_shape(3, {}));
+    const BlockRef b = propose_to(cluster, 0, {}, "b");
+    cut(cluster);
+    cluster.crash(0);
+    cluster.restart(0);
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) && packet.from == ReplicaId(0); });
+    ASSERT_EQ(cluster.last_view_change(0).value().lock.block, b);
+    cluster.crash(0);
+    cluster.run(5, {1, 2});
+    EXPECT_EQ(cluster.status(1).entered, View(1));
+    EXPECT_EQ(cluster.status(2).entered, View(1));
+}
+
+// R2 needs long to fetch the base of view 1. The primary cannot commit its next block without R2.
+TEST(CrashMode, a_proposal_does_not_become_too_old_while_the_base_is_fetched) {
+    TestCluster cluster(crash_shape(3, {}));
+    propose_to(cluster, 0, {1}, "base");
+    cut(cluster);
+    cluster.crash(0);
+    cluster.restart(0);
+    cluster.deliver([](const Packet& packet) { return is<ViewChange>(packet) || is<NewView>(packet); });
+    cluster.deliver([](const Packet& packet) { return among(packet, {0, 1}); });
+    cluster.crash(0);
+    propose_to(cluster, 1, {2}, "next", 2);
+    ASSERT_EQ(cluster.status(2).entered, View(0));
+    cluster.wall_ms += 5'000;
+    cluster.run(30, {1, 2});
+    EXPECT_EQ(cluster.status(1).entered, View(1));
+    EXPECT_TRUE(cluster.executed_text(1, "next"));
+}
+
 // R0's clock is 10 s ahead, and nobody else accepts what it proposes. R1, which leads next, has the others' word that
 // it was not committed, and moves nobody's time.
 TEST(CrashMode, what_only_a_wrong_clock_found_timely_is_not_taken_up) {
