@@ -115,14 +115,23 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
 }
 
 // Returns the blocks of the current view that are above the last commit certificate, as far as `request` asks for
-// them, and the certificate for this replica's lock.
+// them, and the certificate for this replica's lock. That commit certificate may not be in the log yet, so the tail
+// also has the requested blocks below it, if they are all in memory. The requester would take an empty response for a
+// failure.
 Blocks Core::Conductor::own_tail(const Fetch& request) const {
     Blocks tail;
     if (!voter_.in_view() || !voter_.base_ready()) {
         return tail;
     }
+    BlockRef below = chain_.certified();
+    if (request.bytes_max != 0 && request.from <= below.height &&
+        chain_.tree().contains(voter_.head(), below) == Relation::yes) {
+        const Height before = request.from.minus(1);
+        const auto id = chain_.tree().ancestor(below, before);
+        below = id ? BlockRef{before, *id} : below;
+    }
     std::size_t bytes = 0;
-    for (const Header& header : chain_.tree().path(chain_.certified(), voter_.head())) {
+    for (const Header& header : chain_.tree().path(below, voter_.head())) {
         const bool is_beyond = request.bytes_max != 0 && header.height.minus(request.blocks_max) >= request.from;
         if (header.height < request.from || is_beyond) {
             continue;

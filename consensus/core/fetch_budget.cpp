@@ -119,7 +119,9 @@ std::uint64_t FetchBudget::price_of_known(const ServeCommitted& response) const 
         }
     }
     for (const BlockPtr& block : response.tail.blocks) {
-        add(block->body->size() + header_bytes);
+        if (block->header.height >= std::max(response.from, Height(1)).plus(headers)) {
+            add(block->body->size() + header_bytes);
+        }
     }
     return bodies + headers * header_bytes + unsent / reads_per_send;
 }

@@ -56,7 +56,8 @@ Result<consensus::Blocks> read_committed(const kvstore::ConsensusLog& log, const
     blocks.commit = std::move(range.certificate);
     blocks.blocks = std::move(range.blocks);
     const consensus::Height reached = blocks.headers.empty() ? request.from.minus(1) : blocks.headers.back().height;
-    if (reached < request.top) {
+    const auto continues = [&](const consensus::BlockPtr& block) { return block->header.height == reached.next(); };
+    if (reached < request.top && std::ranges::none_of(request.tail.blocks, continues)) {
         return blocks;  // more committed blocks are to come before the tail is of use
     }
     blocks.prepare = request.tail.prepare;

@@ -51,6 +51,15 @@ TEST(BackgroundTest, a_range_that_reaches_the_top_takes_the_tail_along) {
     EXPECT_EQ(blocks->blocks.size(), 7U);
 }
 
+TEST(BackgroundTest, the_tail_supplies_blocks_whose_certificate_is_not_in_the_log_yet) {
+    TestLog log;
+    log.commit_blocks(10);
+    consensus::ServeCommitted request = ask(9, 12, 1);
+    EXPECT_EQ(read_committed(*log, request).value().blocks.size(), 2U) << "the tail must not follow a gap";
+    request.tail.blocks = {block_at(9), block_at(10), block_at(11), block_at(12), block_at(13)};
+    EXPECT_EQ(read_committed(*log, request).value().blocks.size(), 5U);
+}
+
 TEST(BackgroundTest, a_range_with_bodies_still_to_come_has_no_tail) {
     TestLog log;
     log.commit_blocks(10);
