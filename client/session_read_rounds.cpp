@@ -389,13 +389,16 @@ void SessionReads::all_responded(PendingRead& read) {
 void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
     Round& round = read.round;
     read.large = read.large || (round.withheld & agreed.replicas) != 0;
+    const auto state = round.source ? round.source->state : SourceRequest::State::failed;
     if (!read.large) {
-        if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
+        if (round.source && round.source->nonce != round.nonce && state != SourceRequest::State::awaited) {
+            discard_replies(read);  // A replica that voted for the result no longer returns it.
+            next_round(read);
+        } else if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
         }
         return;
     }
-    const auto state = round.source ? round.source->state : SourceRequest::State::failed;
     if (state == SourceRequest::State::awaited) {
         if (!std::exchange(round.awaits_source, true)) {
             round.rest_at_ms = 0;

@@ -263,6 +263,29 @@ TEST_F(SessionRead, late_replies_are_used) {
     EXPECT_EQ(result()->path, ReadPath::fast);
 }
 
+TEST_F(SessionRead, a_second_round_begins_if_the_key_changes_before_a_voter_sends_the_result) {
+    bool is_first_in_full = true;  // That replica stays silent, and the other one with the full result lags.
+    for (const auto& [to, read] : asked()) {
+        if (!read.want_result) {
+            cluster.answer_read(to, read, old_value, 10, 10);
+        } else if (!std::exchange(is_first_in_full, false)) {
+            cluster.answer_read(to, read, ScriptedCluster::value_result("k", "older"), 9, 9);
+        }
+    }
+    std::vector<std::pair<std::size_t, wire::Read>> source;
+    for (int i = 0; i < 100 && source.empty(); ++i) {
+        cluster.advance(10);
+        source = cluster.take_reads();
+    }
+    ASSERT_EQ(source.size(), 1U);
+    cluster.answer_read(source[0].first, source[0].second, new_value, 11, 11);
+    for (const auto& [to, read] : cluster.take_reads()) {
+        cluster.answer_read(to, read, new_value, 11, 11);
+    }
+    ASSERT_TRUE(result());
+    EXPECT_EQ(value(), "new");
+}
+
 TEST_F(SessionRead, a_replica_has_one_vote_over_all_rounds) {
     const auto first = asked();
     for (std::size_t i = 0; i < 3; ++i) {
