@@ -12,6 +12,15 @@
 #include "sim/devices/sim_file_system.h"
 
 namespace loyal::sim {
+namespace {
+
+// Lookups are refused from the end of a conversion until the state machine has switched to the new format.
+bool is_conversion_ending(const kvstore::StateMachine& machine, const Error& error) {
+    return error.code == Errc::unavailable && machine.format() == consensus::StateFormat::linked_tables &&
+           machine.freeze_due();
+}
+
+}  // namespace
 
 using consensus::PeerMessage;
 using consensus::ReplicaId;
@@ -623,7 +632,7 @@ void SimReplica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelo
     }
     submit(requests_, [this, link, envelope = std::move(envelope)] {
         auto result = driver_ ? driver_->admit(*envelope) : tl::unexpected(replica::recovering_error());
-        if (!result && driver_ && !has_failed()) {
+        if (!result && driver_ && !has_failed() && !is_conversion_ending(*state_.machine, result.error())) {
             check_explained("admit", result.error());
         }
         deliver([this, link, envelope,
@@ -674,7 +683,8 @@ void SimReplica::read_changes(LinkId link, std::uint64_t ticket, kvstore::Change
             client != links_.end() && state_.machine->may_ask(client->second, kvstore::range_of(query));
         Result<kvstore::ChangePage> page =
             allowed ? driver_->changes(query) : fail(Errc::permission, "no permission to read");
-        if (!page && page.error().code != Errc::permission && !has_failed()) {
+        if (!page && page.error().code != Errc::permission && !has_failed() &&
+            !is_conversion_ending(*state_.machine, page.error())) {
             check_explained("changes", page.error());
         }
         deliver([this, ticket, page = std::move(page), revision = state_.machine->revision()] {

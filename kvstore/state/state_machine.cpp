@@ -51,6 +51,17 @@ struct CanScan {
     bool operator()(const auto& /*operation*/) const { return false; }
 };
 
+// The tables of format 2 may be erased as soon as write_frozen() has converted them, which is before drop_frozen()
+// switches to the tree. The check follows the lookup, so that it also covers a conversion that ends in the meantime.
+template <class Found>
+Result<Found> unless_converted(Result<Found> found, bool is_converting, Store& store,
+                               const consensus::StateFormats& formats) {
+    if (is_converting && TRY(stored_format(store, formats)) == StateFormat::tree) {
+        return fail(Errc::unavailable, "this replica is switching to state format 3; try again");
+    }
+    return found;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<StateMachine>> StateMachine::open(Store& kv, StateMachineOptions options) {
@@ -208,7 +219,8 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
         return AdmissionResult{*refused, {}};
     }
     StateView view(*engine_, overlay_);
-    const auto session = TRY(view.session({envelope.client, envelope.session}));
+    const auto session = TRY(unless_converted(view.session({envelope.client, envelope.session}),
+                                              is_conversion_due(live_.meta), store_, options_.formats));
     AdmissionResult result = judge(envelope, session.get());
     const auto operations = decode_operations(envelope.operations, envelope.count);
     const auto is_roomless = [this](const EncodedOperation& each) { return !needs_disk_space(each.operation); };
@@ -305,13 +317,15 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     view.meter().start({options_.work_limits.operation, true});
     KeyReader reader(view, meta, last_rules_);
     const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, caller};
-    Bytes answer = TRY(encoded_answer_to(source, query, limits::range_bytes_max));
+    Bytes answer = TRY(unless_converted(encoded_answer_to(source, query, limits::range_bytes_max),
+                                        is_conversion_due(meta), store_, options_.formats));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
 }
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {
     StateView view(*engine_, overlay_);
-    return KeyReader(view, live_.meta, last_rules_).changes(query);
+    return unless_converted(KeyReader(view, live_.meta, last_rules_).changes(query), is_conversion_due(live_.meta),
+                            store_, options_.formats);
 }
 
 Result<bool> StateMachine::has_history_to_drop() const {

@@ -66,6 +66,28 @@ TEST(Conversion, notices_a_store_that_is_emptied_before_the_first_read) {
     EXPECT_EQ(read.error().code, Errc::corrupted);
 }
 
+// Without checkpoints, the old tables are erased as soon as the tree is in the store.
+TEST(Conversion, refuses_lookups_in_old_tables_that_may_be_erased_already) {
+    BlockGenerator generate(1);
+    SteppedState state(generate.options(), StateFormats{Height(3)});
+    (void)state.execute(*generate.next_block(*state));
+    (void)state.execute(*generate.next_block(*state));
+    state.advance_flush();
+    EXPECT_TRUE(state->read(between("", ""))) << "reads continue during the conversion";
+    state.advance_flush();
+    for (TableIndex table = 0; table < tree_nodes.index; ++table) {
+        state.store.tables.at(table).clear();
+    }
+    const auto read = state->read(between("", ""));
+    ASSERT_FALSE(read);
+    EXPECT_EQ(read.error().code, Errc::unavailable);
+    const auto changes = state->changes({});
+    ASSERT_FALSE(changes);
+    EXPECT_EQ(changes.error().code, Errc::unavailable);
+    state.advance_flush();
+    EXPECT_TRUE(state->read(between("", "")));
+}
+
 void write_mixed_history(WrittenState& state) {
     for (int round = 0; round < 3; ++round) {
         std::vector<Operation> operations;
