@@ -274,6 +274,35 @@ TEST(Divergence, is_healed_from_the_newest_stable_checkpoint) {
     }
 }
 
+// Leaked keys of an earlier epoch can certify any header. In the crash fault model the test needs no such keys.
+TEST(Divergence, only_the_missing_header_of_a_response_can_change_the_checkpoint_to_fetch) {
+    TestCluster cluster(checkpoint_shape({}, {}, FaultModel::crash));
+    TestCluster::Replica& replica = cluster.replicas[2];
+    ASSERT_TRUE(write_until(cluster, Height(3 * step + 1), {0, 1, 2}));
+    cluster.crash(2);
+    std::erase_if(replica.log, [](const LogRecord& record) {
+        const auto* logged = std::get_if<BlockRecord>(&record);
+        return logged != nullptr && logged->block->header.height.value <= 3 * step;
+    });
+    const Header& newest = replica.checkpoint_blocks.at(Height(3 * step));
+    replica.base = {newest.height, header_id(cluster.membership.context, newest)};  // The state is ahead of the log.
+    replica.knows_stable = false;
+    replica.lost = "corrupt";
+    cluster.restart(2);
+    ASSERT_EQ(replica.fetches.back().checkpoint.height, Height(0));
+    Blocks forged;
+    forged.headers.push_back(newest);
+    forged.headers.back().checkpoint = Height(3 * step);
+    ASSERT_TRUE(cluster.inject(1, 2, forged));
+    EXPECT_EQ(replica.fetches.back().checkpoint.height, Height(0));
+    for (const std::uint64_t height : {2 * step, 3 * step}) {
+        Blocks genuine;
+        genuine.headers.push_back(replica.checkpoint_blocks.at(Height(height)));
+        ASSERT_TRUE(cluster.inject(1, 2, genuine));
+    }
+    EXPECT_EQ(replica.fetches.back().checkpoint.height, Height(2 * step));
+}
+
 TEST(Divergence, of_the_root_alone_is_noticed_before_and_after_the_header_is_committed) {
     for (const bool late : {false, true}) {
         TestCluster cluster(checkpoint_shape());
