@@ -1,6 +1,7 @@
 #include "consensus/core/catch_up.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
@@ -88,6 +89,7 @@ void CatchUp::receives_response(ReplicaId from, std::uint64_t bytes) {
     if (!setup_.rules.has("N10-arrives")) {
         return;
     }
+    peers_[from.value].chunk_ms = now_ms_;
     ranges_.receives(from, bytes, now_ms_);
     for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
         if (rotation->asked == from) {
@@ -142,16 +144,6 @@ std::uint64_t CatchUp::bytes_per_ms(ReplicaId peer) const {
                     distances_.is_wide_area() ? 0 : ConnectionEstimate::uplink_bytes_per_ms_min);
 }
 
-// Returns the highest height that w peers report as committed.
-Height CatchUp::committed_by_w() const {
-    std::vector<std::uint64_t> heights;
-    heights.reserve(peers_.size());
-    for (const Reports& peer : peers_) {
-        heights.push_back(peer.latest.committed.value);
-    }
-    return reached_by_w(setup_, std::move(heights));
-}
-
 // Returns true if w peers have reported a height as committed for longer than one full block takes to arrive.
 bool CatchUp::is_stale(const Position& position) const {
     if (awaited_ <= position.now.committed) {
@@ -166,7 +158,12 @@ bool CatchUp::is_stale(const Position& position) const {
 
 void CatchUp::age_reports(const Position& position) {
     if (awaited_ <= position.now.committed) {
-        awaited_ = committed_by_w();
+        std::vector<std::uint64_t> heights;
+        heights.reserve(peers_.size());
+        for (const Reports& peer : peers_) {
+            heights.push_back(peer.latest.committed.value);
+        }
+        awaited_ = reached_by_w(setup_, std::move(heights));
         awaited_ms_ = now_ms_;
     }
     const std::uint64_t transit = transit_ms(position);
@@ -265,10 +262,15 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
 
-// Blocks that a correct peer has committed arrive with the ranges. While a range is being fetched, a request by ID
-// would only put a second copy on the same downlink.
-bool CatchUp::needs_bodies_by_id(const Position& position) const {
-    return !position.missing.empty() && (position.missing.front().height > committed_by_w() || ranges_.busy() == 0);
+// Returns true if large messages are arriving from w peers. One of them is correct, and sends blocks that this replica
+// needs, so a further request would only put another copy on the same downlink. A primary also receives relays, and a
+// replica that waits for a crash-mode view receives that view's proposals.
+bool CatchUp::is_being_served(const Position& position) const {
+    const std::uint64_t gap_ms = setup_.options.heartbeat_ms + first_chunk_bytes / distances_.lowest_bytes_per_ms();
+    const auto members = std::span(peers_).first(setup_.quorum.n);
+    const auto sending = std::ranges::count_if(
+        members, [&](const Reports& peer) { return peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms; });
+    return !setup_.crash_mode && !setup_.leads(position.entered) && std::cmp_greater_equal(sending, setup_.quorum.w);
 }
 
 FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const {
@@ -293,7 +295,7 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
             questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
-    if (needs_bodies_by_id(position) && takes_more(position) &&
+    if (!position.missing.empty() && takes_more(position) && !is_being_served(position) &&
         is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_body_source()) {
             questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));
@@ -315,7 +317,7 @@ std::vector<FetchRequest> CatchUp::follow_up(const Position& position) {
     has_news_ = false;
     std::vector<FetchRequest> questions = ranges_.plan(demand(position));
     const auto source = std::exchange(body_source_, std::nullopt);
-    if (source && needs_bodies_by_id(position)) {
+    if (source && !position.missing.empty()) {
         questions.push_back({*source, want_bodies(position.missing)});
     }
     return questions;
@@ -376,6 +378,7 @@ std::optional<Fetch> CatchUp::ask_for_sibling(View view, const BlockRef& block) 
 void CatchUp::answered(ReplicaId from, const Blocks& message, const Position& position,
                        const FetchedBlocks::Lookup& known) {
     committed(position.now.committed);
+    peers_[from.value].chunk_ms.reset();
     buffer_.add_certified(setup_.context, message, known);
     bool may_be_by_id = false;
     for (const BlockPtr& block : message.blocks) {

@@ -39,7 +39,7 @@ class CatchUp {
         std::size_t unsynced = 0;              // Number of log writes that are not durable yet.
         std::uint64_t last_commit = 0;         // Tick of the last commit.
         std::uint64_t timeout_ms = 0;          // The current progress timeout of the view.
-        std::vector<BlockRef> missing;         // Blocks whose bodies are needed to vote or commit, highest first.
+        std::vector<BlockRef> missing;         // Blocks whose bodies this replica needs in order to vote or commit.
     };
 
     // ---- Tracking the progress of peers
@@ -114,8 +114,9 @@ class CatchUp {
     // when those have had time to arrive.
     struct Reports {
         Heartbeat latest;
-        Heartbeat waiting;  // The latest report at the time `aged_ms_`.
-        Heartbeat aged;     // The report that was waiting before that.
+        Heartbeat waiting;                      // The latest report at the time `aged_ms_`.
+        Heartbeat aged;                         // The report that was waiting before that.
+        std::optional<std::uint64_t> chunk_ms;  // When a chunk of the peer's unfinished response last arrived.
     };
     // The last request of a kind that goes to one peer at a time, in round-robin order. Each kind has its own order, so
     // a Byzantine peer that manages to be chosen for one kind cannot influence the choice for the others.
@@ -131,14 +132,13 @@ class CatchUp {
     [[nodiscard]] bool is_fed(const Position& position) const;
     [[nodiscard]] bool has_gap(const Position& position) const;
     [[nodiscard]] std::uint64_t bytes_per_ms(ReplicaId peer) const;
-    [[nodiscard]] Height committed_by_w() const;
     [[nodiscard]] bool is_stale(const Position& position) const;
     void age_reports(const Position& position);
     [[nodiscard]] RangeScheduler::Demand demand(const Position& position) const;
     template <class Ahead>
     [[nodiscard]] std::optional<ReplicaId> next_peer(Rotation& rotation, const Ahead& ahead) const;
     [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
-    [[nodiscard]] bool needs_bodies_by_id(const Position& position) const;
+    [[nodiscard]] bool is_being_served(const Position& position) const;
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaId peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaId> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);

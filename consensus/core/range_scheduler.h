@@ -45,8 +45,6 @@ class RangeScheduler {
         sources_[from.value].receives(bytes, now_ms);
     }
     [[nodiscard]] bool awaits(ReplicaId peer) const { return sources_[peer.value].outstanding() > 0; }
-    // Returns the number of peers from which a range is awaited.
-    [[nodiscard]] std::size_t busy() const;
     // Records a response, whose blocks must already be in the buffer.
     void answered(ReplicaId from, const Blocks& response, bool may_be_by_id, const Demand& demand);
 
@@ -56,6 +54,7 @@ class RangeScheduler {
 
     [[nodiscard]] std::optional<Kind> need_at(Height height, const Demand& demand) const;
     [[nodiscard]] std::uint64_t size_at(Height height) const;
+    [[nodiscard]] std::size_t busy() const;
     [[nodiscard]] Covered covered() const;
     void assign(const Demand& demand, std::vector<FetchRequest>& requests);
     void probe(Height from, Kind kind, const Demand& demand, std::vector<FetchRequest>& requests);

@@ -440,23 +440,25 @@ TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
     EXPECT_GT(asked, 1U);
 }
 
-TEST_F(CatchUpAlone, a_block_that_w_peers_have_committed_is_not_requested_by_id_beside_its_range) {
-    const auto requests_by_id = [&](std::uint64_t first_tick) {
-        std::ptrdiff_t count = 0;
-        for (std::uint64_t tick = first_tick; tick < first_tick + 20; ++tick) {
+TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_sending_blocks) {
+    std::uint64_t tick = 100;
+    const auto requests = [&](View view, const std::vector<std::uint16_t>& senders) {
+        std::size_t count = 0;
+        for (const std::uint64_t end = tick + 40; tick < end; ++tick) {
+            for (const std::uint16_t sender : senders) {
+                catch_up.receives_response(ReplicaId(sender), 16'384);
+            }
             CatchUp::Position position = at(5, 5, tick);
+            position.entered = view;
             position.missing = {{Height(6), crypto::digest_of("test", view_of("base"))}};
-            count += std::ranges::count(catch_up.questions(position), Fetch::What::by_id,
-                                        [](const FetchRequest& request) { return request.what.what; });
-            catch_up.receives_response(ReplicaId(1), 100'000);
+            count += catch_up.questions(position).size();
         }
         return count;
     };
-    distances.add_round_trip(ReplicaId(1), 1'000, 100);
-    hear(1, 9);
-    EXPECT_GT(requests_by_id(100), 1) << "the report of one peer may be false";
-    hear(2, 6);
-    EXPECT_EQ(requests_by_id(120), 0);
+    EXPECT_GT(requests(View(1), {2}), 1U) << "one peer may be sending padding";
+    EXPECT_EQ(requests(View(1), {2, 3}), 0U);
+    EXPECT_GT(requests(View(1), {}), 1U);
+    EXPECT_GT(requests(View(4), {2, 3}), 1U) << "a primary may be receiving relays";
 }
 
 TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {
