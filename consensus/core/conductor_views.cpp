@@ -376,6 +376,7 @@ void Core::Conductor::enter_view(const NewView& message) {
     turnaround_.begin_turn(setup_.leader_of(message.view));
     end_amnesia_if_proven(message.view);
     voter_.enter(message);
+    const ViewChanges::EarlyProposals early = view_changes_.early_proposals(message.view);
     view_changes_.entered(message);
     journal_.write(NewViewRecord{message});
     Headers known;
@@ -391,6 +392,9 @@ void Core::Conductor::enter_view(const NewView& message) {
     catch_up_.entered(message);
     chain_.forget_forks({message.base.block, voter_.head(), voter_.decided().lock.block});
     proposals_.entered(message.base.block, tick_, setup_.leads(message.view));
+    for (const auto& [block, arrived_ms] : early) {
+        proposals_.expect(block, message.base.block.height, arrived_ms);
+    }
     out_.emit(ViewEntered{message.view, voter_.leader()});
     accept_base();
 }
@@ -409,14 +413,10 @@ void Core::Conductor::enter_waiting_view() {
         return;
     }
     const NewView message = *waiting;
-    const ViewChanges::EarlyProposals early = view_changes_.early_proposals();
-    view_changes_.stop_waiting();
     if (message.view >= voter_.promised() && message.view > voter_.entered() && !setup_.is_self(message.leader)) {
         enter_view(message);
-        for (const auto& [block, arrived_ms] : early) {
-            proposals_.expect(block, hold_floor(), arrived_ms);
-        }
     }
+    view_changes_.stop_waiting();
 }
 
 void Core::Conductor::accept_base() {

@@ -97,7 +97,9 @@ class ViewChanges {
     // later, and must not count as too old because of the wait (H2).
     void proposed_early(View view, const BlockRef& block, std::uint64_t wall_ms);
     using EarlyProposals = std::vector<std::pair<BlockRef, std::uint64_t>>;
-    [[nodiscard]] const EarlyProposals& early_proposals() const { return early_proposals_; }
+    [[nodiscard]] EarlyProposals early_proposals(View view) const {
+        return waiting_ && waiting_->view == view ? early_proposals_ : EarlyProposals();
+    }
 
     // ---- Pre-votes, as in Raft. In crash mode a single VIEW-CHANGE makes all replicas change views, so a replica
     // first checks that a quorum considers the primary failed.
