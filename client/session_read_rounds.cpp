@@ -391,9 +391,11 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
     read.large = read.large || (round.withheld & agreed.replicas) != 0;
     const auto state = round.source ? round.source->state : SourceRequest::State::failed;
     if (!read.large) {
-        if (round.source && round.source->nonce != round.nonce && state != SourceRequest::State::awaited) {
-            discard_replies(read);  // A replica that voted for the result no longer returns it.
-            next_round(read);
+        const bool is_replaced = round.source && round.source->nonce != round.nonce;
+        if (is_replaced && state == SourceRequest::State::delivered) {
+            next_round(read);  // A replica that voted for the result no longer returns it.
+        } else if (is_replaced && state != SourceRequest::State::awaited) {
+            (void)replace_source(read, agreed);
         } else if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
         }
@@ -419,6 +421,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
                        cluster_.now_ms() + (differed ? ReadSources::differed_ms : ReadSources::failed_ms));
         if (differed && round.source->nonce != round.nonce) {
             // A replica that voted for the result no longer returns it, so the keys have probably been written since.
+            read.executed_min = std::max(read.executed_min, executed_claim(read.replies.votes(), cluster_.quorum));
             discard_replies(read);
             return next_round(read);
         }
@@ -529,7 +532,7 @@ void SessionReads::next_round(PendingRead& read) {
         return;
     }
     read.number = 2;
-    read.executed_min = executed_claim(read.replies.votes(), cluster_.quorum);
+    read.executed_min = std::max(read.executed_min, executed_claim(read.replies.votes(), cluster_.quorum));
     read.round.nonce = new_nonce(read);
     begin_round(read);
 }

@@ -278,8 +278,12 @@ TEST_F(SessionRead, a_second_round_begins_if_the_key_changes_before_a_voter_send
         source = cluster.take_reads();
     }
     ASSERT_EQ(source.size(), 1U);
+    cluster.refuse_read(source[0].first, source[0].second, wire::RefusalCode::busy);
+    source = cluster.take_reads();
+    ASSERT_EQ(source.size(), 1U) << "a busy voter is replaced by another one";
     cluster.answer_read(source[0].first, source[0].second, new_value, 11, 11);
     for (const auto& [to, read] : cluster.take_reads()) {
+        EXPECT_EQ(read.min_executed, Height(10));
         cluster.answer_read(to, read, new_value, 11, 11);
     }
     ASSERT_TRUE(result());
