@@ -80,11 +80,12 @@ TEST_P(FoundSeeds, pass) {
 INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds,
                          ::testing::Values(FoundSeed{2'012'069, MixKind::steady},
                                            FoundSeed{2'030'833, MixKind::steady}));
-// P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
+// N10: correct peers were avoided, because they could not serve blocks whose certificate was still being written.
 INSTANTIATE_TEST_SUITE_P(UnwrittenCertificate, FoundSeeds,
                          ::testing::Values(FoundSeed{750'000'003, MixKind::steady},
                                            FoundSeed{750'000'143, MixKind::steady}));
 
+// P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
 
 // V2: before any heartbeat, the victim of an equivocation sent the next primary a view change without headers.
