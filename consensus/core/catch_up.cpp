@@ -262,14 +262,15 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
 
-// Returns true if large messages are arriving from w peers. One of them is correct, and sends blocks that this replica
-// needs, so a further request would only put another copy on the same downlink. A primary also receives relays, and a
-// replica that waits for a crash-mode view receives that view's proposals.
+// Returns true if large messages are arriving from w of the peers that were asked for blocks. One of them is correct,
+// so a further request would probably only put another copy on the same downlink. Returns false for a primary, which
+// also receives relays, and in crash mode, where the messages may be the proposals of the awaited view.
 bool CatchUp::is_being_served(const Position& position) const {
     const std::uint64_t gap_ms = setup_.options.heartbeat_ms + first_chunk_bytes / distances_.lowest_bytes_per_ms();
     const auto members = std::span(peers_).first(setup_.quorum.n);
-    const auto sending = std::ranges::count_if(
-        members, [&](const Reports& peer) { return peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms; });
+    const auto sending = std::ranges::count_if(members, [&](const Reports& peer) {
+        return peer.is_asked && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
+    });
     return !setup_.crash_mode && !setup_.leads(position.entered) && std::cmp_greater_equal(sending, setup_.quorum.w);
 }
 
@@ -306,6 +307,12 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
     }
     if (auto question = ask_for_repair(position)) {
         questions.push_back(std::move(*question));
+    }
+    for (const FetchRequest& request : questions) {
+        peers_[request.to.value].is_asked = true;
+    }
+    for (Reports& peer : peers_) {
+        peer.is_asked = peer.is_asked && !position.missing.empty();
     }
     return questions;
 }

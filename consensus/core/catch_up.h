@@ -116,7 +116,8 @@ class CatchUp {
         Heartbeat latest;
         Heartbeat waiting;                      // The latest report at the time `aged_ms_`.
         Heartbeat aged;                         // The report that was waiting before that.
-        std::optional<std::uint64_t> chunk_ms;  // When a chunk of the peer's unfinished response last arrived.
+        std::optional<std::uint64_t> chunk_ms;  // When a chunk of a large message last arrived.
+        bool is_asked = false;                  // True if the peer got a request since blocks became missing.
     };
     // The last request of a kind that goes to one peer at a time, in round-robin order. Each kind has its own order, so
     // a Byzantine peer that manages to be chosen for one kind cannot influence the choice for the others.

@@ -116,8 +116,8 @@ void Core::Conductor::on_fetch(ReplicaId from, const Fetch& message) {
 
 // Returns the blocks of the current view that are above the last commit certificate, as far as `request` asks for
 // them, and the certificate for this replica's lock. That commit certificate may not be in the log yet, so the tail
-// also has the requested blocks below it, if they are all in memory. The requester would take an empty response for a
-// failure.
+// also has the requested blocks below it, if they are all in memory. Otherwise the requester would get an empty
+// response, and take it for a failure.
 Blocks Core::Conductor::own_tail(const Fetch& request) const {
     Blocks tail;
     if (!voter_.in_view() || !voter_.base_ready()) {

@@ -455,6 +455,7 @@ TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_send
         }
         return count;
     };
+    EXPECT_GT(requests(View(1), {2, 3}), 0U) << "data that was not requested does not count";
     EXPECT_GT(requests(View(1), {2}), 1U) << "one peer may be sending padding";
     EXPECT_EQ(requests(View(1), {2, 3}), 0U);
     EXPECT_GT(requests(View(1), {}), 1U);
