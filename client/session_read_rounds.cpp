@@ -390,12 +390,18 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
     Round& round = read.round;
     read.large = read.large || (round.withheld & agreed.replicas) != 0;
     const auto state = round.source ? round.source->state : SourceRequest::State::failed;
+    // If no voter is left to ask, the next round begins after a pause, because the last source may just be busy.
+    const auto ask_next_voter = [&] {
+        if (!replace_source(read, agreed)) {
+            round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + first_wait_ms() / round_retries);
+        }
+    };
     if (!read.large) {
         const bool is_replaced = round.source && round.source->nonce != round.nonce;
         if (is_replaced && state == SourceRequest::State::delivered) {
             next_round(read);  // A replica that voted for the result no longer returns it.
         } else if (is_replaced && state != SourceRequest::State::awaited) {
-            (void)replace_source(read, agreed);
+            ask_next_voter();
         } else if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
         }
@@ -426,7 +432,7 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
             return next_round(read);
         }
     }
-    (void)replace_source(read, agreed);
+    ask_next_voter();
 }
 
 // Asks one more of the agreeing replicas for the result. Returns false if all of them have been asked.

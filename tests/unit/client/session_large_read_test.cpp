@@ -108,6 +108,17 @@ TEST_F(LargeRead, a_slow_source_is_still_used) {
     EXPECT_EQ(succeeded(), 1U);
 }
 
+TEST_F(LargeRead, does_not_wait_for_a_delivery_after_every_source_has_refused) {
+    cluster.read(list());
+    Requests requests = cluster.take_reads();
+    respond({requests.begin() + 1, requests.end()});
+    for (; !requests.empty(); requests = cluster.take_reads()) {
+        cluster.refuse_read(requests.front().first, requests.front().second, wire::RefusalCode::busy);
+    }
+    cluster.advance(150);
+    EXPECT_FALSE(cluster.take_envelopes().empty()) << "consensus chooses a revision for the next round";
+}
+
 TEST_F(LargeRead, replicas_that_ignore_the_limit_are_understood) {
     for (int i = 0; i < 10; ++i) {
         cluster.read(list());
