@@ -219,7 +219,7 @@ void SessionWrites::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
     if (envelope == nullptr || (envelope->sent & bit) == 0) {
         return;
     }
-    if (envelope->unanswered[from.value] > 0) {
+    if ((envelope->holders & bit) != 0) {  // A duplicate must not count for an earlier copy that was accepted.
         --envelope->unanswered[from.value];
     }
     rejected_by(*envelope, from, refusal.code);

@@ -32,6 +32,17 @@ WriteResult refused_as_invalid(const std::string& why) {
     return result;
 }
 
+// Returns the result of an operation that has run out of time, but whose envelope is resent for another operation.
+WriteResult still_being_sent(const Patience& patience) {
+    WriteResult result;
+    result.certainty = Certainty::maybe_applied;
+    result.timed_out = true;
+    result.why = "no replica accepted the operation " + patience.within() +
+                 ", but it is still being sent together with another one; it may be applied in the next few minutes: "
+                 "read before you repeat it";
+    return result;
+}
+
 // Returns true if the writes would make a large envelope (SentEnvelope::is_large).
 bool is_worth_holding(const std::deque<Asked>& writes) {
     constexpr std::size_t small_bytes_max = 4'096;
@@ -367,9 +378,17 @@ void SessionWrites::tick() {
             // An envelope that needs a new signature but is too old to get one would block its stream until its
             // deadline.
             const bool is_dead = envelope.sign_again && !may_sign_again(envelope);
+            const auto has_time = [&](const SentOperation& each) {
+                return each.open && !is_dead && !is_over(each.asked);
+            };
+            const bool is_sent_again = std::ranges::any_of(envelope.operations, has_time);
             for (SentOperation& operation : envelope.operations) {
-                if (operation.open && (is_dead || is_over(operation.asked))) {
-                    settle(envelope, operation, timed_out(envelope, operation));
+                if (operation.open && !has_time(operation)) {
+                    WriteResult result = timed_out(envelope, operation);
+                    if (is_sent_again && result.certainty == Certainty::not_applied) {
+                        result = still_being_sent(operation.asked.patience);
+                    }
+                    settle(envelope, operation, std::move(result));
                 }
             }
         }
@@ -424,10 +443,12 @@ void SessionWrites::fail_unsent(std::uint64_t asked_by_ms, const std::string& wh
     waiting_ = std::move(later);
     for (Stream& stream : streams_) {
         for (SentEnvelope& envelope : stream.sent) {
-            for (SentOperation& operation : envelope.operations) {
-                if (operation.open && envelope.sent == 0 && operation.asked.asked_ms <= asked_by_ms) {
-                    settle(envelope, operation, not_applied(why, denied));
-                }
+            // An envelope that is still sent for a later operation would apply the earlier ones too.
+            const auto is_later = [&](const SentOperation& each) {
+                return each.open && each.asked.asked_ms > asked_by_ms;
+            };
+            if (envelope.sent == 0 && std::ranges::none_of(envelope.operations, is_later)) {
+                settle_all(envelope, not_applied(why, denied));
             }
         }
     }

@@ -237,6 +237,38 @@ TEST(SessionWriteCrash, one_copy_that_was_not_refused_may_have_been_applied) {
     EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
 }
 
+TEST(SessionWriteCrash, a_duplicate_rejection_does_not_count_for_a_copy_that_was_accepted) {
+    ScriptedCluster cluster(3, FaultModel::crash);
+    cluster.connect_all();
+    const std::size_t index = cluster.write(put("k"));
+    ASSERT_EQ(cluster.take_envelopes().size(), 1U);
+    while (!cluster.writes[index]) {
+        for (const auto& [to, envelope] : cluster.take_envelopes()) {
+            cluster.refuse(to, envelope, RefusalCode::busy);
+            cluster.refuse(to, envelope, RefusalCode::busy);
+        }
+        cluster.advance(10);
+    }
+    EXPECT_EQ(cluster.writes[index]->certainty, Certainty::maybe_applied);
+}
+
+TEST(SessionWriteCrash, a_rejected_write_may_be_applied_while_its_envelope_is_resent_for_another) {
+    ScriptedCluster cluster(3, FaultModel::crash);
+    const std::size_t first = cluster.write(put("first"));
+    cluster.advance(1'000);
+    const std::size_t second = cluster.write(put("second"));
+    cluster.connect_all();
+    while (!cluster.writes[second]) {
+        for (const auto& [to, envelope] : cluster.take_envelopes()) {
+            ASSERT_EQ(envelope.count, 2U);
+            cluster.refuse(to, envelope, RefusalCode::busy);
+        }
+        cluster.advance(10);
+    }
+    EXPECT_EQ(cluster.writes[first]->certainty, Certainty::maybe_applied);
+    EXPECT_EQ(cluster.writes[second]->certainty, Certainty::not_applied);
+}
+
 TEST(SessionWriteCrash, the_leaders_reply_is_enough_and_nothing_is_signed) {
     ScriptedCluster cluster(3, FaultModel::crash);
     cluster.connect_all(1);
