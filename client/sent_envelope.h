@@ -132,7 +132,7 @@ struct SentEnvelope {
     // The replicas that got the latest signed copy on their current connection, and have not rejected it.
     ReplicaSet holders = 0;
     // For each replica index, the number of times that the envelope was sent to that replica, minus the number of times
-    // that the replica rejected it.
+    // that the replica rejected it. At most one rejection counts between two sendings, because it may be duplicated.
     std::vector<unsigned> unanswered;
     ReplicaSet refused_expired = 0;  // The replicas that rejected the latest signed copy of the envelope as expired.
     // The replicas that rejected the envelope for lack of permission since it was last sent.

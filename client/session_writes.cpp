@@ -37,7 +37,7 @@ WriteResult still_being_sent(const Patience& patience) {
     WriteResult result;
     result.certainty = Certainty::maybe_applied;
     result.timed_out = true;
-    result.why = "no replica accepted the operation " + patience.within() +
+    result.why = "the operation was not executed " + patience.within() +
                  ", but it is still being sent together with another one; it may be applied in the next few minutes: "
                  "read before you repeat it";
     return result;

@@ -1,7 +1,7 @@
 // SessionWrites is the part of Session that runs writes (protocol.md C1, C2, C4, P2). A write waits in a queue, is sent
 // in a signed envelope, and completes when f+1 replicas agree on its outcome.
 //
-// A failed write is reported as "definitely not applied" only in these cases:
+// A failed write is reported as "definitely not applied" only if it will not be resent, and only in these cases:
 // - The write was never sent to any replica. For example, the session fails queued writes without sending them if so
 //   many replicas report a full disk that the rest cannot form a quorum. Fewer such reports, true or false, have no
 //   effect. (A replica reports a full disk on its own initiative, and also when it rejects a request.)

@@ -262,7 +262,7 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
     return now_ms_ >= std::min(earned_ms, verified_ms) + interval_ms + round_trip_ms;
 }
 
-// Returns true if large messages are arriving from w of the peers that were asked for blocks. One of them is correct,
+// Returns true if large messages are arriving from w of the peers that were sent a FETCH. One of them is correct,
 // so a further request would probably only put another copy on the same downlink. Returns false for a primary, which
 // also receives relays, and in crash mode, where the messages may be the proposals of the awaited view.
 bool CatchUp::is_being_served(const Position& position) const {
