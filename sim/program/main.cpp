@@ -225,7 +225,7 @@ CLI::App* add_rules_command(CLI::App& app, RulesArguments& arguments) {
         ->check(CLI::IsMember(rules_with_evidence()).description(""));
     command->add_option("--first", arguments.first, "First seed of each search (default: random)")
         ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
-    command->add_option("--seeds", arguments.seeds, "Maximum number of seeds per rule (default: 2000)")
+    command->add_option("--seeds", arguments.seeds, "Maximum number of seeds per safety rule (default: 2000)")
         ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{INT64_MAX}).description(""));
     command->add_flag("--replays", arguments.replays, "Also print the command that replays each violation");
     return command;

@@ -13,6 +13,8 @@ namespace loyal::sim {
 namespace {
 
 constexpr std::size_t violation_chars_max = 110;
+// A liveness rule gets this many times the seeds, because only about one seed in 1,000 depends on H4-kept.
+constexpr std::uint64_t liveness_seeds_factor = 5;
 
 std::string search_options(const RuleSearch& search) {
     const char* faults = "";
@@ -23,6 +25,7 @@ std::string search_options(const RuleSearch& search) {
         case RuleSearch::Faults::disks: faults = " --disk-faults"; break;
         case RuleSearch::Faults::disks_and_crashes: faults = " --disk-faults --failure-model crash-recovery"; break;
         case RuleSearch::Faults::members: faults = " --members 1"; break;
+        case RuleSearch::Faults::clocks: faults = " --timing partial --failure-model byzantine"; break;
     }
     return fmt::format("{}{}", search.mix, faults);
 }
@@ -40,7 +43,10 @@ Result<Mix> search_mix(const RuleSearch& search) {
     mix.geography = Mix::geography_none;
     mix.members_every = search.faults == members ? 1 : 0;
     mix.disk_faults = search.faults == disks || search.faults == disks_and_crashes;
-    if (search.faults == byzantine) {
+    if (search.faults == clocks) {  // Only these runs have clocks that are wrong together.
+        mix.timing = Timing::partial;
+    }
+    if (search.faults == byzantine || search.faults == clocks) {
         mix.failures = Failures::byzantine;
     } else if (search.faults == crashes || search.faults == disks_and_crashes) {
         mix.failures = Failures::crash_recovery;
@@ -103,7 +109,9 @@ std::vector<std::string> rules_with_evidence() {
 
 bool print_removed_rules(const std::vector<std::string>& rules, std::uint64_t first, std::uint64_t seeds,
                          bool prints_replays) {
-    fmt::print("Up to {} seeds per rule, from seed {}.\n\n", seeds, first);
+    const std::uint64_t liveness_seeds = liveness_seeds_factor * seeds;
+    fmt::print("Up to {} seeds per safety rule and {} per liveness rule, from seed {}.\n\n", seeds, liveness_seeds,
+               first);
     fmt::print("| Rule | Class | Removed with | Mix | Seeds needed | Violation |\n|---|---|---|---|---|---|\n");
     std::vector<std::string_view> gaps;
     for (const RuleEntry& entry : rule_table()) {
@@ -118,7 +126,8 @@ bool print_removed_rules(const std::vector<std::string>& rules, std::uint64_t fi
         } else if (const auto* search = std::get_if<RuleSearch>(&entry.evidence)) {
             cells = search->masked_by.empty() ? "" : fmt::format("`{}` ", search->masked_by);
             cells += fmt::format("| `{}` | ", search_options(*search));
-            const auto found = find_removal(entry.name, entry.kind, *search, first, seeds);
+            const auto found = find_removal(entry.name, entry.kind, *search, first,
+                                            entry.kind == RuleClass::safety ? seeds : liveness_seeds);
             if (found && *found) {
                 const FoundRemoval& removal = **found;
                 cells += fmt::format("{} | {}", removal.seeds, table_cell(removal.violation));

@@ -65,7 +65,7 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     add("A6-repair", {"ordinary", Faults::disks});
     add("C2-readmit", {"hostile-client"});
     add("H1-parent", {"ordinary"});
-    add("H4-kept", {"ordinary"});
+    add("H4-kept", {"ordinary", Faults::clocks});
     add("H4-merge", {"ordinary"});
     add("H6", {"ordinary"});
     add("T8-disk", {"slow-disks"});
