@@ -35,11 +35,16 @@ TEST_P(HostRules, are_missed_by_a_seed_that_passes_with_them) {
     options.failures_max = 1;
     options.mix.kind = GetParam().mix;
     options.edit = [](Scenario& scenario) { disable(scenario, GetParam().rules_off); };
-    const SwarmReport report = run_swarm(options);
-    ASSERT_FALSE(report.failures.empty()) << report.ran << " seeds passed";
-    const SwarmFailure& found = report.failures.front();
-    EXPECT_NE(found.reason.find(GetParam().reason), std::string::npos) << found.seed << ": " << found.reason;
-    EXPECT_EQ(run_scenario(make_scenario(found.seed, options.mix)).failure, "") << found.seed;
+    // The missing rule can have other consequences too, so the search continues until it finds the expected one.
+    for (bool is_expected = false; !is_expected;) {
+        const SwarmReport report = run_swarm(options);
+        ASSERT_FALSE(report.failures.empty()) << report.ran << " seeds passed";
+        const SwarmFailure& found = report.failures.front();
+        EXPECT_EQ(run_scenario(make_scenario(found.seed, options.mix)).failure, "") << found.seed;
+        is_expected = found.reason.find(GetParam().reason) != std::string::npos;
+        options.seeds -= found.seed + 1 - options.first;
+        options.first = found.seed + 1;
+    }
 }
 
 INSTANTIATE_TEST_SUITE_P(Swarm, HostRules,
