@@ -3,11 +3,11 @@ import os
 import platform
 import resource
 import socket
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 LISTENS = "0A"  # of the states in /proc/net/tcp
 
 
@@ -20,12 +20,9 @@ class Memory:
 
 
 def cpu_seconds(pids: Iterable[int]) -> float:
-    """Processor time that these processes have used since they began."""
-    ticks = 0
-    for pid in pids:
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        ticks += int(fields[11]) + int(fields[12])
-    return ticks / TICKS_A_SECOND
+    """Returns the CPU time that these processes have used since they started."""
+    # This is the clock ID that clock_getcpuclockid(3) returns on Linux. /proc/PID/stat has a resolution of only 10 ms.
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def children_cpu_seconds() -> float:
