@@ -12,9 +12,11 @@ if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)  # as loyald does
 endif()
 
 # The load generator that script/bench uses for etcd. It has the same workload and report as `loyal bench`.
-add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.cpp
+add_executable(loyal-etcd-load etcd/main.cpp etcd/load.cpp etcd/grpc_connection.cpp etcd/guarded_updates.cpp
     ${PROJECT_SOURCE_DIR}/cli/without_lab.cpp)
-target_link_libraries(loyal-etcd-load PRIVATE loyal_cli CLI11::CLI11 fmt::fmt loyal_flags)
+# Link the full Protobuf library first, as loyal-gateway does.
+target_link_libraries(loyal-etcd-load PRIVATE protobuf::libprotobuf loyal_etcd_proto loyal_cli CLI11::CLI11 fmt::fmt
+    loyal_flags)
 
 # The emulated wide-area network of `script/bench wan`.
 add_executable(loyal-wan-relay wan/relay.cpp)

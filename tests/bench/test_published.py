@@ -10,7 +10,7 @@ from versus import published
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered
-from versus.load import Load, Measured, measured_of, run_once
+from versus.load import Load, Loader, Measured, combined, measured_of, run_once
 from versus.parts import failover, size
 from versus.parts.against_etcd import native_points
 from versus.parts.catalogue import PARTS, PUBLISHED
@@ -24,11 +24,12 @@ from versus.turns import Point, add_measured, in_turns
 from versus.wan.cases import CASES
 
 MS = 10**6
-REPORT = {"ops": 1_000, "ops_per_s": 500, "p50_ms": 2, "p99_ms": 9, "errors": 0, "prefix": "p/"}
+NATIVE, GATEWAY = list(native_points(1).values()), list(gateway_points(1).values())
+REPORT = {"ops": 1_000, "ops_per_s": 500, "p50_ms": 2, "p99_ms": 9, "errors": 0, "prefix": "p/", "seconds": 2}
 
 
 def measured(per_second, errors=0):
-    return Measured(per_second, p50_ms=2, p99_ms=9, busiest_cpu_us=30, total_cpu_us=120, errors=errors, prefix="p/")
+    return Measured(per_second, 2, 9, busiest_cpu_us=30, total_cpu_us=120, errors=errors, prefix="p/", seconds=1)
 
 
 def compared(points, loyal=(100,), etcd=(200,)):
@@ -42,7 +43,7 @@ def compared(points, loyal=(100,), etcd=(200,)):
 
 def sample(name):
     """Returns figures with the names that the part gives them."""
-    points = {"clients": native_points(1), "gateway": gateway_points(1), "state": [point_of("writes", SHAPES["100k"])]}
+    points = {"clients": NATIVE, "gateway": GATEWAY, "state": [point_of("writes", SHAPES["100k"])]}
     figures = compared(points.get(name, []))
     if name == "keys":
         for count, value in (("20 keys", 2), ("10 keys", 1)):
@@ -75,7 +76,7 @@ def test_a_load_that_the_systems_would_run_differently_is_rejected(callers, clie
         Load(callers, clients)
 
 
-@pytest.mark.parametrize("points", [native_points(1), gateway_points(1)])
+@pytest.mark.parametrize("points", [NATIVE, GATEWAY])
 def test_both_systems_get_the_same_loads_and_each_load_has_its_own_row(points, monkeypatch):
     monkeypatch.setattr("os.sync", lambda: None)
 
@@ -108,6 +109,32 @@ def test_only_the_cpu_time_during_the_run_counts(monkeypatch):
     assert (result.busiest_cpu_us, result.total_cpu_us) == pytest.approx((300, 600))
 
 
+@pytest.mark.parametrize("row", ["list-cold", "read-4k-cold", "read-16k-cold"])
+def test_a_cold_pass_reads_only_keys_that_its_gateway_has_not_seen(row, monkeypatch):
+    load = gateway_points(1.5)[row].load
+    gateways = []  # for each process, the prefixes of its runs
+
+    def restart():
+        gateways.append([])
+        return gateways[-1]
+
+    def run(gateway, each, _, prefix):
+        assert "--once" in each.options()
+        gateway.append(prefix or ("cold/" if each.keys == load.keys else "other/"))
+        return replace(measured(100), prefix=gateway[-1], seconds=0.25)
+
+    monkeypatch.setattr("versus.load.run_once", run)
+    monkeypatch.setattr("versus.load.settle", lambda _: None)
+    result = Loader([]).run_cold(restart, load)
+    assert (result.prefix, result.seconds) == ("cold/", 1)
+    assert gateways == [["other/", "cold/"]] * 5  # The first gateway stores the keys, and is not measured.
+
+
+def test_passes_are_weighted_by_their_time_and_operations():
+    result = combined([measured(600, errors=1), replace(measured(100, errors=2), seconds=3, total_cpu_us=420)])
+    assert (result.per_second, result.total_cpu_us, result.errors) == (225, 220, 3)
+
+
 def test_the_longest_pause_does_not_add_up_a_backlog():
     # Writes are due every 50 ms, but take 200 ms, so the last of them ends 15 s after it was due.
     probes = [Answered((1_000 + 200 * i) * MS, (1_200 + 200 * i) * MS) for i in range(100)]
@@ -138,7 +165,7 @@ def test_a_comparison_shows_medians_and_the_ratios_of_each_round():
 
 
 def test_the_readme_pairs_the_writes_and_reads_of_each_load():
-    writes, reads = (compared([p for p in native_points(1) if p.load.mix == mix], loyal=(rate,))
+    writes, reads = (compared([p for p in NATIVE if p.load.mix == mix], loyal=(rate,))
                      for mix, rate in (("write", 100), ("read", 600)))
     writes.all.update(reads.all)
     lines = published.native_summary(writes).splitlines()
@@ -154,9 +181,17 @@ def test_failures_are_published_with_the_figures(result, note):
     assert note in text and " / failed |" in text
 
 
-@pytest.mark.parametrize("name, goals", [("clients", 4), ("state", 1)])
+@pytest.mark.parametrize("name, goals", [("clients", 14), ("gateway", 19), ("state", 1)])
 def test_the_goals_find_their_figures(name, goals):
     assert len(rows([PartReport(name, "", Effort(1, 1), 1, sample(name))])) == goals
+
+
+def test_watches_are_judged_by_cpu_time():
+    figures, point = Figures(), gateway_points(1)["watch"]
+    add_measured(figures, point, LOYAL, replace(measured(1), total_cpu_us=40, busiest_cpu_us=31))
+    add_measured(figures, point, ETCD, measured(1))
+    found = rows([PartReport("gateway", "", Effort(1, 1), 1, figures)])
+    assert [(row.goal, row.met) for row in found] == [("at most 0.4", True), ("at most 1", False)]
 
 
 def test_only_the_named_block_is_replaced():

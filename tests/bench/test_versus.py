@@ -9,7 +9,7 @@ from versus import __main__ as command_line
 from versus.figures import Figures
 from versus.headlines import rows
 from versus.history import Answered, answered, longest_silence_s, per_second
-from versus.parts import floods, wan
+from versus.parts import floods, gateway, wan
 from versus.parts.catalogue import PARTS
 from versus.parts.effort import Effort
 from versus.parts.traitors import selection, worst_window
@@ -131,6 +131,25 @@ def test_only_narrows_the_floods_by_each_group_that_it_names():
 def test_only_accepts_commas_and_spaces_and_a_part_after_it():
     chosen = command_line.arguments(["--only", "far,put", "large", "wan"])
     assert (chosen.part, chosen.only) == (["wan"], ["far", "put", "large"])
+
+
+def test_only_gives_each_part_its_own_rows():
+    chosen = command_line.arguments("clients gateway --only write-4k mixed write-1-in-1".split())
+    assert command_line.effort_of("clients", chosen).only == ("write-4k", "write-1-in-1")
+    assert command_line.effort_of("gateway", chosen).only == ("mixed", "write-1-in-1")
+    with pytest.raises(SystemExit, match="clients has no row"):
+        command_line.parts_to_run(command_line.arguments("clients --only mixed".split()))
+
+
+def test_one_row_compares_the_gateways_of_two_builds(monkeypatch):
+    chosen = command_line.arguments("gateway --against old --only update-4k".split())
+    assert command_line.tools_of(command_line.parts_to_run(chosen), chosen) == ["loyal-etcd-load"]
+    monkeypatch.setattr(gateway, "gateway_cluster", lambda place: place.programs.name)
+    monkeypatch.setattr(gateway, "in_turns", lambda *arguments: arguments)
+    place = Place(Path("new"), Path("scratch"), against=chosen.against, with_etcd=chosen.with_etcd)
+    contenders, points, _ = gateway.gateway(place, command_line.effort_of("gateway", chosen))
+    assert {each.name: each.start() for each in contenders} == {LOYAL: "new", OTHER_BUILD: "old"}
+    assert [point.load.mix for point in points] == ["cas"]
 
 
 def test_a_part_that_cannot_run_is_skipped_unless_it_is_named(monkeypatch, capsys):

@@ -139,9 +139,10 @@ void GrpcConnection::add_body(std::uint32_t stream, Call& call) {
     call.body.erase(0, sent);
 }
 
-void GrpcConnection::call(std::string_view path, const std::string& message, std::size_t caller) {
+void GrpcConnection::call(std::string_view path, const std::string& message, std::size_t caller, Response response) {
     Call unary;
     unary.caller = caller;
+    unary.response = response;
     start(path, message, std::move(unary));
 }
 
@@ -239,6 +240,8 @@ void GrpcConnection::on_frame(const Frame& frame) {
         result.body_bytes += frame.content.size();
         if (current.on_message) {
             split_messages(current, frame.content);
+        } else if (current.response == Response::keep) {
+            result.message += frame.content;
         }
     }
     const bool ends = frame.type != reset && (frame.flags & flag_end_stream) != 0;
@@ -246,9 +249,11 @@ void GrpcConnection::on_frame(const Frame& frame) {
         if (current.on_message) {
             throw std::runtime_error("the server closed a stream; use more connections if it limits their streams");
         }
+        result.ok = result.ok && ends;
+        result.message.erase(0, message_prefix_bytes);
         const Call call = std::move(current);
         calls_.erase(frame.stream);
-        done_(call.caller, {call.result.ok && ends, call.result.body_bytes});
+        done_(call.caller, call.result);
     }
 }
 

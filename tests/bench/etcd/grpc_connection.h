@@ -16,7 +16,10 @@ namespace loyal::etcd_load {
 struct CallResult {
     bool ok = false;
     std::size_t body_bytes = 0;  // of the answer, with the five bytes before the message
+    std::string message;         // empty unless the call asked for Response::keep
 };
+
+enum class Response : std::uint8_t { discard, keep };
 
 class GrpcConnection {
  public:
@@ -34,7 +37,8 @@ class GrpcConnection {
 
     [[nodiscard]] int socket() const { return link_; }
     // `path` is "/package.Service/Method". Leaves with the next send().
-    void call(std::string_view path, const std::string& message, std::size_t caller);
+    void call(std::string_view path, const std::string& message, std::size_t caller,
+              Response response = Response::discard);
     // Sends one message on a stream that stays open in both directions. receive() throws if the server closes it.
     void open_stream(std::string_view path, const std::string& message, OnMessage on_message);
     // Takes what has arrived.
@@ -47,6 +51,7 @@ class GrpcConnection {
         std::size_t caller = 0;
         std::string body;  // what has not been sent yet
         std::int64_t window = 0;
+        Response response = Response::discard;
         CallResult result;
         OnMessage on_message;          // set only for open_stream()
         std::string prefix;            // the received part of the five bytes before the current message

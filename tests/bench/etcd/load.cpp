@@ -8,19 +8,22 @@
 #include <cerrno>
 #include <chrono>
 #include <memory>
+#include <numeric>
 #include <random>
 #include <stdexcept>
 #include <system_error>
 #include <utility>
 
 #include "tests/bench/etcd/grpc_connection.h"
+#include "tests/bench/etcd/guarded_updates.h"
 
 namespace loyal::etcd_load {
 
 namespace {
 
 constexpr std::size_t storing_callers_min = 256;  // as `loyal bench` has them
-constexpr std::uint64_t watch_creation_ns_max = 60'000'000'000;
+constexpr std::uint64_t setup_ns_max = 60'000'000'000;
+constexpr std::string_view txn_path = "/etcdserverpb.KV/Txn";
 
 std::uint64_t now_ns() {
     return static_cast<std::uint64_t>(
@@ -39,12 +42,15 @@ void add_field(std::string& message, unsigned number, const std::string& bytes) 
     message += bytes;
 }
 
-// Returns the key (1) and range_end (2) that select a prefix in a RangeRequest or a WatchCreateRequest.
-std::string prefix_range(const std::string& prefix) {
-    std::string end = prefix;
-    ++end.back();
+std::string prefix_end(std::string prefix) {
+    ++prefix.back();
+    return prefix;
+}
+
+// Returns the key (1) and range_end (2) of a RangeRequest or a WatchCreateRequest.
+std::string key_range(const std::string& begin, const std::string& end) {
     std::string message;
-    add_field(message, 1, prefix);
+    add_field(message, 1, begin);
     add_field(message, 2, end);
     return message;
 }
@@ -63,10 +69,11 @@ class Load {
  public:
     Load(const cli::BenchPlan& plan, const Target& target, cli::HistoryFile* history)
         : plan_(plan),
-          lists_(target.lists),
+          keys_per_read_(std::max<std::uint64_t>(1, target.list_keys)),
+          once_(target.once),
           watchers_(target.watchers),
           history_(history),
-          chooser_(plan.shape.keys, plan.zipf),
+          chooser_(plan.shape.keys / keys_per_read_, plan.zipf),
           random_(plan.seed),
           callers_(plan.callers) {
         const std::size_t connections = std::min(std::max(plan.callers, watchers_), target.connections_max);
@@ -80,6 +87,11 @@ class Load {
         for (std::size_t i = 0; i < callers_.size(); ++i) {
             callers_[i].connection = i % connections;
             idle_.push_back(callers_.size() - 1 - i);
+        }
+        if (once_) {
+            unread_.resize(plan.shape.keys / keys_per_read_);
+            std::iota(unread_.begin(), unread_.end(), std::uint64_t{0});
+            std::shuffle(unread_.begin(), unread_.end(), random_);
         }
     }
     ~Load() { ::close(poll_); }
@@ -100,10 +112,13 @@ class Load {
 
     cli::BenchReport run(const std::atomic<bool>& stop) {
         create_watches();
+        if (plan_.mix.cas) {
+            read_revisions();
+        }
         const std::uint64_t begin = now_ns();
         due_ns_ = begin;
         end_ns_ = begin + static_cast<std::uint64_t>(plan_.seconds * 1e9);
-        while (now_ns() < end_ns_ && !stop.load()) {
+        while (now_ns() < end_ns_ && !stop.load() && !(exhausted() && all_idle())) {
             start_idle();
             turn();
         }
@@ -128,7 +143,8 @@ class Load {
     // Returns when the server has confirmed every watch.
     void create_watches() {
         std::string request;
-        add_field(request, 1, prefix_range(plan_.shape.prefix));  // WatchRequest.create_request
+        add_field(request, 1,
+                  key_range(plan_.shape.prefix, prefix_end(plan_.shape.prefix)));  // WatchRequest.create_request
         for (std::size_t i = 0; i < watchers_; ++i) {
             connections_[i % connections_.size()]->open_stream(
                 "/etcdserverpb.Watch/Watch", request,
@@ -141,10 +157,26 @@ class Load {
                 });
         }
         flush_all();
-        const std::uint64_t deadline = now_ns() + watch_creation_ns_max;
+        const std::uint64_t deadline = now_ns() + setup_ns_max;
         while (watches_created_ < watchers_) {
             if (now_ns() > deadline) {
                 throw std::runtime_error("the server did not confirm every watch within a minute");
+            }
+            turn();
+        }
+    }
+
+    // Returns when the revision of every key is known, so that the first update of a key succeeds too.
+    void read_revisions() {
+        const std::string& prefix = plan_.shape.prefix;
+        reading_revisions_ = true;
+        connections_[0]->call(txn_path, GuardedUpdates::revisions_request(prefix, prefix_end(prefix)), 0,
+                              Response::keep);
+        flush_all();
+        const std::uint64_t deadline = now_ns() + setup_ns_max;
+        while (reading_revisions_) {
+            if (now_ns() > deadline) {
+                throw std::runtime_error("the server did not return the keys' revisions within a minute");
             }
             turn();
         }
@@ -161,13 +193,14 @@ class Load {
     }
 
     [[nodiscard]] bool all_idle() const { return idle_.size() == callers_.size(); }
+    [[nodiscard]] bool exhausted() const { return once_ && unread_.empty(); }
     [[nodiscard]] bool has_rate() const { return !loading_ && plan_.rate_per_s > 0.0; }
 
     [[nodiscard]] bool may_begin() const {
         if (loading_) {
             return stored_ < plan_.shape.keys;
         }
-        return due_ns_ < end_ns_ && (!has_rate() || due_ns_ <= now_ns());
+        return !exhausted() && due_ns_ < end_ns_ && (!has_rate() || due_ns_ <= now_ns());
     }
 
     // Waits for the operations in flight. Those that remain after plan_.drain_ms have an unknown outcome.
@@ -211,37 +244,93 @@ class Load {
         flush_all();
     }
 
+    // Returns the index of the next key, or of the first key of the next range.
+    std::uint64_t choose_key() {
+        if (loading_) {
+            return stored_++;
+        }
+        if (!once_) {
+            return chooser_(random_) * keys_per_read_;
+        }
+        const std::uint64_t next = unread_.back();
+        unread_.pop_back();
+        return next * keys_per_read_;
+    }
+
+    cli::BenchOp choose_op() {
+        if (loading_) {
+            return cli::BenchOp::put;
+        }
+        if (plan_.mix.cas) {
+            return cli::BenchOp::cas;
+        }
+        const bool reads = std::uniform_int_distribution<unsigned>(1, 100)(random_) <= plan_.mix.read_percent;
+        return reads ? cli::BenchOp::get : cli::BenchOp::put;
+    }
+
+    std::string next_request(std::size_t number) {
+        Caller& caller = callers_[number];
+        const cli::WorkloadShape& shape = plan_.shape;
+        const std::string key = cli::key_text(shape, caller.key);
+        if (caller.op == cli::BenchOp::cas) {
+            return updates_.update_request(key, cli::value_text(shape, number, caller.count++));
+        }
+        if (caller.op == cli::BenchOp::get && keys_per_read_ > 1) {
+            return keys_per_read_ == shape.keys
+                       ? key_range(shape.prefix, prefix_end(shape.prefix))
+                       : key_range(key, prefix_end(cli::key_text(shape, caller.key + keys_per_read_ - 1)));
+        }
+        std::string message;
+        add_field(message, 1, key);
+        if (caller.op == cli::BenchOp::put) {
+            add_field(message, 2, cli::value_text(shape, number, caller.count++));
+        }
+        return message;
+    }
+
     void begin(std::size_t number) {
         Caller& caller = callers_[number];
-        caller.key = loading_ ? stored_++ : chooser_(random_);
-        const bool reads =
-            !loading_ && std::uniform_int_distribution<unsigned>(1, 100)(random_) <= plan_.mix.read_percent;
-        caller.op = reads ? cli::BenchOp::get : cli::BenchOp::put;
-        std::string message;
-        if (reads && lists_) {
-            message = prefix_range(plan_.shape.prefix);
-        } else {
-            add_field(message, 1, cli::key_text(plan_.shape, caller.key));
-        }
-        if (!reads) {
-            add_field(message, 2, cli::value_text(plan_.shape, number, caller.count++));
-        }
+        caller.key = choose_key();
+        caller.op = choose_op();
+        const std::string message = next_request(number);
         caller.begin_ns = has_rate() ? due_ns_ : now_ns();
         caller.in_flight = true;
         caller.awaited = 1 + watchers_;
         if (has_rate()) {
             due_ns_ += static_cast<std::uint64_t>(1e9 / plan_.rate_per_s);
         }
-        connections_[caller.connection]->call(reads ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", message,
-                                              number);
+        GrpcConnection& connection = *connections_[caller.connection];
+        switch (caller.op) {
+            case cli::BenchOp::get: connection.call("/etcdserverpb.KV/Range", message, number); break;
+            case cli::BenchOp::put: connection.call("/etcdserverpb.KV/Put", message, number); break;
+            case cli::BenchOp::cas: connection.call(txn_path, message, number, Response::keep); break;
+        }
+    }
+
+    // Processes a response. Returns why the operation failed, or null if it succeeded.
+    const char* check_response(const Caller& caller, const CallResult& result) {
+        if (!result.ok) {
+            return "etcd answered with an error";
+        }
+        if (caller.op == cli::BenchOp::cas &&
+            !updates_.on_update(cli::key_text(plan_.shape, caller.key), result.message)) {
+            return "the comparison of a guarded update failed";
+        }
+        // A response that is smaller than the requested data would be cheaper than the intended one.
+        const std::size_t read_bytes_min = keys_per_read_ * (plan_.shape.key_bytes + plan_.shape.value_bytes);
+        return caller.op == cli::BenchOp::get && result.body_bytes <= read_bytes_min ? "a key was not found" : nullptr;
     }
 
     void complete(std::size_t number, const CallResult& result) {
+        if (std::exchange(reading_revisions_, false)) {
+            if (updates_.on_revisions(result.message) < plan_.shape.keys) {
+                throw std::runtime_error("some keys to update do not exist; omit --prefix to store them first");
+            }
+            return;
+        }
         const Caller& caller = callers_[number];
-        // A response that is smaller than the requested data would be cheaper than the intended one.
-        const std::size_t read_bytes_min =
-            (lists_ ? plan_.shape.keys : 1) * (plan_.shape.key_bytes + plan_.shape.value_bytes);
-        if (result.ok && (caller.op == cli::BenchOp::put || result.body_bytes > read_bytes_min)) {
+        const char* const error = check_response(caller, result);
+        if (error == nullptr) {
             arrived(number);
             return;
         }
@@ -249,7 +338,7 @@ class Load {
             throw std::runtime_error("a write failed, so its watch events cannot be counted; check the server's log");
         }
         ++report_.by_op[static_cast<std::size_t>(caller.op)].failed;
-        report_.last_error = result.ok ? "a key was not found" : "etcd answered with an error";
+        report_.last_error = error;
         finish(number, cli::HistoryStatus::fail);
     }
 
@@ -309,7 +398,8 @@ class Load {
     }
 
     const cli::BenchPlan plan_;
-    const bool lists_;
+    const std::uint64_t keys_per_read_;
+    const bool once_;
     const std::size_t watchers_;
     std::size_t watches_created_ = 0;
     cli::HistoryFile* const history_;
@@ -319,6 +409,9 @@ class Load {
     const int poll_ = ::epoll_create1(EPOLL_CLOEXEC);
     std::vector<std::unique_ptr<GrpcConnection>> connections_;
     std::vector<bool> waits_to_send_;
+    std::vector<std::uint64_t> unread_;  // with once_, the keys or ranges that are left
+    GuardedUpdates updates_;
+    bool reading_revisions_ = false;
     bool loading_ = false;
     std::uint64_t stored_ = 0;
     std::vector<std::size_t> idle_;  // callers without an operation in flight
@@ -331,7 +424,7 @@ class Load {
 
 cli::BenchReport run_load(const cli::BenchPlan& plan, const Target& target, bool keys_are_there,
                           cli::HistoryFile* history, const std::atomic<bool>& stop) {
-    if (!keys_are_there && plan.mix.read_percent > 0) {
+    if (!keys_are_there && (plan.mix.cas || plan.mix.read_percent > 0)) {
         cli::BenchPlan storing = plan;
         storing.callers = std::max(plan.callers, storing_callers_min);
         Load(storing, target, nullptr).store_keys();

@@ -53,8 +53,12 @@ int main(int argc, char** argv) {
         "--prefix", plan.shape.prefix,
         "Reuse the keys that an earlier run stored under this prefix (default: a new random prefix under bench/)");
     app.add_option("--value-bytes", plan.shape.value_bytes, "Size of each value in bytes");
-    app.add_option("--mix", mix, "Operations to run: write, read, or percentages of reads and writes such as 95/5");
-    app.add_flag("--list", target.lists, "Make each read return all keys, instead of one");
+    app.add_option("--mix", mix,
+                   "Operations to run: write, read, percentages of reads and writes such as 95/5, or cas (guarded "
+                   "updates as in Kubernetes; a failed comparison is an error)");
+    app.add_option("--list", target.list_keys, "Make each read return a range of this many keys")
+        ->check(CLI::Range(1, 10'000'000));
+    app.add_flag("--once", target.once, "Read each key or range at most once, and stop early when none is left");
     app.add_option("--watchers", target.watchers,
                    "Watch all keys on this many streams; a write then lasts until every watcher has its event")
         ->check(CLI::Range(1, 100'000));
@@ -68,13 +72,21 @@ int main(int argc, char** argv) {
     CLI11_PARSE(app, argc, argv);
 
     const cli::Answer<cli::Mix> parsed = cli::parse_mix(mix);
-    if (!parsed || parsed->cas) {
-        fmt::print(stderr, "loyal-etcd-load: --mix {}: expected write, read, or percentages such as 95/5\n", mix);
+    if (!parsed) {
+        fmt::print(stderr, "loyal-etcd-load: --mix {}: expected write, read, cas, or percentages such as 95/5\n", mix);
         return 2;
     }
     plan.mix = *parsed;
-    if (target.watchers > 0 && (plan.callers != 1 || plan.mix.read_percent > 0)) {
+    if (target.watchers > 0 && (plan.callers != 1 || plan.mix.cas || plan.mix.read_percent > 0)) {
         fmt::print(stderr, "loyal-etcd-load: --watchers needs --clients 1 and --mix write\n");
+        return 2;
+    }
+    if ((target.once || target.list_keys > 0) && plan.mix.read_percent != 100) {
+        fmt::print(stderr, "loyal-etcd-load: --list and --once need --mix read\n");
+        return 2;
+    }
+    if (target.list_keys > 0 && plan.shape.keys % target.list_keys != 0) {
+        fmt::print(stderr, "loyal-etcd-load: --keys must be a multiple of --list\n");
         return 2;
     }
     crypto::initialize();

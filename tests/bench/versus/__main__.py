@@ -34,15 +34,17 @@ def directory(text: str) -> Path:
 
 def arguments(words: list[str]) -> argparse.Namespace:
     listed = "\n".join(f"  {name:10} {part.what}" for name, part in PARTS.items())
+    choices = [f"rows of the part {name}: {', '.join(part.rows)}" for name, part in PARTS.items() if part.rows]
+    choices.append(f"cases of the part wan: {', '.join(CASES)}")
     parser = argparse.ArgumentParser(
         prog="script/bench",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Benchmark LoyalKV and etcd alternately on this machine, and measure LoyalKV under faults.",
         epilog=f"parts:\n{listed}\n  quick      short versions of {', '.join(QUICK)}; takes under three minutes\n"
         "             (if you also name parts, runs short versions of those instead)\n"
-        "  published  the figures of README.md and docs/reference/performance.md; takes under twelve minutes\n"
+        "  published  the figures of README.md and docs/reference/performance.md; takes under fifteen minutes\n"
         f"             (runs {', '.join(PUBLISHED)}, or those of them that you name)\n\n"
-        + textwrap.fill(f"cases of the part wan: {', '.join(CASES)}", 100, subsequent_indent="  "),
+        + "\n".join(textwrap.fill(line, 100, subsequent_indent="  ", break_on_hyphens=False) for line in choices),
     )
     parser.add_argument("part", nargs="*", choices=[*WORDS, []], metavar="PART", help="default: all parts")
     parser.add_argument("--rounds", type=int, help="number of times to measure each system")
@@ -52,8 +54,8 @@ def arguments(words: list[str]) -> argparse.Namespace:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="cases (parts state and wan), behaviors and the roles primary or backup (part traitors), fast paths "
-        "(part paths), or messages, variants, senders and modes (part floods) to measure, "
+        help="rows (parts clients and gateway), cases (parts state and wan), behaviors and the roles primary or backup "
+        "(part traitors), fast paths (part paths), or messages, variants, senders and modes (part floods) to measure, "
         "separated by spaces or commas",
     )
     parser.add_argument(
@@ -117,6 +119,8 @@ def obstacle(name: str, chosen: argparse.Namespace) -> str | None:
         return "cannot run with --no-etcd"
     if chosen.published and name not in PUBLISHED:
         return f"has no published figures; `published` works with {', '.join(PUBLISHED)}"
+    if chosen.only and (rows := PARTS[name].rows) and not set(rows) & set(chosen.only):
+        return f"has no row that --only names; choose from {', '.join(rows)}"
     missing = PARTS[name].missing()
     return f"needs {missing}" if missing else None
 
@@ -172,7 +176,9 @@ def effort_of(name: str, chosen: argparse.Namespace) -> Effort:
     if chosen.published and part.published:
         effort = part.published
     effort = replace(effort, rounds=chosen.rounds or effort.rounds, seconds=chosen.seconds or effort.seconds)
-    return replace(effort, only=tuple(chosen.only) or effort.only, shrink=chosen.shrink)
+    foreign = {row for other in chosen.part if other in PARTS for row in PARTS[other].rows} - set(part.rows)
+    only = tuple(each for each in chosen.only if each not in foreign)
+    return replace(effort, only=only or effort.only, shrink=chosen.shrink)
 
 
 def run_part(name: str, place: Place, effort: Effort) -> PartReport:

@@ -1,14 +1,17 @@
 """The summary of a run: the main figures, each compared with its goal. Figures are looked up by name."""
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from statistics import median
 
 from versus import words
 from versus.figures import Figure, Spread
 from versus.load import Load
+from versus.parts.against_etcd import native_points
+from versus.parts.gateway import gateway_points
 from versus.parts.state import SHAPES, point_of
 from versus.report import PartReport
 from versus.systems import ETCD
+from versus.turns import BUSIEST_CPU, RATE, TOTAL_CPU, Point
 
 
 @dataclass(frozen=True)
@@ -26,15 +29,50 @@ def ratio(what: str, part: str, group: str, points: Iterable[str], goal: float, 
     return Headline(what, part, group, tuple(points), "x", goal, more)
 
 
-WRITES, READS = "writes a second", "reads a second"
-LONE, BATCHED, INDEPENDENT, MANY = (load.who() for load in (Load(1), Load(64), Load(64, 64), Load(256)))
+# The goals for LoyalKV's throughput divided by etcd's, by part and row.
+ROW_GOALS = {
+    "clients": {
+        "write-1-in-1": 0.7,
+        "write-16-in-16": 0.7,
+        "write-64-in-64": 0.75,
+        "read-64-in-64": 0.75,
+        "write-64-in-1": 2.2,
+        "write-4k": 1.3,
+        "write-16k": 1.1,
+    },
+    "gateway": {
+        "list-cold": 0.5,
+        "list-repeated": 1.3,
+        "read-4k-cold": 1.2,
+        "read-4k-repeated": 1.5,
+        "read-16k-cold": 0.9,
+        "read-16k-repeated": 1.5,
+        "write-1-in-1": 0.7,
+        "update-4k": 0.9,
+        "mixed": 1.3,
+        "watch": 2.5,  # per CPU second of all processes
+    },
+}
+
+
+def row_headlines(part: str, points: dict[str, Point]) -> Iterator[Headline]:
+    """Yields the goals of each row. Except for cold lists, the busiest server may use no more CPU time than etcd's."""
+    for row, goal in ROW_GOALS[part].items():
+        point = points[row]
+        goals = [(TOTAL_CPU, 1 / goal) if row == "watch" else (RATE, goal)]
+        goals += [] if row == "list-cold" else [(BUSIEST_CPU, 1)]
+        for ending, bound in goals:
+            quantity = "throughput" if ending == RATE else ending.removeprefix(": ")
+            what = f"{part} {row}, {quantity}: LoyalKV / etcd"
+            yield ratio(what, part, point.what + ending, [point.label], bound, more=ending == RATE)
+
+
+WRITES, MANY = "writes" + RATE, Load(256).who()
 KEY_COUNTS = [point_of("", SHAPES[case]).label for case in ("10k", "100k", "1m")]
 VALUE_SIZES = [point_of("", SHAPES[case]).label for case in ("4k", "16k")]
 HEADLINES = (
-    ratio(f"write throughput, {BATCHED}: LoyalKV / etcd", "clients", WRITES, [BATCHED], 2.2),
-    ratio(f"write throughput, {INDEPENDENT}: LoyalKV / etcd", "clients", WRITES, [INDEPENDENT], 0.75),
-    ratio(f"write throughput, {LONE}: LoyalKV / etcd", "clients", WRITES, [LONE], 0.7),
-    ratio(f"linearizable read throughput, {INDEPENDENT}: LoyalKV / etcd", "clients", READS, [INDEPENDENT], 0.75),
+    *row_headlines("clients", native_points(1)),
+    *row_headlines("gateway", gateway_points(1)),
     ratio(f"write throughput, {MANY}: crash fault model / etcd", "crash", WRITES, [MANY], 4),
     ratio(f"write throughput, {MANY}: 7 replicas / 4 replicas", "replicas", WRITES, [MANY], 0.7),
     ratio("write throughput: 10 million keys (quick: 1 million) / 100,000 keys", "keys", WRITES, [], 0.6),

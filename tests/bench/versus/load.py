@@ -1,18 +1,22 @@
 """Runs a workload and parses its results. `loyal bench` and loyal-etcd-load accept the same options and print JSON in
 the same format."""
 import json
+import os
 import subprocess
-from collections.abc import Sequence
+import time
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from statistics import fmean
 from typing import Any
 
 from versus.machine import children_cpu_seconds, cpu_seconds
 from versus.words import counted
 
-BEFORE_S = 0.25  # of the same load, not counted
+SHORTEST_S = 0.1  # the shortest run that the load generators accept
 MORE_TIME_S = 3600  # for storing keys, and for what is under way at the end
 CLIENTS_MAX = 64  # the client keys that a LoyalKV cluster of the benchmark has
 KIB_4, KIB_16 = 4_096, 16_384
+LARGE_KEYS = 1_000  # the number of keys with large values
 
 
 @dataclass(frozen=True)
@@ -21,16 +25,18 @@ class Load:
 
     callers: int = 64  # each has one operation in flight
     clients: int = 1  # shared by the callers: client keys for `loyal bench`, and gRPC connections for the etcd API
-    mix: str = "write"  # write, read, READS/WRITES
+    mix: str = "write"  # write, read, READS/WRITES, or cas (through the etcd API: guarded updates)
     seconds: float = 5.0
     keys: int = 10_000
     value_bytes: int = 256
     zipf: float = 0.0  # 0: all keys alike
     history: str = ""  # a file for every operation
     warm: bool = True  # a short run goes before it
+    warm_up_s: float = 0.25  # the length of that run
     timeout: str = ""  # of one operation; loyal-etcd-load waits this long for the last operations
     rate: float = 0.0  # operations to start per second; 0 selects a closed loop
-    lists: bool = False  # each read returns all keys; only for the etcd API
+    list_keys: int = 0  # each read returns a range of this many keys; only for the etcd API
+    cold: bool = False  # no gateway process is asked for a key twice; only for the etcd API
     watchers: int = 0  # of all keys, spread over the clients; only for the etcd API
 
     def __post_init__(self) -> None:
@@ -50,7 +56,8 @@ class Load:
         options += f"--value-bytes {self.value_bytes} --zipf {self.zipf}".split()
         options += ["--timeout", self.timeout] if self.timeout else []
         options += ["--rate", str(self.rate)] if self.rate else []
-        options += ["--list"] if self.lists else []
+        options += ["--list", str(self.list_keys)] if self.list_keys else []
+        options += ["--once"] if self.cold else []
         options += ["--watchers", str(self.watchers)] if self.watchers else []
         return options + (["--history", self.history] if self.history else [])
 
@@ -64,6 +71,7 @@ class Measured:
     total_cpu_us: float  # per operation, of all servers and the load generator
     errors: int
     prefix: str  # of the keys
+    seconds: float
 
 
 class LoadFailed(Exception):
@@ -82,7 +90,34 @@ def measured_of(report: dict[str, Any], servers_cpu_s: Sequence[float], generato
         total_cpu_us=(sum(servers_cpu_s) + generator_cpu_s) * 1e6 / operations,
         errors=int(report["errors"]),
         prefix=str(report["prefix"]),
+        seconds=float(report["seconds"]),
     )
+
+
+def combined(passes: Sequence[Measured]) -> Measured:
+    """Treats several passes as one run. Its percentiles are the means of theirs, weighted by operations."""
+    operations = [max(1.0, each.per_second * each.seconds) for each in passes]
+    seconds = sum(each.seconds for each in passes)
+    return Measured(
+        per_second=sum(each.per_second * each.seconds for each in passes) / seconds,
+        p50_ms=fmean([each.p50_ms for each in passes], operations),
+        p99_ms=fmean([each.p99_ms for each in passes], operations),
+        busiest_cpu_us=fmean([each.busiest_cpu_us for each in passes], operations),
+        total_cpu_us=fmean([each.total_cpu_us for each in passes], operations),
+        errors=sum(each.errors for each in passes),
+        prefix=passes[0].prefix,
+        seconds=seconds,
+    )
+
+
+def settle(pids: list[int]) -> None:
+    """Waits up to 3 s until the servers use less than a tenth of a core, for example after flushing their state."""
+    os.sync()
+    for _ in range(30):
+        before = cpu_seconds(pids)
+        time.sleep(0.1)
+        if cpu_seconds(pids) - before < 0.01:
+            return
 
 
 def run_once(command: list[str], load: Load, pids: list[int], prefix: str) -> Measured:
@@ -108,14 +143,32 @@ class Loader:
         self.pids = pids
         self.prefixes: dict[tuple[int, int], str] = {}
 
-    def run(self, command: list[str], load: Load) -> Measured:
-        """A short run stores the keys where the mix reads, and warms up; the second one counts."""
-        if not load.warm:
-            return run_once(command, load, self.pids, "")
+    def warm_up(self, command: list[str], load: Load, seconds: float) -> str:
+        """Runs a load without counting it, and returns its prefix. Stores its keys first, if it needs them."""
         stored = (load.keys, load.value_bytes) if load.mix != "write" else (0, 0)
-        first = run_once(
-            command, replace(load, seconds=BEFORE_S, history=""), self.pids, self.prefixes.get(stored, "")
-        )
+        first = run_once(command, replace(load, seconds=seconds, history=""), self.pids, self.prefixes.get(stored, ""))
         if load.mix != "write":
             self.prefixes[stored] = first.prefix
-        return run_once(command, load, self.pids, first.prefix)
+        return first.prefix
+
+    def run(self, command: list[str], load: Load) -> Measured:
+        if load.cold:
+            return self.run_cold(lambda: command, load)
+        return run_once(command, load, self.pids, self.warm_up(command, load, load.warm_up_s) if load.warm else "")
+
+    def run_cold(self, restart: Callable[[], list[str]], load: Load) -> Measured:
+        """Reads all keys in passes that together last load.seconds. `restart` empties the system's read cache, and
+        returns the command of the load generator. Each pass follows a restart and a warm-up on other keys."""
+        others = replace(load, keys=LARGE_KEYS)
+        if others == load:
+            raise ValueError(f"a cold load of {LARGE_KEYS} keys would share them with its warm-up; use more keys")
+        command = restart()
+        self.warm_up(command, others, SHORTEST_S)
+        prefix = self.warm_up(command, load, SHORTEST_S)
+        settle(self.pids)
+        passes: list[Measured] = []
+        while (left := load.seconds - sum(each.seconds for each in passes)) >= SHORTEST_S or not passes:
+            command = restart()
+            self.warm_up(command, others, SHORTEST_S)
+            passes.append(run_once(command, replace(load, seconds=max(left, SHORTEST_S)), self.pids, prefix))
+        return combined(passes)

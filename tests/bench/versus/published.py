@@ -9,7 +9,7 @@ from versus import words
 from versus.figures import Figure, Figures, spread_of
 from versus.load import Load
 from versus.parts import failover, size
-from versus.parts.gateway import LISTS, WATCHED
+from versus.parts.gateway import LISTS, gateway_points
 from versus.report import PartReport, Report
 from versus.systems import ETCD, LOYAL
 from versus.turns import BUSIEST_CPU, MEDIAN, RATE, TOTAL_CPU
@@ -112,13 +112,17 @@ def native_summary(figures: Figures) -> str:
 
 
 def gateway_summary(figures: Figures) -> str:
-    many = Load(clients=64).who()
-    writes, reads, large = (median_ratio(figures.all[w + RATE, many]) for w in ("writes", "reads", "reads of 16 KiB"))
-    lists, watched = (median_ratio(figures.groups()[what + RATE][0]) for what in (LISTS, WATCHED))
+    points = gateway_points(1)
+
+    def ratio(row: str) -> str:
+        return median_ratio(figures.all[points[row].what + RATE, points[row].label])
+
     return (
-        f"Through the gateway, {many} reach {writes} of etcd's throughput for small writes, {reads} for small reads "
-        f"and {large} for reads of 16 KiB. One caller reaches {lists} for {LISTS}, and {watched} for writes to 1,000 "
-        "watchers."
+        f"Through the gateway, {Load(clients=64).who()} reach {ratio('write-64-in-64')} of etcd's throughput for small "
+        f"writes, {ratio('read-64-in-64')} for small reads, and {ratio('read-16k-cold')} for cold reads of 16 KiB "
+        f"({ratio('read-16k-repeated')} when repeated). One caller reaches {ratio('list-cold')} for cold {LISTS} "
+        f"({ratio('list-repeated')} when repeated), {ratio('update-4k')} for guarded updates of 4 KiB, and "
+        f"{ratio('watch')} for writes to 1,000 watchers."
     )
 
 

@@ -48,7 +48,7 @@ def in_turns(contenders: Sequence[Contender], points: Sequence[Point], rounds: i
                 for point in points:
                     measured = system.bench(point.load)
                     say(
-                        f"  {number}/{rounds}  {contender.name:12} {point.what:26} {point.label:26} "
+                        f"  {number}/{rounds}  {contender.name:12} {point.what:38} {point.label:26} "
                         f"{measured.per_second:9,.0f}/s  {measured.p50_ms:8.2f} ms  {measured.total_cpu_us:7.0f} µs"
                     )
                     add_measured(figures, point, contender.name, measured)

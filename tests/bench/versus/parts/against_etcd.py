@@ -1,7 +1,7 @@
 """Runs the same workloads against LoyalKV and against etcd or another build."""
 from versus.etcd_cluster import etcd
 from versus.figures import Figures
-from versus.load import KIB_4, KIB_16, Load
+from versus.load import KIB_4, KIB_16, LARGE_KEYS, Load
 from versus.loyal_cluster import loyal
 from versus.parts.effort import Effort
 from versus.systems import ETCD, Contender, Place
@@ -9,7 +9,6 @@ from versus.turns import Point, in_turns
 
 CALLERS_IN_CLIENTS = ((1, 1), (16, 16), (64, 1), (64, 16), (64, 64))
 LARGE_VALUES = {"4 KiB": KIB_4, "16 KiB": KIB_16}
-LARGE_KEYS = 1_000  # the number of keys with large values
 YCSB_ZIPF = 0.99
 VALUES = {"16 B": 16, "256 B": 256, "1 KiB": 1024, **LARGE_VALUES, "64 KiB": 65536}
 
@@ -22,24 +21,25 @@ def contenders(place: Place, replicas: int = 4, model: str = "byzantine") -> lis
     ]
 
 
-def large_values(mix: str, clients: int, seconds: float) -> list[Point]:
-    return [
-        Point(f"{mix}s of {name}", Load(clients=clients, mix=mix, seconds=seconds, keys=LARGE_KEYS, value_bytes=size))
-        for name, size in LARGE_VALUES.items()
-    ]
-
-
-def native_points(seconds: float) -> list[Point]:
-    """The large writes come last, so that the background work that they leave behind slows no other workload."""
-    points = []
+def native_points(seconds: float) -> dict[str, Point]:
+    """Returns the rows by their names for --only. The large writes come last, so that the background work that they
+    leave behind slows no other workload."""
+    points = {}
     for mix in ("read", "write"):
-        points += [Point(f"{mix}s", Load(callers, clients, mix, seconds)) for callers, clients in CALLERS_IN_CLIENTS]
-        points += large_values(mix, 1, seconds)
+        for callers, clients in CALLERS_IN_CLIENTS:
+            points[f"{mix}-{callers}-in-{clients}"] = Point(f"{mix}s", Load(callers, clients, mix, seconds))
+        for name, size in LARGE_VALUES.items():
+            points[f"{mix}-{size // 1024}k"] = Point(f"{mix}s of {name}", Load(64, 1, mix, seconds, LARGE_KEYS, size))
     return points
 
 
+def chosen_points(points: dict[str, Point], effort: Effort) -> list[Point]:
+    names = effort.chosen(list(points))
+    return [point for name, point in points.items() if name in names]
+
+
 def clients(place: Place, effort: Effort) -> Figures:
-    return in_turns(contenders(place), native_points(effort.seconds), effort.rounds)
+    return in_turns(contenders(place), chosen_points(native_points(effort.seconds), effort), effort.rounds)
 
 
 def ycsb(place: Place, effort: Effort) -> Figures:

@@ -3,11 +3,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from versus.figures import Figures
-from versus.parts.against_etcd import clients, crash, values, ycsb
+from versus.parts.against_etcd import clients, crash, native_points, values, ycsb
 from versus.parts.effort import Effort
 from versus.parts.failover import failover
 from versus.parts.floods import floods
-from versus.parts.gateway import gateway
+from versus.parts.gateway import gateway, gateway_points
 from versus.parts.paths import paths
 from versus.parts.pauses import pauses
 from versus.parts.size import keys, replicas
@@ -30,6 +30,7 @@ class Part:
     missing: Callable[[], str | None] = lambda: None  # returns what this machine lacks to run it
     tools: tuple[str, ...] = ()  # the test programs that it needs even without etcd
     published: Effort | None = None  # set if the README or the performance page shows its results
+    rows: tuple[str, ...] = ()  # names for --only, which may be mixed with the rows of another part
 
 
 PARTS = {
@@ -51,6 +52,7 @@ PARTS = {
         Effort(2, 1, True),
         beside_etcd=True,
         published=Effort(3, 1.5),
+        rows=tuple(native_points(1)),
     ),
     "ycsb": Part(
         "YCSB A and B with Zipfian keys, compared with etcd", ycsb, Effort(3, 5), Effort(1, 2, True), beside_etcd=True
@@ -64,8 +66,9 @@ PARTS = {
         Effort(3, 5),
         Effort(1, 2, True),
         beside_etcd=True,
-        needs_etcd=True,
+        tools=("loyal-etcd-load",),
         published=Effort(3, 1.5),
+        rows=tuple(gateway_points(1)),
     ),
     "replicas": Part("7 replicas, compared with 4", replicas, Effort(3, 5), Effort(1, 2, True)),
     "values": Part(
@@ -121,5 +124,5 @@ PARTS = {
     ),
     "simulator": Part("simulator seeds per second", simulator, Effort(3, 1), Effort(1, 1, True)),
 }
-PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # under twelve minutes together
+PUBLISHED = tuple(name for name, part in PARTS.items() if part.published)  # under fifteen minutes together
 QUICK = ("clients", "idle", "commands", "simulator")  # under three minutes together

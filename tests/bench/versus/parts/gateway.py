@@ -1,51 +1,104 @@
-"""Sends the same gRPC load to LoyalKV's gateway and to etcd."""
+"""Sends the same gRPC load to LoyalKV's gateway and to etcd or the gateway of another build."""
 import json
+import os
+import select
+import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 
 from versus.etcd_cluster import etcd
 from versus.figures import Figures
-from versus.load import KIB_4, Load, Loader, Measured
-from versus.loyal_cluster import LoyalCluster, loyal_cluster
-from versus.parts.against_etcd import large_values
+from versus.load import KIB_4, KIB_16, LARGE_KEYS, Load, Loader, Measured
+from versus.loyal_cluster import START_S, LoyalCluster, loyal_cluster
+from versus.parts.against_etcd import chosen_points
 from versus.parts.effort import Effort
-from versus.systems import LOYAL, Contender, Place
+from versus.systems import ETCD, Contender, Place
 from versus.turns import Point, in_turns
 
 LISTS, WATCHED = "lists of 500 values of 4 KiB", "watched writes of 4 KiB"
+LIST_KEYS = 500
+# With a timeout, a run waits for its last operations. Those of a warm-up could otherwise delay a short pass, or change
+# a key after the next run has read its revision.
+DRAIN = "10s"
+COLD_KEYS = {KIB_4: 10_000, KIB_16: 4_000}  # by value size; storing more would take longer than the measurement
+
+
+def kill_and_wait(pid: int) -> None:
+    process = os.pidfd_open(pid)
+    try:
+        signal.pidfd_send_signal(process, signal.SIGKILL)
+        if not select.select([process], [], [], START_S)[0]:
+            raise TimeoutError(f"process {pid} is still running after SIGKILL")
+    finally:
+        os.close(process)
 
 
 class Gateway:
+    """Runs each workload through a new gateway process, so that it inherits no cached values or watches."""
+
     def __init__(self, place: Place, cluster: LoyalCluster) -> None:
-        up = cluster.run("-w", "json", "cluster", "up", "--gateway", "--gateway-listen", "127.0.0.1:0")
-        started = json.loads(up)["gateway"]
-        self.command = [place.tool("loyal-etcd-load"), "--ports", started["url"].rpartition(":")[2]]
-        self.pids = [*cluster.pids, int(started["pid"])]
+        self.generator = place.tool("loyal-etcd-load")
+        self.cluster = cluster
+        self.pids = list(cluster.pids)  # shared with the loader; a running gateway is the last entry
         self.loader = Loader(self.pids)
 
+    def restart(self) -> list[str]:
+        """Returns the command that sends load to the new gateway."""
+        if len(self.pids) > len(self.cluster.pids):
+            kill_and_wait(self.pids.pop())
+        up = self.cluster.run("-w", "json", "cluster", "up", "--gateway", "--gateway-listen", "127.0.0.1:0")
+        started = json.loads(up)["gateway"]
+        self.pids.append(int(started["pid"]))
+        return [self.generator, "--ports", started["url"].rpartition(":")[2]]
+
     def bench(self, load: Load) -> Measured:
-        return self.loader.run(self.command, load)
+        return self.loader.run_cold(self.restart, load) if load.cold else self.loader.run(self.restart(), load)
 
 
-def gateway_points(seconds: float) -> list[Point]:
+@contextmanager
+def gateway_cluster(place: Place) -> Iterator[Gateway]:
+    with loyal_cluster(place) as cluster:
+        yield Gateway(place, cluster)
+
+
+def repeated(what: str, load: Load) -> Point:
+    """The longer warm-up reads nearly every key several times."""
+    return Point(f"repeated {what}", replace(load, warm_up_s=0.75))
+
+
+def cold(what: str, load: Load) -> Point:
+    """The run is shorter, to make up for the restarts between its passes."""
+    keys = COLD_KEYS[load.value_bytes]
+    return Point(f"cold {what}", replace(load, keys=keys, seconds=load.seconds / 1.5, cold=True, timeout=DRAIN))
+
+
+def gateway_points(seconds: float) -> dict[str, Point]:
+    """Returns the rows by their names for --only. The cold rows come last, because they store the most data."""
+    large_reads = {
+        "list": (LISTS, Load(1, 1, "read", seconds, LIST_KEYS, KIB_4, list_keys=LIST_KEYS)),
+        "read-4k": ("reads of 4 KiB", Load(64, 64, "read", seconds, LARGE_KEYS, KIB_4)),
+        "read-16k": ("reads of 16 KiB", Load(64, 64, "read", seconds, LARGE_KEYS, KIB_16)),
+    }
     # Creating the watches counts toward the CPU time, so they get a longer run. They get no warm-up, whose watches
     # would still be closing during the run.
     watched = Load(1, 16, seconds=2 * seconds, keys=1, value_bytes=KIB_4, warm=False, watchers=1_000)
-    return [
-        Point("reads", Load(64, 64, "read", seconds)),
-        *large_values("read", 64, seconds),
-        Point(LISTS, Load(1, 1, "read", seconds, keys=500, value_bytes=KIB_4, lists=True)),
-        Point("half reads and half writes", Load(16, 16, "50/50", seconds)),
-        Point("writes", Load(1, 1, "write", seconds)),
-        Point("writes", Load(64, 64, "write", seconds)),
-        Point(WATCHED, watched),
-    ]
+    return {
+        "read-64-in-64": Point("reads", Load(64, 64, "read", seconds)),
+        **{f"{name}-repeated": repeated(*read) for name, read in large_reads.items()},
+        "mixed": Point("half reads and half writes", Load(16, 16, "50/50", seconds)),
+        "write-1-in-1": Point("writes", Load(1, 1, "write", seconds)),
+        "update-4k": Point("guarded updates of 4 KiB", Load(1, 1, "cas", seconds, LARGE_KEYS, KIB_4, timeout=DRAIN)),
+        "write-64-in-64": Point("writes", Load(64, 64, "write", seconds)),
+        "watch": Point(WATCHED, watched),
+        **{f"{name}-cold": cold(*read) for name, read in large_reads.items()},
+    }
 
 
 def gateway(place: Place, effort: Effort) -> Figures:
-    @contextmanager
-    def start() -> Iterator[Gateway]:
-        with loyal_cluster(place) as cluster:
-            yield Gateway(place, cluster)
-
-    return in_turns([Contender(LOYAL, start), etcd(place)], gateway_points(effort.seconds), effort.rounds)
+    contenders = [
+        etcd(place) if name == ETCD else Contender(name, partial(gateway_cluster, programs))
+        for name, programs in place.systems().items()
+    ]
+    return in_turns(contenders, chosen_points(gateway_points(effort.seconds), effort), effort.rounds)
