@@ -8,6 +8,7 @@
 #include "consensus/governance.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/limit_errors.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::client {
 
@@ -70,11 +71,11 @@ void ReadReplies::reset(std::size_t n, bool exact_revision) {
     exact_revision_ = exact_revision;
 }
 
-bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply, bool keep) {
+bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply, bool keep, bool verify) {
     if (!reply.result || size_of(reply.digest)) {
         return true;  // A second copy is not used, so it need not be hashed.
     }
-    if (crypto::digest_of("read", *reply.result) != reply.digest) {
+    if (verify && kvstore::read_digest(*reply.result) != reply.digest) {
         return false;
     }
     if (!keep) {
@@ -83,7 +84,7 @@ bool ReadReplies::add_result(ReplicaId from, const wire::ReadReply& reply, bool 
     Entry& entry = entries_[from.value];
     entry.result_digest = reply.digest;
     entry.result_bytes = reply.result->size();
-    auto answer = kvstore::decode_query_answer(*reply.result);
+    auto answer = kvstore::decode_read_result(*reply.result);
     entry.result = answer ? std::optional(std::move(*answer)) : std::nullopt;
     return true;
 }

@@ -21,8 +21,9 @@ class ReadReplies {
     // Discards all responses. With `exact_revision`, two votes match only if their revisions are also equal.
     void reset(std::size_t n, bool exact_revision);
     // Checks the full result in `reply`, if it has one, and stores it if `keep` is set. Returns false if that result
-    // contradicts the reply's digest.
-    [[nodiscard]] bool add_result(consensus::ReplicaId from, const wire::ReadReply& reply, bool keep);
+    // contradicts the reply's digest. `verify` is false only in tests that disable protocol rule R6.
+    [[nodiscard]] bool add_result(consensus::ReplicaId from, const wire::ReadReply& reply, bool keep,
+                                  bool verify = true);
     // Frees all full results. The votes remain.
     void drop_results();
     // Returns the size of the full result that is stored for this replica, or 0.

@@ -19,6 +19,9 @@ constexpr unsigned wait_doublings_max = 3;
 constexpr std::uint64_t rest_parts = 5;  // The remaining replicas are queried after 1/5 of the retry interval at least.
 // The number of timeouts after which a read is ordered if too few replicas are connected, and if too few respond.
 constexpr unsigned timeouts_if_disconnected = 2, timeouts_if_silent = 3;
+// Spare copies of a result save a round trip if the first copy is outdated. They are worth their CPU time only for a
+// result of up to 1/32 of read_small_bytes.
+constexpr std::size_t spare_copy_parts = 32;
 
 // Earlier releases deny a read with a rejection that has no heights. This converts it to a response that counts when a
 // quorum sends the same (case 1 in read_quorum.h), but never lowers idx (case 2).
@@ -98,6 +101,7 @@ wire::Read SessionReads::request_of(const PendingRead& read) const {
         range->revision = read.pin->revision;
     }
     request.min_executed = read.executed_min;
+    request.takes_versions = true;
     request.stale = read.stale_from.has_value();
     request.epochs = cluster_.membership.epoch().next().value;
     return request;
@@ -117,7 +121,7 @@ void SessionReads::ask(PendingRead& read, ReplicaId replica) {
     }
     wire::Read request = request_of(read);
     request.want_result =
-        read.number != 1 || round.rest_asked || count_of(round.asked_in_full & ~bit) <= cluster_.quorum.f;
+        read.number != 1 || round.rest_asked || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
     if (request.want_result) {
         request.result_bytes_max = options_.read_small_bytes;
         round.asked_in_full |= bit;
@@ -150,6 +154,8 @@ void SessionReads::begin_round(PendingRead& read) {
     }
     const bool sparing = (read.number == 1 || read.pin) && of_all_ == 0;
     of_all_ -= read.number == 1 && !sparing ? 1 : 0;
+    const bool is_costly = last_result_bytes_ > options_.read_small_bytes / spare_copy_parts;
+    round.spare_copies = sparing && is_costly ? 0 : cluster_.quorum.f;
     while (!sparing || count_of(round.asked) < cluster_.quorum.q) {
         const auto next = sources_.choose(cluster_.connected() & ~round.asked, nonce, cluster_.quorum.n,
                                           cluster_.distances, cluster_.now_ms());
@@ -270,7 +276,8 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
         (read->stale_from && *read->stale_from != from)) {
         return;
     }
-    const bool is_valid = read->replies.add_result(from, reply, admit_result(*read, from, reply));
+    const bool is_valid =
+        read->replies.add_result(from, reply, admit_result(*read, from, reply), options_.has_rule("R6"));
     note_source(*read, from, reply, is_valid);
     if (!is_valid) {
         sources_.avoid(bit, cluster_.now_ms() + ReadSources::failed_ms);
@@ -402,6 +409,10 @@ void SessionReads::get_result(PendingRead& read, const Agreement& agreed) {
             next_round(read);  // A replica that voted for the result no longer returns it.
         } else if (is_replaced && state != SourceRequest::State::awaited) {
             ask_next_voter();
+        } else if ((round.asked_in_full & ~round.finished) == 0 && round.spare_copies < cluster_.quorum.f) {
+            // The voters have the result, whereas the remaining replicas may be down or distant.
+            of_all_ = options_.reads_before_sparing;
+            next_round(read);
         } else if ((round.asked_in_full & ~round.finished) == 0 && !ask_rest(read)) {
             next_round(read);  // The replicas that sent a full result had another state, or lied.
         }

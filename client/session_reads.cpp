@@ -366,6 +366,7 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
         }
     }
     large_results_ += is_small ? 0 : 1;
+    last_result_bytes_ = bytes;
     window_.learn(read.query, bytes);
     read.round.source.reset();
     finish(read, std::move(result));

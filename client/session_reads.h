@@ -1,4 +1,4 @@
-// SessionReads is the part of Session that runs reads (protocol.md R1 to R5). A linearizable read has up to three
+// SessionReads is the part of Session that runs reads (protocol.md R1 to R6). A linearizable read has up to three
 // rounds:
 //
 // 1. The request goes to all replicas. To save work, it goes to only a quorum if that was enough for recent reads.
@@ -9,9 +9,8 @@
 // The first two rounds need no signature and change nothing, so they can be repeated freely. Slow responses do not end
 // a round, and a response to an earlier round still counts.
 //
-// In round 1, f+1 replicas, at least one of them honest, send a small result in full. Only one replica, the *source*,
-// sends a large result. The others send its digest. The client prefers near and prompt replicas, and rotates among
-// equal ones.
+// In round 1, up to f+1 replicas send a small result in full. Only one replica, the *source*, sends a large result. The
+// others send its digest. The client prefers near and prompt replicas, and rotates among equal ones.
 //
 // session_reads.cpp queues and completes reads, and session_read_rounds.cpp runs the rounds.
 #pragma once
@@ -91,6 +90,7 @@ class SessionReads {
         // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
         std::uint64_t rest_at_ms = 0;
         bool rest_asked = false;
+        std::size_t spare_copies = 0;  // How many replicas besides the first are asked for a small result.
         ReplicaSet asked = 0;
         ReplicaSet asked_first = 0;  // The replicas that were asked when the round began.
         ReplicaSet unrated = 0;      // The quorum that was asked first, until its delays have been recorded.
@@ -208,6 +208,7 @@ class SessionReads {
     std::uint64_t next_nonce_ = 1;
     std::uint64_t rounds_begun_ = 0;
     std::uint64_t large_results_ = 0;
+    std::size_t last_result_bytes_ = 0;  // The size of the last accepted result, which predicts that of the next.
 };
 
 }  // namespace loyal::client

@@ -34,9 +34,9 @@ struct SessionOptions {
     // the large results in flight stay within `read_bytes_max` (protocol rule R5).
     std::uint32_t read_small_bytes = 32U << 10U;
     std::size_t read_bytes_max = 16U << 20U;
-    // Labels of protocol rules to disable, for tests only. The client recognizes only "C6", the rule that a permission
-    // error is final only if it comes from executing the request. Without that rule, the client unsafely reports a
-    // request as definitely denied as soon as f+1 replicas refuse to queue it.
+    // Labels of protocol rules to disable, for tests only. Without "C6", the client unsafely reports a request as
+    // definitely denied as soon as f+1 replicas refuse to queue it. Without "R6", it accepts a read's result without
+    // verifying its hash.
     std::vector<std::string> rules_off = {};
     // How often a busy session measures the round trips that its requests do not show (protocol rule W3). 0 turns these
     // probes off.

@@ -658,8 +658,7 @@ void SimReplica::read(LinkId link, wire::Read request, consensus::Height lock) {
         if (client == links_.end()) {
             return;  // closed meanwhile
         }
-        auto answer =
-            driver_ ? driver_->read(client->second, request.query) : tl::unexpected(replica::recovering_error());
+        auto answer = driver_ ? driver_->read(client->second, request) : tl::unexpected(replica::recovering_error());
         if (!answer && answer.error().code != Errc::permission && answer.error().code != Errc::invalid_argument &&
             answer.error().code != Errc::unavailable) {
             check_explained("read", answer.error());

@@ -40,6 +40,9 @@ struct Read {
     // If the result is larger than this, the replica sends only its digest (protocol rule R5). 0 means no limit.
     // Releases up to 0.2.0 ignore this field.
     std::uint32_t result_bytes_max = 0;
+    // True if the client accepts a page of stored versions as the result (protocol rule R6). Releases up to 0.3.0
+    // neither set nor read this field.
+    bool takes_versions = false;
 
     [[nodiscard]] bool wants(std::size_t result_bytes) const {
         return want_result && (result_bytes_max == 0 || result_bytes <= result_bytes_max);
@@ -164,8 +167,8 @@ struct Refusal {
 struct ReadReply {
     consensus::ReplicaId replica;
     std::uint64_t nonce = 0;
-    crypto::Digest digest;  // Hash of the result: H("read", result).
-    // The encoded result of the read (a QueryAnswer). Absent if the replica sends only its hash.
+    crypto::Digest digest;  // Hash of the result, from kvstore::read_digest().
+    // The encoded result of the read (kvstore/tree/read_result.h). Absent if the replica sends only its hash.
     std::optional<Bytes> result;
     kvstore::Revision revision;  // The revision of the state that was read.
     consensus::Height executed;  // Height of the state that was read.

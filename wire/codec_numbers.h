@@ -80,7 +80,7 @@ ONLY_NUMBERS(ClientFrame, status_request, StatusRequest, nonce)
 ONLY_NUMBERS(ClientFrame, checkpoint_ask, CheckpointAsk, nonce, snapshot, reads_tree, knows_extra_checkpoints)
 ONLY_NUMBERS(ClientFrame, receipt_ask, ReceiptAsk, nonce, session, seq, height)
 ONLY_NUMBERS(ClientFrame, unwatch, Unwatch, id, nonce)
-NUMBERS(Read, nonce, min_executed, want_result, stale, epochs, result_bytes_max)
+NUMBERS(Read, nonce, min_executed, want_result, stale, epochs, result_bytes_max, takes_versions)
 NUMBERS(Watch, id, nonce, want_previous, want_authors)
 
 ONLY_NUMBERS(ReplicaFrame, welcome, Welcome, replica, view, primary, hlc)

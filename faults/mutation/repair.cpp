@@ -5,6 +5,7 @@
 #include "consensus/quorum.h"
 #include "consensus/receipt.h"
 #include "faults/traitors/tools.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::faults::mutation {
 namespace {
@@ -106,7 +107,7 @@ class Repairer {
     }
     static void fix(wire::ReadReply& reply) {
         if (reply.result) {
-            reply.digest = crypto::digest_of("read", *reply.result);
+            reply.digest = kvstore::read_digest(*reply.result);
         }
     }
     void fix(wire::ReceiptAnswer& answer) const {

@@ -14,6 +14,7 @@
 #include "faults/traitors/arguments.h"
 #include "faults/traitors/behaviours.h"
 #include "faults/traitors/tools.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::faults {
 namespace {
@@ -120,10 +121,10 @@ class WrongExecution final : public FalseHeaders {
             }
         } else if (auto* read = std::get_if<wire::ReadReply>(&message); read != nullptr) {
             if (read->result) {
-                if (const auto answer = kvstore::decode_query_answer(*read->result)) {
+                if (const auto answer = kvstore::decode_read_result(*read->result)) {
                     read->result = kvstore::encode_query_answer({answer->status, wrong_result(answer->result)});
                 }
-                read->digest = crypto::digest_of("read", *read->result);
+                read->digest = kvstore::read_digest(*read->result);
             } else {
                 read->digest = crypto::digest_of("wrong-execution", read->digest.view());
             }

@@ -3,7 +3,7 @@
 // hints about the view and time. Every such response is well-formed and carries a matching digest, so a client detects
 // it only by comparing the responses of f+1 replicas (P2, R3). Its state proofs hide or alter keys. A false response
 // depends only on the true one, so all replicas with this behaviour agree with each other, which is the worst case for
-// f faulty replicas.
+// f faulty replicas. As an exception, a few reads get an altered result under the true digest (R6).
 #include <map>
 
 #include "consensus/receipt.h"
@@ -12,6 +12,7 @@
 #include "faults/traitors/tools.h"
 #include "kvstore/checkpoint/tree_proof_check.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/tree/read_result.h"
 #include "kvstore/tree/tree_entries.h"
 
 namespace loyal::faults {
@@ -37,6 +38,13 @@ class LieToClients final : public FaultModel {
             std::visit([this](auto& value) { distort(value); }, message);
         }
         return one(std::move(message));
+    }
+    // A client avoids the sender of a result that contradicts its digest, so its first reads get the other lies.
+    [[nodiscard]] bool from_client(const consensus::ClientId&, const wire::Read& request) override {
+        if (request.takes_versions && !request.stale && request.nonce > 8 && mix(request.nonce) % 8 == 0) {
+            forged_nonce_ = request.nonce;
+        }
+        return true;
     }
 
  private:
@@ -72,6 +80,7 @@ class LieToClients final : public FaultModel {
     consensus::ReplicaId self_;
     ClientSet victims_;
     std::map<Bytes, Item> first_seen_;  // old values, the most plausible false result of a read
+    std::optional<std::uint64_t> forged_nonce_;
 };
 
 Bytes changed(Bytes value) {
@@ -204,10 +213,14 @@ QueryAnswer LieToClients::false_answer(QueryAnswer answer, std::uint64_t draw) {
 void LieToClients::distort(wire::ReadReply& message) {
     message.hlc = consensus::Hlc(message.hlc.wall_ms() + an_hour_ms, message.hlc.counter());
     const crypto::Digest honest = message.digest;
+    if (message.nonce == forged_nonce_ && message.result && !message.result->empty()) {
+        message.result->back() ^= 1U;  // In a page of versions, this byte belongs to the last value.
+        return;
+    }
     if (message.result) {
-        if (const auto answer = kvstore::decode_query_answer(*message.result)) {
+        if (const auto answer = kvstore::decode_read_result(*message.result)) {
             message.result = kvstore::encode_query_answer(false_answer(*answer, mix(honest.bytes[0])));
-            message.digest = crypto::digest_of("read", *message.result);
+            message.digest = kvstore::read_digest(*message.result);
         }
     }
     if (message.digest == honest) {

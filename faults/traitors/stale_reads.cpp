@@ -5,6 +5,7 @@
 
 #include "faults/traitors/behaviours.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::faults {
 namespace {
@@ -63,7 +64,7 @@ std::vector<wire::ReplicaMessage> StaleReads::to_client(const consensus::ClientI
     const auto question = reply == nullptr ? open_.end() : open_.find({client, reply->nonce});
     if (question != open_.end()) {
         if (const auto old = answers_.find(question->second); old != answers_.end()) {
-            reply->digest = crypto::digest_of("read", old->second);
+            reply->digest = kvstore::read_digest(old->second);
             if (reply->result) {
                 reply->result = old->second;
             }

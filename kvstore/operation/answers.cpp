@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "base/limits.h"
+#include "kvstore/operation/item_codec.h"
 #include "kvstore/operation/operation_codec.h"
 #include "kvstore/operation/trailing_flag.h"
 
@@ -20,12 +21,6 @@ constexpr std::size_t lease_bytes = 8 + 16 + 3 * 8;
 
 tl::unexpected<Error> malformed_answer(const char* what) {
     return fail(Errc::invalid_argument, std::string("malformed ") + what);
-}
-
-void write_item(CanonicalWriter& out, const Item& item) {
-    write_key(out, item.key);
-    out.sized(item.value);
-    out.numbers(item.revision.value, item.created.value, item.version, item.timestamp.packed, item.lease.value);
 }
 
 Item read_item(CanonicalReader& in) {
@@ -71,13 +66,10 @@ std::uint8_t page_flags(const RangeResult& result) {
 
 void write_range_result(CanonicalWriter& out, const RangeResult& result) {
     const std::uint8_t flags = page_flags(result);
-    out.number(flags).number(result.count);
-    if (result.total) {
-        out.number(*result.total);
-    }
-    out.number(static_cast<std::uint32_t>(result.items.size()));
+    write_page_head(out, result, result.items.size());
     for (const Item& item : result.items) {
-        write_item(out, item);
+        write_item(out, item.key,
+                   {{{item.revision, 0}, item.created, item.version, item.timestamp, item.lease}, item.value});
         if ((flags & page_has_authors) != 0) {
             out.sized(view_of(item.author));
         }
@@ -187,6 +179,21 @@ CanonicalWriter writer_for(const RangeResult& result) {
 }
 
 }  // namespace
+
+void write_page_head(CanonicalWriter& out, const RangeResult& result, std::size_t item_count) {
+    out.number(page_flags(result)).number(result.count);
+    if (result.total) {
+        out.number(*result.total);
+    }
+    out.number(static_cast<std::uint32_t>(item_count));
+}
+
+void write_item(CanonicalWriter& out, ByteView key, const KeyView& version) {
+    write_key(out, key);
+    out.sized(version.value);
+    out.numbers(version.id.revision.value, version.created.value, version.version, version.timestamp.packed,
+                version.lease.value);
+}
 
 Bytes encode_range_result(const RangeResult& result) {
     CanonicalWriter out = writer_for(result);

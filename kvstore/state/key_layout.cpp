@@ -1,8 +1,13 @@
 #include "kvstore/state/key_layout.h"
 
 #include "kvstore/state/state_view.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
+
+Result<StoredVersion> KeyLayout::stored_version(const ChangeId& /*id*/) {
+    return fail(Errc::internal, "this state format stores no versions");
+}
 
 Result<std::optional<HistoryRecord>> history_record_at(StateView& view, const ChangeId& id) {
     std::optional<HistoryRecord> found;

@@ -17,6 +17,7 @@
 namespace loyal::kvstore {
 
 class StateView;
+struct StoredVersion;
 
 // The number of history records that any block may delete.
 inline constexpr std::size_t deleted_history_records = 512;
@@ -51,6 +52,9 @@ class KeyLayout {
 
     // Returns the version that a record of the table `keys` stands for. It can be a tombstone.
     [[nodiscard]] virtual Result<KeyView> version_in(ByteView key_record) = 0;
+    // Returns the encoding and the digest of the version `id`, which this layout has read last, and charges no work.
+    // Only format 3 stores versions.
+    [[nodiscard]] virtual Result<StoredVersion> stored_version(const ChangeId& id);
     // Returns true if a record of the table `keys` is a tombstone, and the format can skip tombstones without reading
     // them (StateView::walk_keys).
     [[nodiscard]] virtual bool is_skippable(ByteView /*key_record*/) const { return false; }

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "consensus/messages.h"
 #include "kvstore/operation/selector.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
 
@@ -48,23 +50,33 @@ bool only_counts(const Selection& selection) {
 // An answer that is being filled.
 struct KeyReader::Page {
     const Range& range;
-    std::size_t items_max = 0;
     std::size_t bytes_max = 0;
     bool first_fits = false;
+    KeyLayout* layout = nullptr;  // If set, the page collects `versions` from it instead of items.
+    std::size_t items_max =
+        range.limit == 0 ? limits::range_items_max : std::min<std::size_t>(range.limit, limits::range_items_max);
     std::size_t bytes = 0;
-    RangeResult result;
+    RangeResult result = {};
+    std::vector<StoredVersion> versions = {};
     Bytes last_examined = {};  // The last key that a count examined.
 
-    // Adds an item. Returns false if the page is full.
+    [[nodiscard]] std::size_t size() const { return result.items.size() + versions.size(); }
+    // Adds the version that was read last. Returns false if the page is full.
     bool add(ByteView key, const KeyView& view) {
         bytes += item_bytes(key, range.keys_only ? ByteView{} : view.value);
         bytes += range.authors ? 4 + limits::client_name_bytes_max : 0;
-        const bool fits = bytes <= bytes_max || (result.items.empty() && first_fits);
-        if (result.items.size() == items_max || !fits) {
+        const bool fits = bytes <= bytes_max || (size() == 0 && first_fits);
+        if (size() == items_max || !fits) {
             result.more = true;
             return false;
         }
-        result.items.push_back(item_of(key, view, !range.keys_only));
+        if (layout == nullptr) {
+            result.items.push_back(item_of(key, view, !range.keys_only));
+            return true;
+        }
+        const Result<StoredVersion> stored = layout->stored_version(view.id);
+        LOYAL_ASSERT(stored.has_value(), "a page must take a version directly after reading it");
+        versions.push_back(*stored);
         return true;
     }
     // Ends the page after an interrupted read. Returns false if the client could not continue from it.
@@ -76,7 +88,7 @@ struct KeyReader::Page {
         if (range.count_only && !last_examined.empty()) {
             result.items.emplace_back().key = last_examined;
         }
-        return !range.history && !result.items.empty();
+        return !range.history && size() > 0;
     }
 };
 
@@ -211,21 +223,37 @@ Result<bool> KeyReader::begins_with_compacted() {
 // ---- Pages
 
 Result<KeyReader::Answer> KeyReader::range(const Range& range, std::size_t bytes_max, bool first_fits) {
+    Page page{range, bytes_max, first_fits};
+    return read_page(page);
+}
+
+bool KeyReader::lists_versions(const Range& range) {
+    return !range.keys_only && !range.count_only && !range.history && !range.authors &&
+           (!range.selection || (range.end && only_counts(*range.selection)));
+}
+
+Result<KeyReader::Answer> KeyReader::versions(const Range& range, std::size_t bytes_max,
+                                              std::vector<StoredVersion>& versions) {
+    Page page{range, bytes_max, true, &view_.layout()};
+    Result<Answer> answer = read_page(page);
+    versions = std::move(page.versions);
+    return answer;
+}
+
+Result<KeyReader::Answer> KeyReader::read_page(Page& page) {
+    const Range& range = page.range;
     Answer answer;
     answer.status = check(range);
     if (answer.status != Status::ok) {
         return answer;
     }
-    const std::size_t items_max =
-        range.limit == 0 ? limits::range_items_max : std::min<std::size_t>(range.limit, limits::range_items_max);
-    Page page{range, items_max, bytes_max, first_fits, 0, {}};
     const bool whole = TRY(view_.meter().try_read([&] { return fill(range, page); }));
     if (!whole && !page.end_early()) {
         answer.status = Status::too_large;
         return answer;
     }
     if (!range.count_only) {
-        page.result.count = page.result.items.size();
+        page.result.count = page.size();
     }
     answer.range = std::move(page.result);
     return answer;
@@ -322,13 +350,21 @@ Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, P
         }
     }
     Selector selector(range, page.items_max, page.bytes_max);
+    Page in_order{range, page.bytes_max, false, page.layout};
     const auto visit = [&](ByteView key, const KeyView& view) {
         selector.add(item_of(key, view, false), view.value);
+        if (page.layout != nullptr && !selector.has_more()) {
+            (void)in_order.add(key, view);  // Without sorting or filters, the selector keeps the first keys.
+        }
         return selector.seen() <= range_count_max;
     };
     TRY(walk_at({range.begin, range.end ? *range.end : key_after(range.begin), 0, range.reverse}, at, page, visit));
     if (selector.seen() <= range_count_max) {
         page.result = selector.take();
+        page.versions = std::move(in_order.versions);
+        if (page.layout != nullptr) {
+            page.result.items.clear();
+        }
     }
     return {};
 }
@@ -336,7 +372,7 @@ Result<void> KeyReader::select(const Range& range, std::optional<Revision> at, P
 Result<void> KeyReader::page_with_total(const Range& range, std::optional<Revision> at, std::uint64_t total,
                                         Page& page) {
     // A separate page, because an interrupted selection must return no items.
-    Page filled{range, page.items_max, page.bytes_max, false, 0, {}};
+    Page filled{range, page.bytes_max, false, page.layout};
     if (range.count_only) {
         filled.result.count = total;
     } else {
@@ -344,6 +380,7 @@ Result<void> KeyReader::page_with_total(const Range& range, std::optional<Revisi
     }
     filled.result.total = total;
     page.result = std::move(filled.result);
+    page.versions = std::move(filled.versions);
     return {};
 }
 

@@ -47,6 +47,12 @@ class KeyReader {
     //   Status::too_large instead if it is a history read or has not produced any item to continue from. A sorted or
     //   filtered read always returns a page.
     [[nodiscard]] Result<Answer> range(const Range& range, std::size_t bytes_max, bool first_fits = true);
+    // Like range(), but returns the page's stored versions in `versions` instead of its items. They are valid as long
+    // as the StateView. Preconditions: the state has format 3, and lists_versions(range).
+    [[nodiscard]] Result<Answer> versions(const Range& range, std::size_t bytes_max,
+                                          std::vector<StoredVersion>& versions);
+    // Returns true if `range` reads values in the order of their keys, without a filter.
+    [[nodiscard]] static bool lists_versions(const Range& range);
     // Returns true if the current block has scanned so many records that it may start no further long reads. This limit
     // (block_scan_max) applies only before cluster feature version 6.
     [[nodiscard]] bool is_past_scan_max() const {
@@ -68,6 +74,7 @@ class KeyReader {
 
  private:
     struct Page;
+    [[nodiscard]] Result<Answer> read_page(Page& page);
     // Visits the records that a scan of the current state has to read. They can include tombstones.
     [[nodiscard]] Result<void> walk_present(ByteView begin, ByteView end, bool reverse,
                                             const StateView::Visitor& visit);

@@ -167,6 +167,8 @@ QueryAnswer list_clients(const QuerySource& source, const ClientQuery& query, st
     return {Status::ok, encode_client_report(report)};
 }
 
+}  // namespace
+
 QueryAnswer answer_range(const QuerySource& source, const Range& range, const KeyReader::Answer& found) {
     const KeyReader& reader = source.reader;
     switch (found.status) {
@@ -176,8 +178,6 @@ QueryAnswer answer_range(const QuerySource& source, const Range& range, const Ke
         default: return QueryAnswer{found.status, {}};
     }
 }
-
-}  // namespace
 
 std::vector<consensus::ClientId> clients_named(const ClientDirectory& clients, const std::string& name,
                                                std::uint8_t rules) {

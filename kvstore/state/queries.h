@@ -30,6 +30,8 @@ struct QuerySource {
                                                              std::uint8_t rules);
 // Returns the too_large response for a query that needs more work than `meter` allows.
 [[nodiscard]] QueryAnswer over_work_limit(const WorkMeter& meter);
+// Returns the response to a range read that `source.reader` has evaluated.
+[[nodiscard]] QueryAnswer answer_range(const QuerySource& source, const Range& range, const KeyReader::Answer& found);
 // Evaluates a query. A range read returns at most `bytes_max` bytes of items, except that the first item is always
 // included.
 [[nodiscard]] Result<QueryAnswer> answer_query(const QuerySource& source, const Query& query, std::size_t bytes_max);

@@ -11,6 +11,7 @@
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/tree/read_result.h"
 #include "kvstore/tree/tree_roots.h"
 #include "kvstore/tree/tree_tables.h"
 
@@ -320,6 +321,38 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     Bytes answer = TRY(unless_converted(encoded_answer_to(source, query, limits::range_bytes_max),
                                         is_conversion_due(meta), store_, options_.formats));
     return ReadAnswer{meta.height, meta.hlc, meta.revision, std::move(answer)};
+}
+
+// Replicas of earlier releases cannot return a page of versions, so their hashes would differ. Only an executed block
+// shows that the cluster has no such replica.
+Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client, const Query& query,
+                                               std::size_t bytes_max) const {
+    const auto* range = std::get_if<Range>(&query);
+    if (format_ != StateFormat::tree || last_rules_ < execution_rules_version_pages || live_.meta.height.value == 0 ||
+        range == nullptr || !KeyReader::lists_versions(*range) || !may_ask(client, query)) {
+        return read(client, query);
+    }
+    StateView view(*engine_, overlay_);
+    const StateMeta& meta = live_.meta;
+    view.meter().start({options_.work_limits.operation, true});
+    KeyReader reader(view, meta, last_rules_);
+    VersionPage page;
+    const KeyReader::Answer found = TRY(reader.versions(*range, limits::range_bytes_max, page.versions));
+    ReadAnswer answer{meta.height, meta.hlc, meta.revision, {}};
+    if (found.status != Status::ok) {
+        const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, nullptr};
+        answer.result = encode_query_answer(answer_range(source, *range, found));
+        return answer;
+    }
+    page.more = found.range.more;
+    page.total = found.range.total;
+    answer.digest = page.digest();
+    if (page.encoded_bytes() <= bytes_max) {
+        answer.result = page.encode();
+    } else {
+        answer.withheld_bytes = page.encoded_bytes();
+    }
+    return answer;
 }
 
 Result<ChangePage> StateMachine::changes(const ChangeQuery& query) const {

@@ -62,7 +62,9 @@ struct ReadAnswer {
     consensus::Height executed;  // The height of the state that was read.
     consensus::Hlc hlc;
     Revision revision;
-    Bytes result;  // An encoded QueryAnswer.
+    Bytes result;  // An encoded QueryAnswer, or a page of versions. Empty if only the page's digest was wanted.
+    std::optional<crypto::Digest> digest{};  // Set for a page of versions.
+    std::size_t withheld_bytes = 0;          // The size of a page that was read only for its digest.
 };
 
 struct StateMachineOptions {
@@ -112,6 +114,10 @@ class StateMachine {
     // If the client lacks permission, the result is a normal response with Status::denied.
     [[nodiscard]] Result<ReadAnswer> read(const consensus::ClientId& client, const Query& query) const;
     [[nodiscard]] Result<ReadAnswer> read(const Query& query) const;
+    // Like read(), but returns a page of versions where protocol rule R6 allows one. Of a page that is larger than
+    // `bytes_max`, it returns only the digest.
+    [[nodiscard]] Result<ReadAnswer> read_versions(const consensus::ClientId& client, const Query& query,
+                                                   std::size_t bytes_max) const;
     // Returns a page of key changes from the history, up to the last block that this replica has executed.
     [[nodiscard]] Result<ChangePage> changes(const ChangeQuery& query) const;
     [[nodiscard]] bool may_ask(const consensus::ClientId& client, const Query& query) const;

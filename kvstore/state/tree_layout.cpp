@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "kvstore/operation/operation.h"
 #include "kvstore/state/state_view.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::kvstore {
 
@@ -63,7 +64,16 @@ class TreeLayout final : public KeyLayout {
 
     Result<KeyView> version_in(ByteView key_record) override {
         const KeyEntry entry = TRY(decode_key_entry(key_record));
+        last_entry_ = entry.version;
         return read(entry.version.id).map([](const Version& version) { return version.now; });
+    }
+
+    // A key's entry has the digest of its newest version. An older version is hashed.
+    Result<StoredVersion> stored_version(const ChangeId& id) override {
+        if (id != last_read_) {
+            return fail(Errc::internal, "only the version that was read last can be returned as stored");
+        }
+        return StoredVersion{last_encoded_, id == last_entry_.id ? last_entry_.digest : version_digest(last_encoded_)};
     }
 
     [[nodiscard]] bool is_skippable(ByteView key_record) const override {
@@ -158,7 +168,10 @@ class TreeLayout final : public KeyLayout {
             encoded = TRY(stored_.encoded_version(id));
         }
         view_.count_read(price::row, encoded->size());
-        return decode_version(*encoded);
+        const Version version = TRY(decode_version(*encoded));
+        last_read_ = version.now.id;
+        last_encoded_ = *encoded;
+        return version;
     }
 
     // Undoes the creations and deletions after revision `at` in the current number of keys. It gives up after half of
@@ -186,6 +199,9 @@ class TreeLayout final : public KeyLayout {
 
     StateView& view_;
     TreeRecords& stored_;
+    VersionRef last_entry_;
+    ChangeId last_read_;
+    ByteView last_encoded_;
 };
 
 }  // namespace

@@ -348,7 +348,12 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     wire::ReadReply reply;
     reply.replica = standing_.self;
     reply.nonce = request.nonce;
-    if (request.wants(answer->result.size())) {
+    if (answer->digest) {
+        reply.digest = *answer->digest;
+        if (answer->withheld_bytes == 0) {
+            reply.result = std::move(answer->result);
+        }
+    } else if (request.wants(answer->result.size())) {
         reply.digest = read_digests_.of(answer->result);
         reply.result = std::move(answer->result);
     } else {

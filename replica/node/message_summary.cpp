@@ -4,6 +4,7 @@
 
 #include "kvstore/operation/answers.h"
 #include "kvstore/operation/operation.h"
+#include "kvstore/tree/read_result.h"
 
 namespace loyal::replica {
 namespace {
@@ -43,7 +44,7 @@ std::string value_read(const wire::ReadReply& reply) {
     if (!reply.result || reply.result->size() > told_bytes_max) {
         return "";
     }
-    const auto range = kvstore::decode_query_answer(*reply.result).and_then([](const auto& answer) {
+    const auto range = kvstore::decode_read_result(*reply.result).and_then([](const auto& answer) {
         return kvstore::decode_range_result(answer.result);
     });
     return !range ? "" : range->items.empty() ? "nothing" : short_value(range->items.front().value);

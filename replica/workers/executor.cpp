@@ -294,21 +294,17 @@ bool Executor::run_here(ExecutorTask& task) {
         return false;
     }
     const bool was_written = machine_.overlay_bytes() == 0;
-    const std::size_t answer_bytes_before = answer_bytes_.load(std::memory_order_relaxed);
     here_ = true;
     std::visit([this](auto& one) { handle(one); }, task);
     here_ = false;
     const auto end = std::chrono::steady_clock::now();
     // The time alone does not show that a task is too slow for the loop, because the loop may have been preempted.
-    bool is_too_slow = answer_bytes_.load(std::memory_order_relaxed) > answer_bytes_before + short_answer_bytes;
     unchecked_time_ += end - begin;
     if (unchecked_time_ > fault_check_interval) {
-        const long faults = options_.major_faults();
-        is_too_slow = std::exchange(loop_faults_, faults) != faults || is_too_slow;
+        if (const long faults = options_.major_faults(); std::exchange(loop_faults_, faults) != faults) {
+            not_here_yet_ = end + not_here_for;
+        }
         unchecked_time_ = {};
-    }
-    if (is_too_slow) {
-        not_here_yet_ = end + not_here_for;
     }
     const bool is_to_write = was_written && machine_.overlay_bytes() > 0;
     machine.unlock();
@@ -416,10 +412,14 @@ void Executor::handle(ReadTask& task) {
         return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why),
                                std::move(task.charge), true});
     }
-    Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request.query);
+    Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request);
     const std::size_t bytes = answer ? answer->result.size() : 0;
     answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
-    rest_after(task, bytes);
+    const std::size_t read_bytes = answer ? bytes + answer->withheld_bytes : 0;
+    if (here_ && read_bytes > short_answer_bytes) {
+        not_here_yet_ = std::chrono::steady_clock::now() + not_here_for;
+    }
+    rest_after(task, read_bytes);
     finish(ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge)});
 }
 

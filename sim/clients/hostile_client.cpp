@@ -220,6 +220,7 @@ wire::ClientMessage HostileClient::draw_read(Episode& episode) const {
         read.stale = random.one_in(2);
         read.epochs = static_cast<std::uint32_t>(one_of(random, 0, 1, 2, UINT32_MAX));
         read.result_bytes_max = std::array<std::uint32_t, 4>{0, 1, 64, UINT32_MAX}.at(nonce % 4);
+        read.takes_versions = read.min_executed.value == 0;
         return read;
     }
     const wire::WatchId id(one_of(random, 0, 1, UINT64_MAX));

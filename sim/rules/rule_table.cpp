@@ -37,6 +37,7 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     // Clients.
     add("C4", RuleSearch{"ordinary"});
     add("C6", RuleSearch{"ordinary"});
+    add("R6", RuleSearch{"steady", Faults::byzantine});  // In the other mixes, a client makes too few reads.
     add("horizon", RuleSearch{"hostile-client"});
 
     // Lost disks and state transfer.

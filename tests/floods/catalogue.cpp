@@ -191,6 +191,14 @@ wire::Read read_of(kvstore::Range range) {
     return {1, std::move(range), {}, true, false, 1};
 }
 
+// Without its result, a page of versions costs the replica much more than the sender.
+wire::Read versions_of(kvstore::Range range, bool want_result) {
+    wire::Read read = read_of(std::move(range));
+    read.takes_versions = true;
+    read.want_result = want_result;
+    return read;
+}
+
 // A receipt contains the operation.
 Frames receipt_of(const Sender& sender, std::size_t value_bytes, std::size_t response_bytes) {
     const Envelope envelope = sender.envelope(puts(1, value_bytes));
@@ -459,6 +467,8 @@ Variants variants(Of<wire::Read> /*type*/) {
             [](const Sender&) { return only(read_of({bytes_of(small_key)}), any_response); },
             [](const Sender&) { return only(read_of(seeded_range()), large_response); },
             {{"value", [](const Sender&) { return only(read_of({bytes_of(large_key)}), large_response); }},
+             {"versions", [](const Sender&) { return only(versions_of(seeded_range(), true), large_response); }},
+             {"digests", [](const Sender&) { return only(versions_of({bytes_of(large_key)}, false), any_response); }},
              {"keepalive",
               [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
              {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }}}};

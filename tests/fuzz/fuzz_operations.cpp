@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "kvstore/operation/operation.h"
+#include "kvstore/tree/read_result.h"
 
 namespace {
 
@@ -52,5 +53,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     expect_same(bytes, decode_client_report(bytes), encode_client_report);
     expect_same(bytes, decode_usage_report(bytes), encode_usage_report);
     expect_same(bytes, decode_exceeded_quota(bytes), encode_exceeded_quota);
+    // Only a page of versions may be hashed in parts, and it must decode.
+    if (read_digest(bytes) != loyal::crypto::digest_of("read", bytes) && !decode_read_result(bytes)) {
+        std::abort();
+    }
     return 0;
 }

@@ -78,6 +78,32 @@ TEST_F(SparingRead, asks_a_quorum_of_which_enough_send_the_result) {
     EXPECT_EQ(asked().size(), 3U) << "and goes on so";
 }
 
+TEST_F(SparingRead, takes_a_long_result_from_one_replica_until_that_fails) {
+    const Bytes long_value = ScriptedCluster::value_result("k", std::string(4'096, 'v'));
+    for (const auto& [to, read] : spared()) {
+        cluster.answer_read(to, read, long_value, 10, 10);
+    }
+    const auto copies = [](const auto& requests) {
+        return std::ranges::count_if(requests, [](const auto& each) { return each.second.want_result; });
+    };
+    const auto requests = asked();
+    ASSERT_EQ(requests.size(), 3U);
+    ASSERT_EQ(copies(requests), 1);
+    for (const auto& [to, read] : requests) {
+        cluster.answer_read(to, read, read.want_result ? old_value : long_value, 10, 10);
+    }
+    ASSERT_FALSE(result());
+    ASSERT_FALSE(requests[1].second.want_result);
+    for (const auto& [to, read] : cluster.take_reads()) {
+        if (to == requests[1].first) {  // Neither a timeout nor the fourth replica is needed.
+            cluster.answer_read(to, read, long_value, 10, 10);
+        }
+    }
+    ASSERT_TRUE(result());
+    EXPECT_EQ(value().size(), 4'096U);
+    EXPECT_EQ(copies(asked()), 2);
+}
+
 TEST_F(SparingRead, asks_the_rest_when_those_do_not_agree) {
     const auto questions = spared();
     ASSERT_EQ(questions.size(), 3U);

@@ -45,7 +45,7 @@ loyal_test(differential_test
 loyal_test(tree_test
     SOURCES tree/tree_test.cpp tree/tree_state_test.cpp tree/conversion_test.cpp tree/tree_checkpoints_test.cpp
             tree/tree_transfer_test.cpp state/block_generator.cpp state/operation_generator.cpp
-            state/compacted_changes_test.cpp state/long_keys_test.cpp tree/live_scans_test.cpp
+            state/compacted_changes_test.cpp state/long_keys_test.cpp tree/live_scans_test.cpp tree/read_result_test.cpp
     LINK loyal_state_transfer rapidcheck
     LABELS unit memory)
 

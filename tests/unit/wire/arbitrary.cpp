@@ -328,7 +328,8 @@ ClientMessage any_client_message() {
                         coin(),
                         coin(),
                         static_cast<std::uint32_t>(number()),
-                        static_cast<std::uint32_t>(number())};
+                        static_cast<std::uint32_t>(number()),
+                        coin()};
         case 2: return StatusRequest{number()};
         case 3: return CheckpointAsk{number(), coin() ? any_height() : Height(), coin(), coin()};
         case 4: return StateAsk{number(), any_state_request()};
@@ -569,7 +570,7 @@ bool equal(const Submit& a, const Submit& b) {
 bool equal(const Read& a, const Read& b) {
     return a.nonce == b.nonce && a.min_executed == b.min_executed && a.want_result == b.want_result &&
            a.stale == b.stale && a.epochs == b.epochs && a.result_bytes_max == b.result_bytes_max &&
-           kvstore::encode_query(a.query) == kvstore::encode_query(b.query);
+           a.takes_versions == b.takes_versions && kvstore::encode_query(a.query) == kvstore::encode_query(b.query);
 }
 bool equal(const StatusRequest& a, const StatusRequest& b) {
     return a.nonce == b.nonce;
