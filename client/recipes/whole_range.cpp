@@ -10,6 +10,12 @@ namespace loyal::client {
 
 namespace {
 
+tl::unexpected<Failure> whole_too_large() {
+    return tl::unexpected(Failure{
+        Verdict::refused, kvstore::Status::too_large,
+        "the result is larger than " + std::to_string(whole_bytes_max >> 20U) + " MiB; read the range page by page"});
+}
+
 class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
     using Done = std::function<void(Answer<kvstore::RangeResult>)>;
@@ -69,9 +75,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
         *result.total += counted_;
         result.count += range_.count_only ? counted_ : 0;
         if (!is_whole(range_, result)) {
-            return done_(tl::unexpected(Failure{Verdict::refused, kvstore::Status::too_large,
-                                                "the result is larger than " + std::to_string(whole_bytes_max >> 20U) +
-                                                    " MiB; read the range page by page"}));
+            return done_(whole_too_large());
         }
         done_(std::move(result));
     }
@@ -86,6 +90,52 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     std::uint64_t counted_ = 0;
     bool is_first_source_ = true;
 };
+
+// Returns true if the result of `range` is the page `first`, followed by the keys after it. A read at a time
+// in the future has no fixed revision, so its first count could become outdated.
+bool can_continue(const kvstore::Range& range, const kvstore::RangeResult& first) {
+    const auto holds_all = [](const kvstore::Revisions& filter) {
+        return filter.hold(kvstore::Revision(0)) && filter.hold(kvstore::Revision(UINT64_MAX));
+    };
+    const auto& selection = range.selection;
+    return range.end && !range.at && !range.count_only && !first.items.empty() &&
+           (!selection || (first.total && selection->order == kvstore::SortBy::key && holds_all(selection->created) &&
+                           holds_all(selection->modified)));
+}
+
+// A range whose pages are appended to each other.
+struct Listing {
+    Client& client;
+    kvstore::Range rest;  // The keys that have not been read, at a fixed revision.
+    WholeRange whole;
+    std::function<void(Answer<WholeRange>)> done;
+    CallOptions call;
+    std::size_t bytes = 0;
+};
+
+void append_page(const std::shared_ptr<Listing>& list, const kvstore::RangeResult& page) {
+    kvstore::RangeResult& all = list->whole.range;
+    for (const kvstore::Item& item : page.items) {
+        list->bytes += kvstore::item_bytes(item.key, item.value);
+    }
+    if (list->bytes > whole_bytes_max) {
+        return list->done(whole_too_large());
+    }
+    all.items.insert(all.items.end(), page.items.begin(), page.items.end());
+    if (is_whole(list->rest, page) || page.items.empty()) {
+        all.count = all.items.size();
+        all.total = all.total.value_or(all.count);
+        all.more = all.count < *all.total;
+        return list->done(std::move(list->whole));
+    }
+    list->rest.limit -= list->rest.limit == 0 ? 0 : static_cast<std::uint32_t>(page.items.size());
+    continue_behind(list->rest, page.items.back().key);
+    const auto take = [list](const ReadResult& next) {
+        const Answer<void> answer = answer_to(next);
+        answer ? append_page(list, next.range) : list->done(tl::unexpected(answer.error()));
+    };
+    read_page(list->client, list->rest, take, list->call);
+}
 
 }  // namespace
 
@@ -118,6 +168,13 @@ void read_whole(Client& client, kvstore::Range range, std::function<void(Answer<
         RangeSource source{range};
         if (!range.revision && !range.at) {
             source.keys.revision = first.revision;
+        }
+        if (can_continue(range, first.range)) {
+            const auto list = std::make_shared<Listing>(Listing{client, source.keys, {{}, first.revision}, done, call});
+            list->rest.selection.reset();
+            list->call.exact_revision = false;
+            list->whole.range.total = first.range.total;
+            return append_page(list, first.range);
         }
         const auto gathered = [done, revision = first.revision](Answer<kvstore::RangeResult> result) {
             done(std::move(result).map([&](kvstore::RangeResult&& all) {

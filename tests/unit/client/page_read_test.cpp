@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <mutex>
+
 #include "client/recipes/range_pages.h"
 #include "client/recipes/whole_range.h"
 #include "tests/unit/client/loopback_cluster.h"
@@ -91,6 +94,53 @@ TEST_F(Gaps, a_page_that_stays_too_large_fails) {
                          kvstore::Revision(1));
     });
     EXPECT_EQ(read_page_sync(*client, all).status, kvstore::Status::too_large);
+}
+
+TEST(WholeRange, a_list_of_several_pages_reads_each_key_once_at_one_revision) {
+    store::Machine machine{store::two_clients()};
+    const std::string value(limits::range_bytes_max / 4, 'v');  // Three fit into a page.
+    for (const char* key : {"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}) {
+        ASSERT_EQ(machine.one(store::put(key, value)).status, kvstore::Status::ok);
+    }
+    std::mutex mutex;
+    std::map<Bytes, std::size_t> pages;  // The number of keys that each distinct query returned.
+    test::LoopbackCluster cluster;
+    cluster.serve_ranges([&](const kvstore::Range& range) {
+        const std::lock_guard lock(mutex);
+        const kvstore::QueryAnswer answer = machine.ask(range);
+        pages[kvstore::encode_query(range)] = store::must(kvstore::decode_range_result(answer.result)).items.size();
+        const bool is_continuation = range.end && (range.begin != bytes_of("k") || range.end != bytes_of("l"));
+        EXPECT_TRUE(!is_continuation || range.revision == machine->revision());
+        return std::pair(answer, machine->revision());
+    });
+    for (const bool reverse : {false, true}) {
+        for (const std::uint32_t limit : {0U, 4U, 6U, 8U, 9U}) {
+            kvstore::Range range = store::between("k", "l");
+            range.limit = limit;
+            range.reverse = reverse;
+            Keys expected;
+            for (std::uint32_t i = 0; i < 8 && (limit == 0 || i < limit); ++i) {
+                expected.push_back("k" + std::to_string(reverse ? 7 - i : i));
+            }
+            const auto client = store::must(Client::open(cluster.options()));
+            std::promise<Answer<WholeRange>> promise;
+            read_whole(*client, range, [&](Answer<WholeRange> read) { promise.set_value(std::move(read)); });
+            const Answer<WholeRange> whole = promise.get_future().get();
+            client->close();
+            ASSERT_TRUE(whole) << whole.error().why;
+            EXPECT_EQ(store::keys_of(whole->range), expected);
+            EXPECT_EQ(whole->range.total, 8U);
+            EXPECT_EQ(whole->range.more, expected.size() < 8);
+            if (!reverse && limit == 0) {  // Later lists can overlap with the late requests of earlier ones.
+                const std::lock_guard lock(mutex);
+                std::size_t keys = 0;
+                for (const auto& [query, count] : pages) {
+                    keys += count;
+                }
+                EXPECT_EQ(keys, 8U);
+            }
+        }
+    }
 }
 
 // A stale read trusts one replica, which can claim that the run of deleted keys never ends.
