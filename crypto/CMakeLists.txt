@@ -11,3 +11,8 @@ loyal_library(loyal_crypto
 # p11-kit is loaded at run time (p11_kit.h), so the build needs only its headers. They define macros with common names.
 target_include_directories(loyal_crypto SYSTEM PRIVATE ${p11_kit_INCLUDE_DIRS})
 set_source_files_properties(${pkcs11_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+if(LOYAL_PROGRAMS)
+    # loyal_openssl_cipher: faster encryption of large frames, for the programs that link OpenSSL anyway.
+    loyal_library(loyal_openssl_cipher SOURCES openssl_cipher.cpp PUBLIC loyal_crypto PRIVATE OpenSSL::Crypto)
+endif()

@@ -31,6 +31,36 @@ auto* state_in(Bytes512& schedule) {
     return reinterpret_cast<crypto_aead_aes256gcm_state*>(schedule.data());
 }
 
+MakeBulkCipher& bulk_cipher_maker() {
+    static MakeBulkCipher make = nullptr;
+    return make;
+}
+
+// Returns true if `cipher` should handle a frame of this size, and creates it with `key` if necessary.
+bool prepare_bulk(std::unique_ptr<BulkCipher>& cipher, const std::array<std::uint8_t, 32>& key, std::size_t bytes) {
+    if (bytes < bulk_bytes_min || bulk_cipher_maker() == nullptr) {
+        return false;
+    }
+    if (!cipher) {
+        cipher = bulk_cipher_maker()(key);
+    }
+    return cipher != nullptr;
+}
+
+// Returns false if the frame is not authentic.
+bool decrypt_frame(LinkCipher::Keys& keys, ByteView sealed, Bytes& plain) {
+    const Nonce nonce = nonce_of(keys.received_frames);
+    if (!keys.aes) {
+        return crypto_aead_chacha20poly1305_ietf_decrypt(plain.data(), nullptr, nullptr, sealed.data(), sealed.size(),
+                                                         nullptr, 0, nonce.data(), keys.receive.data()) == 0;
+    }
+    if (prepare_bulk(keys.bulk_receive, keys.receive, plain.size())) {
+        return keys.bulk_receive->decrypt(nonce, sealed, plain);
+    }
+    return crypto_aead_aes256gcm_decrypt_afternm(plain.data(), nullptr, nullptr, sealed.data(), sealed.size(), nullptr,
+                                                 0, nonce.data(), state_in(keys.aes->receive)) == 0;
+}
+
 // Counts a frame of `bytes` against `key`, which is one of the two in `keys`, and replaces the key once it is used up.
 // The next key is a one-way function of the current one.
 void count_use(LinkCipher::Keys& keys, std::array<std::uint8_t, 32>& key, LinkCipher::Keys::Use& use,
@@ -52,11 +82,17 @@ void count_use(LinkCipher::Keys& keys, std::array<std::uint8_t, 32>& key, LinkCi
 
 }  // namespace
 
+void use_bulk_cipher(MakeBulkCipher make) {
+    bulk_cipher_maker() = make;
+}
+
 bool has_fast_aes() {
     return crypto_aead_aes256gcm_is_available() == 1;
 }
 
 void LinkCipher::Keys::use_aes() {
+    bulk_receive.reset();
+    bulk_send.reset();
     if (!aes) {
         aes = std::make_unique<Schedules>();
     }
@@ -87,7 +123,9 @@ void LinkCipher::seal_in_place(Bytes& frame, std::size_t from) {
     const std::size_t size = frame.size() - from;
     frame.resize(frame.size() + overhead_bytes);
     std::uint8_t* const text = frame.data() + from;  // libsodium supports in-place encryption.
-    if (keys_->aes) {
+    if (keys_->aes && prepare_bulk(keys_->bulk_send, keys_->send, size)) {
+        keys_->bulk_send->encrypt(nonce, {text, size + overhead_bytes});
+    } else if (keys_->aes) {
         crypto_aead_aes256gcm_encrypt_afternm(text, nullptr, text, size, nullptr, 0, nullptr, nonce.data(),
                                               state_in(keys_->aes->send));
     } else {
@@ -118,20 +156,14 @@ Result<Bytes> LinkCipher::open(ByteView sealed) {
         return fail(Errc::unauthentic,
                     "an encrypted frame of " + std::to_string(sealed.size()) + " bytes is too short or too long");
     }
-    const Nonce nonce = nonce_of(keys_->received_frames);
     Bytes plain(sealed.size() - overhead_bytes);
-    const int refused =
-        keys_->aes
-            ? crypto_aead_aes256gcm_decrypt_afternm(plain.data(), nullptr, nullptr, sealed.data(), sealed.size(),
-                                                    nullptr, 0, nonce.data(), state_in(keys_->aes->receive))
-            : crypto_aead_chacha20poly1305_ietf_decrypt(plain.data(), nullptr, nullptr, sealed.data(), sealed.size(),
-                                                        nullptr, 0, nonce.data(), keys_->receive.data());
-    if (refused != 0 && keys_->received_frames > 0 && keys_->receive_use.frames == 0) {
+    const bool is_authentic = decrypt_frame(*keys_, sealed, plain);
+    if (!is_authentic && keys_->received_frames > 0 && keys_->receive_use.frames == 0) {
         return fail(Errc::unavailable,
                     "the session key is used up and the other side did not replace it, as is normal up to release "
                     "0.2.0; reconnecting");
     }
-    if (refused != 0) {
+    if (!is_authentic) {
         return fail(Errc::unauthentic,
                     "a frame failed authentication: it was modified, replayed, reordered or truncated");
     }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "crypto/bulk_cipher.h"
 #include "crypto/link.h"
 
 namespace loyal::crypto {
@@ -30,6 +31,8 @@ struct LinkCipher::Keys {
         alignas(16) std::array<std::uint8_t, 512> send;
     };
     std::unique_ptr<Schedules> aes;  // The expanded AES keys; null if the connection uses ChaCha20-Poly1305.
+    // The same keys for large frames, which are set up when the first one needs them.
+    std::unique_ptr<BulkCipher> bulk_receive, bulk_send;
     void use_aes();
 
     Keys() = default;

@@ -21,7 +21,7 @@ loyal_library(loyal_gateway
 
 add_executable(loyal-gateway main.cpp keyring_reloader.cpp)
 # Link the full Protobuf library first. It contains all of libprotobuf-lite, which loyal_wire depends on.
-target_link_libraries(loyal-gateway PRIVATE protobuf::libprotobuf loyal_gateway loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
+target_link_libraries(loyal-gateway PRIVATE protobuf::libprotobuf loyal_gateway loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)
     target_link_libraries(loyal-gateway PRIVATE mimalloc)  # like loyald, it frees memory that other threads allocated
 endif()

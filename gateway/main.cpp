@@ -17,6 +17,7 @@
 #include "base/help_format.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"
+#include "crypto/bulk_cipher.h"
 #include "crypto/identity.h"
 #include "crypto/token_key.h"
 #include "gateway/etcd/routes.h"
@@ -227,6 +228,7 @@ int main(int argc, char** argv) {
         app.parse(argc, argv);
         loyal::prepare_to_serve();
         loyal::crypto::initialize();
+        loyal::crypto::use_bulk_cipher(loyal::crypto::openssl_cipher);
         if (!arguments.cache.empty()) {  // The client library reads the variable. No other thread runs yet.
             ::setenv(loyal::config::cache_directory_variable, arguments.cache.c_str(), 1);
         }

@@ -30,7 +30,7 @@ loyal_library(loyal_replica
 set_source_files_properties(upgrade.cpp PROPERTIES COMPILE_DEFINITIONS LOYAL_VERSION="${PROJECT_VERSION}")
 
 add_executable(loyald allocator.cpp main.cpp)
-target_link_libraries(loyald PRIVATE loyal_replica loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
+target_link_libraries(loyald PRIVATE loyal_replica loyal_openssl_cipher loyal_help CLI11::CLI11 spdlog::spdlog loyal_flags)
 # Threads pass messages to each other, so memory is often freed by a thread that did not allocate it. That causes lock
 # contention in glibc's allocator, so use mimalloc instead. Sanitizer builds have their own allocator.
 if(mimalloc_FOUND AND NOT LOYAL_SANITIZE)

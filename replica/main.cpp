@@ -15,6 +15,7 @@
 #include "base/help_format.h"
 #include "base/safe_text.h"
 #include "config/resolver.h"
+#include "crypto/bulk_cipher.h"
 #include "replica/allocator.h"
 #include "replica/check.h"
 #include "replica/disk/fatal_of.h"
@@ -295,6 +296,7 @@ int main(int argc, char** argv) {
     loyal::replica::hold_hangups();
     loyal::replica::configure_allocator();
     loyal::crypto::initialize();
+    loyal::crypto::use_bulk_cipher(loyal::crypto::openssl_cipher);
     start_logging(arguments);
     try {
         return run(arguments);

@@ -106,7 +106,8 @@ FORBIDDEN = (
      r"client/released/kvstore/state_builder\.h|tests/)", r"kvstore/format2/"),
     (r"wire/", "|".join((NETWORK, ARGUMENTS))),
     (r"(?!gateway/transport/|tests/)", r"nghttp2/"),
-    (r"(?!gateway/transport/|config/tls\.cpp|replica/links/http_server\.cpp|tests/)", r"openssl/|boost/asio/ssl"),
+    (r"(?!gateway/transport/|config/tls\.cpp|crypto/openssl_cipher\.cpp|replica/links/http_server\.cpp|tests/)",
+     r"openssl/|boost/asio/ssl"),
     (r"config/", "|".join((PROTOBUF, ARGUMENTS))),
     # This code receives the time as an argument and does no I/O, so that the simulator can run it.
     (r"replica/(node|state)/", "|".join((NETWORK, THREADS, CHANCE))),

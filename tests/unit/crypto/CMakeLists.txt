@@ -3,5 +3,5 @@ loyal_test(crypto_test
             link_handshake_test.cpp checksum_test.cpp sealed_box_test.cpp
             keyring_test.cpp
             stored_key_test.cpp
-    LINK loyal_crypto loyal_base rapidcheck rapidcheck_gtest
+    LINK loyal_openssl_cipher loyal_crypto loyal_base rapidcheck rapidcheck_gtest
     LABELS unit memory)

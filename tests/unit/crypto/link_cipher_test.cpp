@@ -159,6 +159,53 @@ TEST(LinkCipher, each_direction_replaces_its_key_at_the_limit) {
     }
 }
 
+class BulkFrames : public testing::Test {
+ protected:
+    void SetUp() override {
+        initialize();
+        if (!has_fast_aes()) {
+            GTEST_SKIP() << "this machine has no instructions for AES";
+        }
+        keys_made = 0;
+    }
+    void TearDown() override { use_bulk_cipher(nullptr); }
+
+    static std::unique_ptr<BulkCipher> counted(const std::array<std::uint8_t, 32>& key) {
+        auto cipher = openssl_cipher(key);
+        keys_made += cipher ? 1 : 0;
+        return cipher;
+    }
+    static inline int keys_made = 0;
+};
+
+TEST_F(BulkFrames, openssl_and_libsodium_produce_the_same_bytes_across_key_changes) {
+    const KeyUseLimit limit{.frames = 5};
+    LinkCipher sodium = end_with(limit, true), sender = end_with(limit, true), receiver = end_with(limit, true);
+    for (std::size_t i = 0; i < 40; ++i) {
+        const Bytes plain(i % 3 == 0 ? bulk_bytes_min - i : bulk_bytes_min + i * i * i, static_cast<std::uint8_t>(i));
+        use_bulk_cipher(nullptr);
+        const Bytes expected = sodium.seal(plain);
+        use_bulk_cipher(counted);
+        EXPECT_TRUE(sender.seal(plain) == expected) << i;
+        EXPECT_TRUE(receiver.open(expected) == plain) << i;
+    }
+    EXPECT_EQ(keys_made, 2 * 8);
+}
+
+TEST_F(BulkFrames, every_changed_byte_and_a_replay_are_noticed) {
+    use_bulk_cipher(counted);
+    const Bytes frame = end_with({}, true).seal(Bytes(bulk_bytes_min, 7));
+    for (std::size_t at = 0; at < frame.size(); ++at) {
+        Bytes changed = frame;
+        changed[at] ^= 1U;
+        EXPECT_FALSE(end_with({}, true).open(changed)) << at;
+    }
+    LinkCipher receiver = end_with({}, true);
+    EXPECT_TRUE(receiver.open(frame));
+    EXPECT_FALSE(receiver.open(frame));
+    EXPECT_EQ(keys_made, std::ssize(frame) + 2);
+}
+
 TEST(LinkCipher, no_key_comes_back) {
     LinkCipher every_frame = end_with({.frames = 1}, true), every_other = end_with({.frames = 2}, true);
     for (int i = 0; i < 20; ++i) {
