@@ -9,6 +9,7 @@
 #include "replica/replica.h"
 #include "wire/codec.h"
 #include "wire/message_costs.h"
+#include "wire/signed_body.h"
 
 namespace loyal::replica {
 namespace {
@@ -16,8 +17,8 @@ namespace {
 constexpr std::chrono::milliseconds slow_look_every{45};  // Period of the slow checks: every fifth tick.
 constexpr std::size_t other_sources = 2;  // Input sources besides connections: the workers and the timer.
 constexpr std::size_t turns_max = 128;    // Limits a batch, because the core acts only at its end.
-// Longer messages always go to a worker: votes and small envelopes are shorter.
-constexpr std::size_t check_here_bytes_max = 1024;
+// A longer message can hold many signatures, and goes to a worker unless it is known to have only one envelope.
+constexpr std::size_t check_here_bytes_max = 1024, one_envelope_bytes_max = 8192;
 // Every valid WATCH and UNWATCH is shorter than this, so they are all decoded inline, and keep their order.
 constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
 // A longer result of a read is hashed and sent in a turn of its client.
@@ -35,6 +36,18 @@ bool is_denial(const Result<kvstore::ReadAnswer>& answer) {
 
 bool is_from_operator(const wire::ClientMessage& request) {
     return std::holds_alternative<wire::StatusRequest>(request) || std::holds_alternative<wire::Control>(request);
+}
+
+// The decoder compares a block's envelopes with the count in its header before any signature is verified.
+bool is_quick_to_verify(ByteView frame, bool is_submit) {
+    if (frame.size() <= (is_submit ? one_envelope_bytes_max : check_here_bytes_max)) {
+        return true;
+    }
+    if (frame.size() > one_envelope_bytes_max || wire::kind_of(frame) != wire::PeerFrameKind::proposal) {
+        return false;
+    }
+    const auto proposal = wire::signed_body_of(frame);
+    return proposal && proposal->header.envelopes == 1;
 }
 
 bool take_one(std::size_t& left) {
@@ -76,11 +89,11 @@ bool Replica::check_here(const VerifyTask& task, const Payer& payer) {
     if (is_from_client && !wire::begins_as_submit(task.frame)) {
         return task.frame.size() <= decode_here_bytes_max;
     }
-    if (task.frame.size() > check_here_bytes_max) {
-        return false;
+    if (!is_from_client && wire::kind_of(task.frame) == wire::PeerFrameKind::vote) {
+        return task.frame.size() <= check_here_bytes_max;
     }
-    return (!is_from_client && wire::kind_of(task.frame) == wire::PeerFrameKind::vote) ||
-           (workers_.pool.waiting() == 0 && payer.account->own.inputs == 0 && take_one(batch_.checks_left));
+    return workers_.pool.waiting() == 0 && payer.account->own.inputs == 0 &&
+           is_quick_to_verify(task.frame, is_from_client) && take_one(batch_.checks_left);
 }
 
 void Replica::verify(VerifyTask task, const Payer& payer) {

@@ -13,7 +13,7 @@ namespace loyal::replica {
 namespace {
 
 constexpr std::size_t short_write_records = 4;
-constexpr std::size_t short_write_bytes = 4096;
+constexpr std::size_t short_write_bytes = 8192;
 // Estimates that are reserved until a task is finished, and then replaced by its measured time.
 constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
 // One block can release the reads that a party has parked for seconds. Those beyond this much estimated work are
@@ -22,6 +22,7 @@ constexpr std::chrono::milliseconds released_reads_max{500};
 // What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
 // envelopes, so it cannot be measured for one client.
 constexpr CpuTime envelope_cost{80'000}, envelope_byte_cost{15}, work_unit_cost{400};
+constexpr std::size_t envelope_cost_bytes = 4096;        // The size up to which envelope_cost includes the bytes.
 constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
 
 // What a relay costs this replica and the primary. The primary cannot charge the client, because a faulty peer could
@@ -168,7 +169,7 @@ void Replica::execute(consensus::BlockPtr block) {
     }
     stage_times_.ordered(*block);
     for (const consensus::Envelope& envelope : block->envelopes) {
-        if (envelope.bytes.size() > short_write_bytes) {
+        if (envelope.bytes.size() > envelope_cost_bytes) {
             charge_client(envelope.client, 0, envelope_byte_cost * static_cast<std::int64_t>(envelope.bytes.size()));
         }
     }

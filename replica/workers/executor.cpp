@@ -16,7 +16,9 @@ namespace loyal::replica {
 namespace {
 
 // Limits for tasks that run inline on the event loop; such a task costs about as much as a few signature checks.
-constexpr std::size_t short_task_bytes = 4U << 10U, short_block_operations = 4, short_answer_bytes = 32U << 10U;
+constexpr std::size_t short_task_bytes = 8U << 10U, short_block_keys = 4, short_answer_bytes = 32U << 10U;
+// A short block can still read large values, which shows only in the work units that it has used.
+constexpr std::uint64_t short_block_work_units = 128;
 // Largest overlay that may be frozen (sorted) inline.
 constexpr std::size_t short_freeze_bytes = std::size_t{1} << 20U;
 // The event loop checks whether it has waited for the disk whenever it has spent this long in inline tasks.
@@ -32,14 +34,53 @@ constexpr std::chrono::milliseconds paced_backlog_max{300};
 // A party's single-key reads do not wait behind its scans.
 enum ReadLane : std::uint8_t { lookup_lane, scan_lane, history_lane };
 
-bool changes_single_keys(const consensus::Envelope& envelope) {
-    const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
-    return operations && std::all_of(operations->begin(), operations->end(), [](const auto& each) {
-               const auto* erase = std::get_if<kvstore::Delete>(&each.operation);
-               return std::holds_alternative<kvstore::Put>(each.operation) ||
-                      std::holds_alternative<kvstore::CompareAndSet>(each.operation) ||
-                      (erase != nullptr && !erase->end);
-           });
+bool is_lookup(const kvstore::Range& range) {
+    return !range.end && !range.history && !range.revision && !range.at;
+}
+
+// Returns the number of keys that an operation names, or more than short_block_keys if it can touch others too.
+struct KeysTouched {
+    static constexpr std::size_t any = short_block_keys + 1;
+    bool is_metered = false;  // True if the feature version counts work units, which reveal a large result.
+
+    std::size_t operator()(const kvstore::Put&) const { return 1; }
+    std::size_t operator()(const kvstore::CompareAndSet&) const { return 1; }
+    std::size_t operator()(const kvstore::Delete& erase) const { return erase.end ? any : 1; }
+    std::size_t operator()(const kvstore::Range& range) const { return is_metered && is_lookup(range) ? 1 : any; }
+    std::size_t operator()(const kvstore::Txn& txn) const {
+        std::size_t keys = std::max({of_branch(txn.then), of_branch(txn.otherwise), std::size_t{1}});
+        for (const kvstore::Compare& compare : txn.compares) {
+            keys += compare.end ? any : 1;
+        }
+        return is_metered ? keys : any;
+    }
+    std::size_t operator()(const auto&) const { return any; }
+
+    [[nodiscard]] std::size_t of_branch(const std::vector<kvstore::TxnOperation>& branch) const {
+        std::size_t keys = 0;
+        for (const kvstore::TxnOperation& step : branch) {
+            keys += std::visit(*this, step);
+        }
+        return keys;
+    }
+};
+
+bool touches_few_keys(const consensus::Block& block) {
+    std::size_t keys = 0;
+    for (const consensus::Envelope& envelope : block.envelopes) {
+        if (keys + envelope.count > short_block_keys) {
+            return false;
+        }
+        const auto operations = kvstore::decode_operations(envelope.operations, envelope.count);
+        if (!operations) {
+            return false;
+        }
+        for (const kvstore::EncodedOperation& each : *operations) {
+            keys += std::visit(KeysTouched{block.header.execution_rules >= consensus::execution_rules_block_budget},
+                               each.operation);
+        }
+    }
+    return keys <= short_block_keys;
 }
 
 std::chrono::steady_clock::time_point steady_time_of(std::uint64_t monotonic_us) {
@@ -314,7 +355,7 @@ bool Executor::run_here(ExecutorTask& task) {
     return true;
 }
 
-// A block is short only if it has a few single-key writes. Even a small transaction can read the whole state, and a
+// A block is short only if it touches a few keys. Even a small transaction can read the whole state, and a
 // lease expiry or a compaction can delete thousands of records.
 bool Executor::is_short(const ExecuteTask& task) const {
     const consensus::Block& block = *task.block;
@@ -323,11 +364,7 @@ bool Executor::is_short(const ExecuteTask& task) const {
         (machine_.overlay_bytes() > short_freeze_bytes && driver_.is_freeze_due())) {
         return false;
     }
-    std::size_t operations = 0;
-    return std::all_of(block.envelopes.begin(), block.envelopes.end(), [&](const consensus::Envelope& envelope) {
-        operations += envelope.count;
-        return operations <= short_block_operations && changes_single_keys(envelope);
-    });
+    return touches_few_keys(block);
 }
 
 bool Executor::is_short(const AdmitTask& task) const {
@@ -336,7 +373,7 @@ bool Executor::is_short(const AdmitTask& task) const {
 
 bool Executor::is_short(const ReadTask& task) const {
     const auto* range = std::get_if<kvstore::Range>(&task.request.query);
-    return range != nullptr && !range->end && !range->history && !range->revision && !range->at;
+    return range != nullptr && is_lookup(*range);
 }
 
 void Executor::finish(ExecutorResult result) {
@@ -362,6 +399,13 @@ void Executor::handle(ExecuteTask& task) {
         return;
     }
     execute_durations_.add(std::chrono::steady_clock::now() - begin);
+    std::uint64_t work_units = 0;
+    for (const kvstore::Replies& replies : executed->replies) {
+        work_units += replies.work_units;
+    }
+    if (here_ && work_units > short_block_work_units) {
+        not_here_yet_ = std::chrono::steady_clock::now() + not_here_for;
+    }
     finish(std::move(*executed));
     may_thaw_ = machine_.may_thaw();
     overlay_bytes_.store(machine_.overlay_bytes(), std::memory_order_relaxed);

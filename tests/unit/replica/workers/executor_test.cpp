@@ -369,6 +369,60 @@ TEST(ExecutorTest, the_loop_does_nothing_that_may_take_long) {
     EXPECT_FALSE(rig.executor.run_here(many)) << "a small block that changes any number of keys";
 }
 
+consensus::BlockPtr block_with(const consensus::BlockPtr& parent, kvstore::Operation operation) {
+    kvstore::test::Submission submission;
+    submission.key = kvstore::test::key_of('o');
+    submission.seq0 = parent ? parent->header.height.value + 1 : 1;
+    submission.operations = {std::move(operation)};
+    return kvstore::test::block_on(parent, {kvstore::test::envelope_of(submission)},
+                                   kvstore::test::start_ms + submission.seq0);
+}
+
+// Retries, because the executor's thread may hold the state for a moment.
+bool runs_inline(ExecutorRig& rig, ExecutorTask task) {
+    const auto deadline = std::chrono::steady_clock::now() + 20s;
+    while (!rig.executor.run_here(task)) {
+        if (std::chrono::steady_clock::now() > deadline) {
+            return false;
+        }
+        std::this_thread::yield();
+    }
+    return true;
+}
+
+TEST(ExecutorTest, the_loop_runs_a_guarded_update_but_no_transaction_on_many_keys) {
+    using kvstore::Txn;
+    ExecutorRig rig;
+    const kvstore::Range one = kvstore::test::get("key"), all{{}, Bytes{}};
+    const kvstore::Compare unchanged{one.begin, kvstore::CompareTarget::modified, kvstore::Relation::equal, 0, {}};
+    kvstore::Compare all_unchanged = unchanged;
+    all_unchanged.end.emplace();
+    for (const Txn& txn : {Txn{{all_unchanged}, {}, {}}, Txn{{}, {}, {all}}, Txn{{}, {Txn{{}, {all}, {}}}, {}},
+                           Txn{{unchanged}, {one, one, one, one}, {}}}) {
+        ExecutorTask task = ExecuteTask{block_with(nullptr, txn)};
+        ASSERT_FALSE(rig.executor.run_here(task));
+    }
+    const Txn update{{unchanged}, {kvstore::Put{one.begin, Bytes(4'096, 'v')}}, {one}};
+    EXPECT_TRUE(runs_inline(rig, ExecuteTask{block_with(nullptr, update)}));
+}
+
+TEST(ExecutorTest, the_loop_runs_nothing_for_a_second_after_it_has_read_a_large_value) {
+    const consensus::BlockPtr first = block_with(nullptr, kvstore::test::put("key", std::string(1U << 20U, 'v')));
+    ReadTask digest_only{1, kvstore::test::client_of('r'), {}, Height(0)};
+    digest_only.request.query = kvstore::test::get("key");
+    digest_only.request.takes_versions = true;
+    digest_only.request.want_result = false;
+    const ExecuteTask txn{block_with(first, kvstore::Txn{{}, {kvstore::test::get("key")}, {}})};
+    for (const ExecutorTask& task : {ExecutorTask(digest_only), ExecutorTask(txn)}) {
+        ExecutorRig rig;
+        rig.execute({first});
+        const auto begin = std::chrono::steady_clock::now();
+        ASSERT_TRUE(runs_inline(rig, task));
+        ASSERT_TRUE(runs_inline(rig, digest_only));
+        EXPECT_GE(std::chrono::steady_clock::now() - begin, 1s);
+    }
+}
+
 TEST(ExecutorTest, who_may_not_read_is_told_so_in_an_answer_of_that_height) {
     ExecutorRig rig;
     rig.execute(blocks(3));
