@@ -1,7 +1,10 @@
 // `loyal bench`: runs a configurable workload against a cluster and reports throughput and latency.
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <memory>
+#include <thread>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -169,6 +172,19 @@ Answer<Exit> bench_watches(const Globals& globals, const BenchArguments& argumen
     return Exit::done;
 }
 
+// Keeps the handshakes of many clients out of the measured time. If they take longer than a second, the run begins
+// anyway, and reports any failures.
+void await_handshakes(const std::vector<std::unique_ptr<client::Client>>& clients) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+    const auto is_connecting = [](const auto& client) {
+        const client::Connections now = client->connections();
+        return now.open < now.quorum && now.open + now.unreachable < now.replicas;
+    };
+    while (std::ranges::any_of(clients, is_connecting) && std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+}
+
 Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
     const RaisedDescriptorLimit raised;
     if (arguments.watchers > 0) {
@@ -188,6 +204,7 @@ Answer<Exit> bench(const Globals& globals, const BenchArguments& arguments) {
         TRY(apply_keyring(globals, keyring, *client));
         clients.push_back(std::move(client));
     }
+    await_handshakes(clients);
     Answer<Outcome> run = run_plan(plan, arguments, clients, history.get());
     for (const auto& client : clients) {
         client->close();  // completes outstanding operations as unknown, so that they appear in the history
