@@ -5,8 +5,8 @@ loyal_proto(etcd_proto gateway/etcd/etcd.proto protobuf::libprotobuf)
 # loyal_gateway_transport: accepts connections and decodes gRPC and JSON requests into calls. It contains no key-value
 # logic.
 loyal_library(loyal_gateway_transport
-    SOURCES transport/buffers.cpp transport/connection.cpp transport/grpc.cpp transport/grpc_call.cpp transport/gzip.cpp
-        transport/http.cpp transport/json_messages.cpp transport/protocol.cpp transport/server.cpp
+    SOURCES transport/buffers.cpp transport/call.cpp transport/connection.cpp transport/grpc.cpp transport/grpc_call.cpp
+        transport/gzip.cpp transport/http.cpp transport/json_messages.cpp transport/protocol.cpp transport/server.cpp
     PUBLIC loyal_daemon protobuf::libprotobuf
     PRIVATE loyal_tls Boost::headers OpenSSL::SSL PkgConfig::nghttp2 PkgConfig::zlib nlohmann_json::nlohmann_json
         spdlog::spdlog)

@@ -8,7 +8,7 @@ namespace loyal::gateway {
 
 namespace {
 
-constexpr std::size_t piece_overhead_bytes = 48;  // A std::string and its allocation.
+constexpr std::size_t piece_overhead_bytes = 80;  // A shared std::string and its allocations.
 constexpr std::size_t congested_backlog_bytes_max = 64U << 10U;
 
 }  // namespace
@@ -60,30 +60,35 @@ SendQueue::SendQueue(BufferBudget& budget, std::function<void()> evicted)
           evicted();
       }) {}
 
-void SendQueue::push(std::string bytes) {
-    if (!bytes.empty()) {
-        size_ += bytes.size();
-        const std::size_t memory = pieces_.emplace_back(std::move(bytes)).capacity() + piece_overhead_bytes;
-        account_.resize(account_.bytes() + memory);
-    }
+void SendQueue::push(std::string head, std::span<const std::shared_ptr<const std::string>> shared) {
+    std::size_t memory = account_.bytes();
+    const auto add = [&](std::shared_ptr<const std::string> piece) {
+        if (!piece->empty()) {
+            size_ += piece->size();
+            memory += piece->capacity() + piece_overhead_bytes;
+            pieces_.push_back(std::move(piece));
+        }
+    };
+    add(std::make_shared<const std::string>(std::move(head)));
+    std::for_each(shared.begin(), shared.end(), add);
+    account_.resize(memory);  // Only now, because an eviction must not leave a part of the message behind.
 }
 
-std::size_t SendQueue::pop_into(std::span<char> to) {
-    std::size_t filled = 0;
-    while (!pieces_.empty() && filled < to.size()) {
-        const std::string& first = pieces_.front();
-        const std::size_t bytes = first.copy(to.data() + filled, to.size() - filled, sent_of_first_);
-        filled += bytes;
-        sent_of_first_ += bytes;
-        account_.note_progress();
+void SendQueue::pop_into(std::string& out, std::size_t bytes) {
+    while (!pieces_.empty() && bytes > 0) {
+        const std::string& first = *pieces_.front();
+        const std::string_view part = std::string_view(first).substr(sent_of_first_, bytes);
+        out += part;
+        bytes -= part.size();
+        size_ -= part.size();
+        sent_of_first_ += part.size();
         if (sent_of_first_ == first.size()) {
             account_.resize(account_.bytes() - first.capacity() - piece_overhead_bytes);
             pieces_.pop_front();
             sent_of_first_ = 0;
         }
     }
-    size_ -= filled;
-    return filled;
+    account_.note_progress();
 }
 
 void SendQueue::clear() {

@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <memory>
 #include <span>
 #include <string>
 
@@ -69,16 +70,17 @@ class SendQueue {
     // `evicted` is called after the budget has emptied the queue. That can happen within push() of any queue.
     SendQueue(BufferBudget& budget, std::function<void()> evicted);
 
-    void push(std::string bytes);
-    // Moves bytes from the front of the queue to `to`, and returns their number.
-    std::size_t pop_into(std::span<char> to);
+    // Appends `head` and then the `shared` pieces, which are not copied but count fully toward the budget.
+    void push(std::string head, std::span<const std::shared_ptr<const std::string>> shared = {});
+    // Moves up to `bytes` bytes from the front of the queue to the end of `out`.
+    void pop_into(std::string& out, std::size_t bytes);
     void clear();
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] std::size_t backlog() const;  // See Call::backlog().
 
  private:
-    std::deque<std::string> pieces_;
+    std::deque<std::shared_ptr<const std::string>> pieces_;
     std::size_t size_ = 0, sent_of_first_ = 0;
     BufferBudget::Account account_;
 };

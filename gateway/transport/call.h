@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -51,12 +52,17 @@ using Reply = tl::expected<T, Ending>;
     return tl::unexpected(Ending{code, std::move(message)});
 }
 
+// One field of a response in Protobuf's encoding, including its tag. Any number of responses can share it.
+using EncodedField = std::shared_ptr<const std::string>;
+
 // The server's side of one remote call. It may outlive the client's connection; messages sent after the client has
 // gone, or after end(), are discarded.
 class Call {
  public:
     virtual ~Call() = default;
     virtual void send(const Message& answer) = 0;
+    // Sends one message that consists of `answer` and the further `fields`.
+    virtual void send_with(const Message& answer, std::span<const EncodedField> fields);
     virtual void end(const Ending& ending) = 0;
     // Returns the number of response bytes that are buffered and not yet sent to the client. While the buffers of all
     // calls together are congested, even a small backlog is reported as more than limits::watch_backlog_bytes_max, so

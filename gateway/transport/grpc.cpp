@@ -13,6 +13,7 @@ namespace loyal::gateway {
 namespace {
 
 constexpr std::uint32_t streams_max = 16'384;
+constexpr std::size_t frame_header_bytes = 9;
 constexpr std::int32_t window_bytes = 4 << 20;
 // The connection stops reading while this many frames wait for a client that does not read. Open streams alone never
 // queue as many.
@@ -32,6 +33,7 @@ class Grpc final : public Protocol {
         nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
         nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
         nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+        nghttp2_session_callbacks_set_send_data_callback(callbacks, write_data);
         nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
         nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
         nghttp2_option_set_no_http_messaging(options, 1);  // etcd 3.5.0's client sends an invalid :authority.
@@ -61,6 +63,7 @@ class Grpc final : public Protocol {
         broken_ = broken_ || nghttp2_session_mem_recv(session_.http2, view_of(bytes).data(), bytes.size()) < 0;
     }
     void produce(std::string& out) override {
+        out_ = &out;
         while (!broken_ && out.size() < write_bytes_target) {
             const std::uint8_t* data = nullptr;
             const ssize_t size = nghttp2_session_mem_send(session_.http2, &data);
@@ -170,6 +173,13 @@ class Grpc final : public Protocol {
             }
         });
     }
+    static int write_data(nghttp2_session*, nghttp2_frame*, const std::uint8_t* header, std::size_t bytes,
+                          nghttp2_data_source* source, void* self) {
+        std::string& out = *static_cast<Grpc*>(self)->out_;
+        out += text_of({header, frame_header_bytes});
+        static_cast<GrpcCall*>(source->ptr)->write_data(out, bytes);
+        return out.size() < write_bytes_target ? 0 : NGHTTP2_ERR_PAUSE;
+    }
     static int on_sent(nghttp2_session* session, const nghttp2_frame* frame, void* self) {
         const std::int32_t id = frame->hd.stream_id;
         if (ends_stream(frame) && nghttp2_session_get_stream_remote_close(session, id) == 0) {
@@ -188,6 +198,7 @@ class Grpc final : public Protocol {
     }
 
     GrpcSession session_;
+    std::string* out_ = nullptr;  // The argument of produce(), valid only during that call.
     std::unordered_map<std::int32_t, std::shared_ptr<GrpcCall>> calls_;
     Clock::time_point next_cancellation_ = Clock::time_point::min();  // Reading pauses while this is in the future.
     bool broken_ = false, is_throttled_ = false, is_draining_ = false;

@@ -51,7 +51,8 @@ class StatusFields {
     std::string code_, message_;
 };
 
-std::string framed(const Message& message, bool may_compress) {
+// `further_bytes` is the size of the fields that follow an uncompressed message.
+std::string framed(const Message& message, bool may_compress, std::size_t further_bytes = 0) {
     const std::size_t size = message.ByteSizeLong();
     std::string frame(prefix_bytes + size, 0);
     (void)message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(frame.data() + prefix_bytes));
@@ -60,7 +61,7 @@ std::string framed(const Message& message, bool may_compress) {
         frame = std::string(prefix_bytes, 0).append(gzip(std::string_view(frame).substr(prefix_bytes)));
     }
     Bytes prefix{static_cast<std::uint8_t>(compresses)};
-    append_big_endian(prefix, static_cast<std::uint32_t>(frame.size() - prefix_bytes));
+    append_big_endian(prefix, static_cast<std::uint32_t>(frame.size() - prefix_bytes + further_bytes));
     text_of(prefix).copy(frame.data(), prefix_bytes);
     return frame;
 }
@@ -199,6 +200,20 @@ void GrpcCall::send(const Message& answer) {
     }
 }
 
+void GrpcCall::send_with(const Message& answer, std::span<const EncodedField> fields) {
+    if (uses_gzip_) {
+        return Call::send_with(answer, fields);
+    }
+    if (!ending_) {
+        std::size_t bytes = 0;
+        for (const EncodedField& field : fields) {
+            bytes += field->size();
+        }
+        respond();
+        out_.push(framed(answer, false, bytes), fields);
+    }
+}
+
 void GrpcCall::end(const Ending& ending) {
     if (!ending_) {
         ending_ = ending;
@@ -225,17 +240,18 @@ void GrpcCall::respond() {
     if (uses_gzip_) {
         fields.push_back(header("grpc-encoding", "gzip"));
     }
-    const auto read = [](nghttp2_session*, std::int32_t, std::uint8_t* to, std::size_t capacity, std::uint32_t* flags,
-                         nghttp2_data_source* source, void*) {
-        return static_cast<GrpcCall*>(source->ptr)->fill({reinterpret_cast<char*>(to), capacity}, *flags);
-    };
+    const auto read = [](nghttp2_session*, std::int32_t, std::uint8_t*, std::size_t capacity, std::uint32_t* flags,
+                         nghttp2_data_source* source,
+                         void*) { return static_cast<GrpcCall*>(source->ptr)->prepare_data(capacity, *flags); };
     const nghttp2_data_provider body{{.ptr = this}, read};
     nghttp2_submit_response(session_.http2, id_, fields.data(), fields.size(), &body);
 }
 
-ssize_t GrpcCall::fill(std::span<char> to, std::uint32_t& flags) {
-    const std::size_t filled = out_.pop_into(to);
-    if (out_.empty() && ending_ && !is_reset_) {
+// Returns the size of the next DATA frame. Its payload bypasses nghttp2's buffer, through write_data().
+ssize_t GrpcCall::prepare_data(std::size_t capacity, std::uint32_t& flags) {
+    const std::size_t filled = std::min(capacity, out_.size());
+    flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (filled == out_.size() && ending_ && !is_reset_) {
         flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         const StatusFields status(*ending_);
         std::vector<nghttp2_nv> trailers;

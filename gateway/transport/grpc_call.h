@@ -22,6 +22,7 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
     GrpcCall(GrpcSession& session, std::int32_t id);
 
     void send(const Message& answer) override;
+    void send_with(const Message& answer, std::span<const EncodedField> fields) override;
     void end(const Ending& ending) override;
     [[nodiscard]] std::size_t backlog() const override { return out_.backlog(); }
 
@@ -34,6 +35,8 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
     void on_headers_end();
     void on_data(std::string_view data);
     void on_requests_end();
+    // Appends the payload of the DATA frame that nghttp2 has just prepared.
+    void write_data(std::string& out, std::size_t bytes) { out_.pop_into(out, bytes); }
     void on_data_sent();
     // Ends the call and destroys its handler, without waiting for a client that may have stopped reading.
     void on_timer();
@@ -44,7 +47,7 @@ class GrpcCall final : public Call, public std::enable_shared_from_this<GrpcCall
     [[nodiscard]] bool takes_requests() const { return is_running() && ((*method_)->streams || !has_request_); }
     [[nodiscard]] Reply<void> take(std::string_view bytes, char compressed);
     void respond();
-    [[nodiscard]] ssize_t fill(std::span<char> to, std::uint32_t& flags);
+    [[nodiscard]] ssize_t prepare_data(std::size_t capacity, std::uint32_t& flags);
     void reset(nghttp2_error_code error);
     void set_timer(std::optional<Clock::time_point> time);
     void release_handler();

@@ -121,8 +121,7 @@ class Http final : public Protocol {
             return;
         }
         const std::size_t bytes = std::min(call_->out.size(), write_bytes_target);
-        out.resize(out.size() + bytes);
-        call_->out.pop_into(std::span(out).last(bytes));
+        call_->out.pop_into(out, bytes);
         if (!call_->out.empty()) {
             return;
         }
