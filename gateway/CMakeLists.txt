@@ -13,7 +13,7 @@ loyal_library(loyal_gateway_transport
 
 # loyal_gateway: implements etcd's API methods with the client library.
 loyal_library(loyal_gateway
-    SOURCES etcd/backend.cpp etcd/cluster_service.cpp etcd/election_service.cpp etcd/hash_service.cpp
+    SOURCES etcd/backend.cpp etcd/cluster_service.cpp etcd/election_service.cpp etcd/feeds.cpp etcd/hash_service.cpp
         etcd/kv_service.cpp etcd/lease_service.cpp etcd/lock_service.cpp etcd/metrics.cpp etcd/queue_follower.cpp
         etcd/routes.cpp etcd/translation.cpp etcd/watch_service.cpp
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client

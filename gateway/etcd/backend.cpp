@@ -5,14 +5,48 @@
 #include <chrono>
 
 #include "base/big_endian.h"
+#include "gateway/etcd/feeds.h"
 
 namespace loyal::gateway {
 
+namespace {
+
+class ClientPort final : public ClusterPort {
+ public:
+    ClientPort(Backend& backend, client::Client& client) : backend_(backend), client_(client) {}
+
+    client::WatchId watch(client::WatchOptions options, client::OnWatch told) override {
+        return client_.watch(std::move(options), [this, told = std::move(told)](client::WatchNews news) {
+            backend_.hand_over([told, news = std::move(news)] { told(news); });
+        });
+    }
+    void unwatch(client::WatchId id) override { client_.unwatch(id); }
+    void read_whole(kvstore::Range range, const client::CallOptions& options, OnRange done) override {
+        client::read_whole(client_, std::move(range),
+                           backend_.back<client::Answer<client::WholeRange>>(std::move(done)), options);
+    }
+    void probe(kvstore::Range range, client::OnRead done) override {
+        client_.read(std::move(range), backend_.back<client::ReadResult>(std::move(done)),
+                     {.timeout_ms = backend_.with_round_trips(500, 4), .exact_revision = true, .raw_values = true});
+    }
+    void defer(std::function<void()> task) override { backend_.hand_over(std::move(task)); }
+
+ private:
+    Backend& backend_;
+    client::Client& client_;
+};
+
+}  // namespace
+
 Backend::Backend(client::Client& client, const config::Cluster& cluster, std::function<void(Task)> post)
     : client_(client),
+      port_(std::make_unique<ClientPort>(*this, client)),
+      feeds_(std::make_unique<Feeds>(*port_)),
       post_(std::move(post)),
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
       member_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view().subspan(8))) {}
+
+Backend::~Backend() = default;
 
 // One wake-up serves all tasks that arrive until it runs.
 void Backend::hand_over(Task task) {
@@ -70,9 +104,9 @@ void Backend::fill_header(etcd::ResponseHeader& header, kvstore::Revision revisi
     header.set_raft_term(only_term);
 }
 
-void Backend::finish(Call& call, const Message& response) {
+void Backend::finish(Call& call, const Message& response, std::span<const EncodedField> fields) {
     need_leader_.erase(&call);
-    call.send(response);
+    fields.empty() ? call.send(response) : call.send_with(response, fields);
     call.end({});
 }
 

@@ -13,6 +13,9 @@
 
 namespace loyal::gateway {
 
+class ClusterPort;
+class Feeds;
+
 using CallPtr = std::shared_ptr<Call>;
 
 // The constant Raft term that the gateway reports. To etcd clients, the gateway appears as a single member that is
@@ -26,8 +29,10 @@ class Backend {
 
     // `post` must schedule a task on the server's thread. It is called from the client library's thread.
     Backend(client::Client& client, const config::Cluster& cluster, std::function<void(Task)> post);
+    ~Backend();
 
     [[nodiscard]] client::Client& client() { return client_; }
+    [[nodiscard]] Feeds& feeds() { return *feeds_; }
     // Wraps the callback `take` for use with the client library, which runs on its own thread. The wrapper moves the
     // result back to the server's thread and calls `take` there. It may be called only once.
     template <class T, class Take>
@@ -60,7 +65,7 @@ class Backend {
         fill_header(*response.mutable_header(), revision);
         return response;
     }
-    void finish(Call& call, const Message& response);
+    void finish(Call& call, const Message& response, std::span<const EncodedField> fields = {});
     void fail(Call& call, const Ending& ending);
     void fail(Call& call, const client::Failure& failure) { fail(call, ending_of(failure)); }
     // Returns true if the cluster's `answer` is a success, so that handling the etcd call can continue. Otherwise fails
@@ -119,6 +124,9 @@ class Backend {
     void fail_calls_that_need_leader();
 
     client::Client& client_;
+    // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
+    std::unique_ptr<ClusterPort> port_;
+    std::unique_ptr<Feeds> feeds_;
     std::function<void(Task)> post_;
     std::uint64_t cluster_id_, member_id_;
     std::mutex mutex_;

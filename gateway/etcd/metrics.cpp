@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "base/daemon.h"
+#include "gateway/etcd/feeds.h"
 
 namespace loyal::gateway {
 
@@ -71,6 +72,8 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
                  "reason", {{"dropped", log_counts().dropped}, {"suppressed", log_counts().suppressed}}),
         gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.watches),
         gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.watches),
+        gauge("loyal_gateway_watch_feeds", "Subscriptions at the replicas that serve the open watches.",
+              backend.feeds().size()),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
               session.in_flight + session.waiting),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),

@@ -3,6 +3,7 @@
 #include <array>
 
 #include <fmt/format.h>
+#include <google/protobuf/io/coded_stream.h>
 
 #include "base/limits.h"
 #include "kvstore/operation/branches.h"
@@ -97,15 +98,47 @@ Reply<kvstore::Txn> txn_of(const etcd::TxnRequest& request, std::size_t depth) {
 
 // `version` is an Item or a KeyRecord. For a deletion, only the key and the revision are set.
 template <class Version>
-void fill_version(etcd::KeyValue& kv, const Bytes& key, kvstore::Revision revision, const Version& version) {
+void fill_metadata(etcd::KeyValue& kv, const Bytes& key, kvstore::Revision revision, const Version& version) {
     kv.set_key(string_of(key));
     kv.set_mod_revision(outer(revision));
     if (version.version != 0) {
         kv.set_create_revision(outer(version.created));
         kv.set_version(static_cast<std::int64_t>(version.version));
-        kv.set_value(string_of(version.value));
         kv.set_lease(static_cast<std::int64_t>(version.lease.value));
     }
+}
+
+template <class Version>
+void fill_version(etcd::KeyValue& kv, const Bytes& key, kvstore::Revision revision, const Version& version) {
+    fill_metadata(kv, key, revision, version);
+    if (version.version != 0) {
+        kv.set_value(string_of(version.value));
+    }
+}
+
+// Returns the tag and the length that precede the content of a length-delimited field.
+std::string field_head(std::uint32_t number, std::size_t bytes) {
+    using google::protobuf::io::CodedOutputStream;
+    constexpr std::uint32_t length_delimited = 2;
+    std::array<std::uint8_t, 16> head{};
+    std::uint8_t* end = CodedOutputStream::WriteTagToArray(number << 3U | length_delimited, head.data());
+    end = CodedOutputStream::WriteVarint64ToArray(bytes, end);
+    return string_of({head.data(), end});
+}
+
+// Appends the value to the encoded metadata, so that it is copied only once.
+template <class Version>
+EncodedField encode_version(const Bytes& key, kvstore::Revision revision, const Version& version) {
+    etcd::KeyValue kv;
+    fill_metadata(kv, key, revision, version);
+    const std::string_view value = text_of(version.value);
+    const std::string value_head = value.empty() ? "" : field_head(etcd::KeyValue::kValueFieldNumber, value.size());
+    const std::size_t bytes = kv.ByteSizeLong() + value_head.size() + value.size();
+    std::string field = field_head(etcd::RangeResponse::kKvsFieldNumber, bytes);
+    field.reserve(field.size() + bytes);
+    (void)kv.AppendToString(&field);
+    field.append(value_head).append(value);
+    return std::make_shared<const std::string>(std::move(field));
 }
 
 // Distributes the flat list of step results over the nested branches that were taken.
@@ -267,6 +300,20 @@ void fill(etcd::Event& event, const kvstore::Change& change) {
     if (change.previous) {
         fill_version(*event.mutable_prev_kv(), change.key, change.previous->id.revision, *change.previous);
     }
+}
+
+EncodedField encode_event(const kvstore::Change& change) {
+    etcd::WatchResponse response;
+    fill(*response.add_events(), change);
+    return std::make_shared<const std::string>(response.SerializeAsString());
+}
+
+EncodedField encode_kv(const kvstore::Item& item) {
+    return encode_version(item.key, item.revision, item);
+}
+
+EncodedField encode_kv(const kvstore::Change& change) {
+    return encode_version(change.key, change.now.id.revision, change.now);
 }
 
 }  // namespace loyal::gateway

@@ -36,4 +36,10 @@ void fill(etcd::DeleteRangeResponse& response, const kvstore::DeleteDone& done);
 void fill(etcd::TxnResponse& response, const kvstore::Txn& txn, const kvstore::TxnResult& result);
 void fill(etcd::Event& event, const kvstore::Change& change);
 
+// Encodes an element of WatchResponse.events.
+[[nodiscard]] EncodedField encode_event(const kvstore::Change& change);
+// These two encode an element of RangeResponse.kvs. The change must be a put.
+[[nodiscard]] EncodedField encode_kv(const kvstore::Item& item);
+[[nodiscard]] EncodedField encode_kv(const kvstore::Change& change);
+
 }  // namespace loyal::gateway

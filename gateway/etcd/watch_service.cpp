@@ -1,7 +1,8 @@
-// Implements etcd's Watch service. One stream carries any number of watches, each backed by a client library watch.
+// Implements etcd's Watch service. One stream carries any number of watches, each subscribed to a feed (feeds.h).
 #include <chrono>
 #include <deque>
 
+#include "gateway/etcd/feeds.h"
 #include "gateway/etcd/services.h"
 
 namespace loyal::gateway {
@@ -15,6 +16,7 @@ constexpr std::int64_t no_watch = -1;
 constexpr std::size_t response_bytes_target = 1U << 20U;
 // Limits on the events that one watch, and all watches together, collect for a single response while they catch up.
 constexpr std::size_t batch_bytes_max = 16U << 20U, all_batches_bytes_max = 64U << 20U;
+constexpr std::size_t event_overhead_bytes = 96;  // An Event, its string and their allocations.
 constexpr std::size_t all_requests_max = 4 * limits::watches_per_link_max;  // Waiting requests of all streams.
 
 // Returns a copy of `request` without the parts that have no effect, so that its size is bounded while it waits.
@@ -44,16 +46,21 @@ std::size_t weight_of(const etcd::WatchRequest& request) {
     return 1 + (create.key().size() + create.range_end().size()) / 2048;
 }
 
+struct Event {
+    Revision revision;
+    EncodedField field;
+};
+
 struct EtcdWatch {
     etcd::WatchCreateRequest request;
     kvstore::Range keys;
-    Revision told;                          // All changes up to this revision have been sent.
-    std::optional<client::WatchId> feed{};  // Absent while the caller reads slowly or the replicas do not respond.
-    std::uint64_t feed_number = 0;          // Identifies the current feed; earlier ones may still deliver.
+    Revision told;  // All changes up to this revision have been sent.
+    // The ID of its subscription. Absent while the caller reads slowly or the replicas do not respond.
+    std::optional<std::uint64_t> feed{};
     std::chrono::steady_clock::time_point last_word = std::chrono::steady_clock::now();
     // The store's revision when the watch was created. As in etcd, the events up to it are sent together.
     Revision created_at{};
-    std::vector<kvstore::Change> batch{};
+    std::vector<Event> batch{};
     std::size_t batch_bytes = 0;
     // True if the watch starts at the compaction revision. etcd has no previous values for the events of that revision.
     bool starts_at_compaction = false;
@@ -96,6 +103,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
                     feed(id, watch);
                 }
             }
+            answer_progress();
         }
         serve_requests();
     }
@@ -189,7 +197,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             // No change has etcd's revision 1, so the store would not notice that it alone is compacted.
             const bool starts_too_early = watch.starts_at_compaction && watch.request.start_revision() == 1 &&
                                           kvstore::decode_count(read.result).value_or(0) == 1;
-            if (read.revision < backend_.newest()) {
+            if (read.rolled_back || read.revision < backend_.newest()) {
                 backend_.note_rollbacks(backend_.client().session_status());
             }
             // A client whose stream broke during a rollback resumes after a revision that no longer exists.
@@ -227,7 +235,13 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         ++backend_.watches;
         watch.created_at = now;
         watch.rollbacks = backend_.rollbacks().count;
-        feed(id, watches_.emplace(id, std::move(watch)).first->second);
+        EtcdWatch& added = watches_.emplace(id, std::move(watch)).first->second;
+        if (backend_.watches > limits::watches_per_link_max) {
+            cancel(id, "too many watches: a gateway may have at most " + std::to_string(limits::watches_per_link_max) +
+                           " watches; cancel some first");
+        } else {
+            feed(id, added);
+        }
         return id;
     }
 
@@ -270,40 +284,29 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     // ---- Events
 
     void feed(std::int64_t id, EtcdWatch& watch) {
-        watch.feed_number = ++feeds_;
-        const auto told = [&backend = backend_, weak = weak_from_this(), id, number = feeds_](const WatchNews& news) {
-            backend.hand_over([weak, id, number, news] {
-                if (const auto self = weak.lock()) {
-                    self->on_news(id, number, news);
-                }
-            });
-        };
-        watch.feed = backend_.client().watch({.begin = watch.keys.begin,
-                                              .end = watch.keys.end,
-                                              .from = watch.told.next(),
-                                              .want_previous = watch.request.prev_kv(),
-                                              .progress_ms = limits::watch_progress_ms,
-                                              .whole_revisions = true},
-                                             told);
+        const Feeds::Topic topic{string_of(watch.keys.begin),
+                                 watch.keys.end ? std::optional(string_of(*watch.keys.end)) : std::nullopt,
+                                 watch.request.prev_kv(), watch.rollbacks};
+        const Feeds::Subscription subscription = backend_.feeds().subscribe(
+            topic, watch.told, watch.told < watch.created_at, [this, id](FeedNews& news) { on_news(id, news); });
+        watch.feed = subscription.id;
+        watch.told = subscription.position;
     }
-    std::vector<kvstore::Change> take_batch(EtcdWatch& watch) {
+    std::vector<Event> take_batch(EtcdWatch& watch) {
         backend_.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
         return std::exchange(watch.batch, {});
     }
-    // Stops the watch's feed. A new feed delivers the changes that were not sent again.
+    // Leaves the watch's feed. A new feed delivers the changes that were not sent again.
     void rest(EtcdWatch& watch) {
         take_batch(watch);
         if (const auto feed = std::exchange(watch.feed, std::nullopt)) {
-            backend_.client().unwatch(*feed);
+            backend_.feeds().unsubscribe(*feed);
         }
     }
 
-    void on_news(std::int64_t id, std::uint64_t feed_number, const WatchNews& news) {
-        const auto found = watches_.find(id);
-        if (found == watches_.end() || !found->second.feed || found->second.feed_number != feed_number) {
-            return;
-        }
-        EtcdWatch& watch = found->second;
+    void on_news(std::int64_t id, FeedNews& shared) {
+        const WatchNews& news = shared.news;
+        EtcdWatch& watch = watches_.at(id);
         if (news.kind == WatchNews::Kind::ended) {
             return on_end(id, news);
         }
@@ -311,7 +314,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             some_rest_ = true;
             return rest(watch);
         }
-        add_to_batch(watch, news.changes);
+        add_to_batch(watch, shared);
         const bool is_full =
             watch.batch_bytes >= (takes_large_responses(watch) ? batch_bytes_max : response_bytes_target) ||
             backend_.batched_event_bytes >= all_batches_bytes_max;
@@ -321,17 +324,17 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             answer_progress();
         }
     }
-    void add_to_batch(EtcdWatch& watch, const std::vector<kvstore::Change>& changes) {
-        for (const kvstore::Change& change : changes) {
+    void add_to_batch(EtcdWatch& watch, FeedNews& shared) {
+        for (std::size_t i = 0; i < shared.news.changes.size(); ++i) {
+            const kvstore::Change& change = shared.news.changes[i];
             if (!watch.wants(change)) {
                 continue;
             }
-            kvstore::Change& added = watch.batch.emplace_back(change);
-            if (watch.starts_at_compaction && outer(change.now.id.revision) == watch.request.start_revision()) {
-                added.previous.reset();
-            }
-            const std::size_t bytes = sizeof(added) + added.key.size() + added.now.value.size() +
-                                      (added.previous ? added.previous->value.size() : 0);
+            const Revision revision = change.now.id.revision;
+            const bool omits_previous = watch.starts_at_compaction && outer(revision) == watch.request.start_revision();
+            watch.batch.push_back(
+                {revision, omits_previous ? encode_event({change.key, change.now, std::nullopt}) : shared.event(i)});
+            const std::size_t bytes = event_overhead_bytes + watch.batch.back().field->size();
             watch.batch_bytes += bytes;
             backend_.batched_event_bytes += bytes;
         }
@@ -359,32 +362,30 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
 
     // Clients resume after the revision of the last event or header, so only fragments may split a revision. As in
     // etcd, each revision after the watch's creation has a response of its own.
-    void tell(std::int64_t id, EtcdWatch& watch, const std::vector<kvstore::Change>& changes) {
-        google::protobuf::RepeatedPtrField<etcd::Event> events;
+    void tell(std::int64_t id, EtcdWatch& watch, std::vector<Event> batch) {
+        std::vector<EncodedField> events;
         std::size_t bytes = 0;
         Revision last;
         const auto send = [&](bool is_fragment) {
             etcd::WatchResponse response = response_to(id, last);
-            response.mutable_events()->Swap(&events);
             response.set_fragment(is_fragment);
-            call_->send(response);
+            call_->send_with(response, events);
+            events.clear();
             bytes = 0;
             newest_told_ = std::max(newest_told_, last);
             watch.last_word = std::chrono::steady_clock::now();
         };
-        for (const kvstore::Change& change : changes) {
-            auto event = std::make_unique<etcd::Event>();
-            fill(*event, change);
-            const std::size_t size = event->ByteSizeLong();
-            const bool starts_revision = bytes > 0 && change.now.id.revision != last;
+        for (Event& event : batch) {
+            const std::size_t size = event.field->size();
+            const bool starts_revision = bytes > 0 && event.revision != last;
             const bool is_full = !takes_large_responses(watch) && bytes >= response_bytes_target;
-            if (starts_revision && (change.now.id.revision > watch.created_at || is_full)) {
+            if (starts_revision && (event.revision > watch.created_at || is_full)) {
                 send(false);
             } else if (watch.request.fragment() && bytes > 0 && bytes + size > response_bytes_target) {
                 send(true);
             }
-            last = change.now.id.revision;
-            events.AddAllocated(event.release());
+            last = event.revision;
+            events.push_back(std::move(event.field));
             bytes += size;
         }
         if (!events.empty()) {
@@ -448,7 +449,6 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     std::deque<etcd::WatchRequest> requests_;
     std::map<std::int64_t, EtcdWatch> watches_;
     std::int64_t next_id_ = 0;
-    std::uint64_t feeds_ = 0;
     // Number of rollbacks that cancel_rolled_back() has handled.
     std::uint64_t rollbacks_ = backend_.rollbacks().count;
     bool reads_ = false;            // True while a create request waits for its read.

@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import queue
+import shutil
 import signal
 import subprocess
 import sys
@@ -119,6 +120,18 @@ class Cluster:
 
         self.at_end.callback(stop)
         return Endpoint(running.read()[0])
+
+    def take_snapshot(self):
+        """Restarts all replicas, and keeps a copy of their data for roll_back()."""
+        self.loyal("cluster down")
+        run("cp", "-a", self.folder / "data", self.folder.parent / "snapshot")
+        self.loyal("cluster up")
+
+    def roll_back(self):
+        self.loyal("cluster down")
+        shutil.rmtree(self.folder / "data")
+        (self.folder.parent / "snapshot").rename(self.folder / "data")
+        self.loyal("cluster up")
 
     def kill_primary(self):
         """And starts it again when another one leads."""

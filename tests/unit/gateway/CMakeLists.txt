@@ -4,3 +4,8 @@ loyal_test(gateway_transport_test
     SOURCES connection_loss_test.cpp grpc_test.cpp http_test.cpp
     LINK loyal_gateway_transport loyal_etcd_proto PkgConfig::nghttp2
     LABELS unit memory)
+
+loyal_test(gateway_etcd_test
+    SOURCES feeds_test.cpp
+    LINK protobuf::libprotobuf loyal_gateway
+    LABELS unit memory)
