@@ -15,6 +15,13 @@ namespace loyal::client {
 
 using wire::WatchId;
 
+// A *prompt* watch keeps a cache up to date (docs/internals/protocol/watches.md). It differs from others in two ways:
+//
+// - It reports progress as soon as f+1 replicas have, and so before the result of a read that requested the progress.
+// - It reports `behind` once f+1 replicas have connected since it began. The whole cluster may have been rolled back
+//   meanwhile, which no read reveals if new writes have already used the lost revisions.
+inline constexpr std::uint64_t prompt_progress_ms = 1;  // The WatchOptions::progress_ms that makes a watch prompt.
+
 struct WatchOptions {
     Bytes begin;  // The first key of the range, or the only key if `end` is absent.
     // The exclusive end of the range. If it is present but has zero length, the range has no upper bound.

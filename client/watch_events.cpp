@@ -164,6 +164,13 @@ void WatchTable::receive(ReplicaId from, const wire::WatchProgress& progress, st
         link.due.push_back(progress);
     }
     apply_progress(link);
+    for (auto next = link.prompt.begin(); next != link.prompt.end();) {
+        const WatchId id = *next++;  // A watch that ends leaves the set.
+        if (Watch& watch = watches_.at(id); watch.progress_told < link.progress.upto) {
+            watch.progress_told_ms = 0;
+            tick_watch(id, watch);
+        }
+    }
 }
 
 void WatchTable::receive(ReplicaId from, const wire::WatchEnd& end, std::uint64_t now_ms) {

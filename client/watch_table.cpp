@@ -136,6 +136,7 @@ void WatchTable::give_up(WatchId id, Stream& stream, std::size_t replica) {
         outgoing_.push_back({ReplicaId(static_cast<std::uint16_t>(replica)), wire::Unwatch{id, stream.nonce}});
     }
     answered(id, stream, replica);
+    links_[replica].prompt.erase(id);
     stream.nonce = 0;
     stream.live = stream.answered = false;
 }
@@ -154,6 +155,9 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries) + delivery_ms();
     links_[replica].unanswered.emplace(stream.answer_by_ms, id);
     stream.upto = watch.at;
+    if (watch.options.progress_ms == prompt_progress_ms) {
+        links_[replica].prompt.insert(id);
+    }
     wire::Watch request;
     request.id = id;
     request.nonce = stream.nonce;
@@ -235,8 +239,16 @@ void WatchTable::connected(ReplicaId replica, std::uint64_t now_ms) {
     link.heard_ms = now_ms;
     for (auto& [id, watch] : watches_) {
         watch.streams[replica.value].number = 0;
-        if (watch.begun && !watch.over) {
-            ask_later(id, watch.streams[replica.value], replica.value, 0);
+        if (!watch.begun || watch.over) {
+            continue;
+        }
+        ask_later(id, watch.streams[replica.value], replica.value, 0);
+        watch.reconnected |= watch.options.progress_ms == prompt_progress_ms ? bit_of(replica) : 0;
+        if (count_of(watch.reconnected) >= quorum_.w) {
+            watch.reconnected = 0;
+            WatchNews news;
+            news.kind = WatchNews::Kind::behind;
+            tell(id, std::move(news));
         }
     }
     ask_due(replica.value);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "client/replica_set.h"
 #include "client/watch_table.h"
 
 namespace loyal::client {
@@ -66,6 +67,7 @@ struct WatchTable::Link {
     std::set<std::pair<std::uint64_t, WatchId>> to_ask;
     // The watch requests that this replica has not responded to yet, as (deadline, watch ID).
     std::set<std::pair<std::uint64_t, WatchId>> unanswered;
+    std::set<WatchId> prompt;  // The prompt watches (watch.h) that were requested on this connection.
     std::uint64_t lost_ms = 0;
     std::size_t ahead_bytes = 0;
 };
@@ -78,6 +80,7 @@ struct WatchTable::Watch {
     bool in_doubt = false;
     std::uint64_t asked_ms = 0;
     bool behind = false;
+    ReplicaSet reconnected = 0;  // For a prompt watch, the replicas that have connected since it began.
     // The watch's position in the history: f+1 replicas have confirmed all changes up to here. The value is updated
     // lazily, so it may not reflect the replicas' latest progress reports.
     kvstore::ChangeId at;

@@ -345,6 +345,7 @@ void ClientRequests::read_done(LinkId link, const wire::Read& request, consensus
     if (!is_of_epoch(request)) {
         return refuse_read(link, request, other_epoch_now);
     }
+    watches_.answering(link, request.query);
     wire::ReadReply reply;
     reply.replica = standing_.self;
     reply.nonce = request.nonce;

@@ -796,13 +796,25 @@ void WatchHub::tick(std::uint64_t now_ms) {
     }
     feed();
     for (auto& [link, state] : links_) {
-        tell_progress(link, state);
+        if (now_ms_ >= state.progress_at + limits::watch_progress_ms) {
+            tell_progress(link, state);
+        }
+    }
+}
+
+void WatchHub::answering(std::uint64_t link, const kvstore::Query& query) {
+    const auto* range = std::get_if<kvstore::Range>(&query);
+    if (range == nullptr || !range->end || range->limit != 1 || !range->revision) {
+        return;
+    }
+    if (const auto state = links_.find(link); state != links_.end() && !state->second.watches.empty()) {
+        scheduler_.charge(state->second.owner, message_cost * ns_per_cost);
+        tell_progress(link, state->second);
     }
 }
 
 void WatchHub::tell_progress(std::uint64_t link, LinkState& state) {
-    if (!newest_ || (state.watches.empty() && !state.told_since) ||
-        now_ms_ < state.progress_at + limits::watch_progress_ms) {
+    if (!newest_ || (state.watches.empty() && !state.told_since)) {
         return;
     }
     const ChangeId position = position_of(state.owner.party);

@@ -105,6 +105,9 @@ class WatchHub {
     // Resets the hub after the state was replaced. Pending history reads will not complete, so all watches catch up
     // again from the history.
     void restart();
+    // Call it before the response to a read. A range read with a limit of 1 and a revision also requests progress,
+    // which the hub then sends immediately unless it has nothing new.
+    void answering(std::uint64_t link, const kvstore::Query& query);
     void tick(std::uint64_t now_ms);
 
     [[nodiscard]] std::size_t size() const { return watches_.size(); }

@@ -104,6 +104,24 @@ TEST(WatchHub, progress_counts_what_was_told_and_comes_without_events_too) {
     EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 2U);  // a sign of life
 }
 
+TEST(WatchHub, a_probe_gets_new_progress_without_waiting_for_a_tick) {
+    Committed log = some_writes(3);
+    HubWorld world(log);
+    start_live_watches(world, 1);
+    world.tick(100);
+    log.change("b", "x");
+    log.block();
+    world.execute_all();
+    const kvstore::Range probe{.begin = bytes_of("a"), .end = bytes_of("b"), .limit = 1, .revision = Revision(99)};
+    world.hub.answering(link, kvstore::Range{bytes_of("a")});
+    world.hub.answering(link + 1, probe);
+    EXPECT_EQ(world.told_of<WatchProgress>(link).size(), 1U);
+    world.hub.answering(link, probe);
+    world.hub.answering(link, probe);
+    ASSERT_EQ(world.told_of<WatchProgress>(link).size(), 2U);
+    EXPECT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(4)));
+}
+
 TEST(WatchHub, who_does_not_read_is_told_so_and_fed_when_it_reads_again) {
     Committed log = some_writes(2);
     WatchBounds bounds;

@@ -29,7 +29,7 @@ class WatchTableTest : public testing::Test {
         }
     }
 
-    void begin(Revision from, WatchBounds bounds = {}) {
+    void begin(Revision from, WatchBounds bounds = {}, std::uint64_t progress_ms = 0) {
         book.emplace(consensus::Quorum::of(consensus::FaultModel::byzantine, 4), bounds);
         for (std::uint16_t i = 0; i < 4; ++i) {
             book->connected(ReplicaId(i), now);
@@ -37,6 +37,7 @@ class WatchTableTest : public testing::Test {
         WatchOptions options;
         options.begin = bytes_of("key");
         options.from = from;
+        options.progress_ms = progress_ms;
         book->add(
             the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
         take();
@@ -110,6 +111,31 @@ class WatchTableTest : public testing::Test {
     std::vector<WatchNews> all_news;
     std::vector<Change> told;
 };
+
+TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_have) {
+    begin(Revision(3), {}, prompt_progress_ms);
+    say(0, events(0, 2, 2));
+    say(1, events(1, 2, 2));
+    say(0, wire::WatchProgress{end_of(Revision(1'000)), 1});
+    EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
+    say(1, wire::WatchProgress{end_of(Revision(3)), 1});
+    EXPECT_EQ(all_news.back().kind, WatchNews::Kind::progress);
+    EXPECT_EQ(all_news.back().revision, Revision(3));
+    book->remove(the_watch);
+    say(1, wire::WatchProgress{end_of(Revision(4)), 1});
+    EXPECT_EQ(all_news.size(), 2U);
+}
+
+TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnected) {
+    begin(Revision(3), {}, prompt_progress_ms);
+    for (const ReplicaId replica : {ReplicaId(0), ReplicaId(0), ReplicaId(1)}) {
+        EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
+        book->disconnected(replica);
+        book->connected(replica, now);
+        take();
+    }
+    EXPECT_EQ(all_news.back().kind, WatchNews::Kind::behind);
+}
 
 TEST_F(WatchTableTest, one_word_is_none_and_w_are_enough) {
     begin(Revision(1));
