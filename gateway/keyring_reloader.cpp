@@ -27,12 +27,12 @@ Result<void> KeyringReloader::load() {
     return {};
 }
 
-void KeyringReloader::tick() {
+bool KeyringReloader::tick() {
     const struct stat now = keyring_file_status(path_);
     const bool has_changed = now.st_ino != seen_.st_ino || now.st_size != seen_.st_size ||
                              now.st_ctim.tv_sec != seen_.st_ctim.tv_sec || now.st_ctim.tv_nsec != seen_.st_ctim.tv_nsec;
     if (!has_changed && !must_retry_) {
-        return;
+        return false;
     }
     const Result<void> loaded = load();
     // An I/O error, such as a lack of file descriptors, can pass without a change to the file.
@@ -40,6 +40,7 @@ void KeyringReloader::tick() {
     if (!loaded && has_changed) {
         spdlog::warn("event=keyring_not_reloaded why={:?}", loaded.error().message);
     }
+    return loaded.has_value();
 }
 
 }  // namespace loyal::gateway

@@ -16,7 +16,8 @@ class KeyringReloader {
 
     [[nodiscard]] Result<void> load();
     // Loads the file again if it has changed. If that fails, logs a warning, and the previous keyring stays in use.
-    void tick();
+    // Returns true if the client has a new keyring.
+    [[nodiscard]] bool tick();
 
  private:
     client::Client& client_;

@@ -20,6 +20,7 @@
 #include "crypto/bulk_cipher.h"
 #include "crypto/identity.h"
 #include "crypto/token_key.h"
+#include "gateway/etcd/read_cache.h"
 #include "gateway/etcd/routes.h"
 #include "gateway/keyring_reloader.h"
 #include "gateway/transport/server.h"
@@ -35,6 +36,7 @@ struct Arguments {
     bool raw_values = false;
     std::string connect_to;
     std::string cache;
+    std::size_t read_cache_mib = 128;
     ServerOptions server;
     std::string url_file;
     std::string timeout = "60s";
@@ -101,6 +103,10 @@ void define(CLI::App& app, Arguments& arguments) {
         "How long to wait for the cluster if a request has no deadline, for example 500ms or 30s (maximum 1d)");
     app.add_option("--progress-interval", arguments.progress,
                    "Interval between progress notifications on an idle watch that sets progress_notify (maximum 1d)");
+    app.add_option("--read-cache-mib", arguments.read_cache_mib,
+                   "Memory for keys and values that are read repeatedly, in MiB. Cached reads are still linearizable. "
+                   "0 turns the cache off")
+        ->check(CLI::Range(0, 1 << 20));
     app.add_option("--etcd-version", arguments.etcd_version,
                    "etcd version to report, as MAJOR.MINOR.PATCH. Clients enable features by it; the gateway's "
                    "behavior does not change")
@@ -182,7 +188,8 @@ void serve(const Arguments& arguments) {
     }
 
     Server* running = nullptr;
-    Backend backend(*client, cluster, [&running](Backend::Task task) { running->post(std::move(task)); });
+    Backend backend(*client, cluster, arguments.read_cache_mib << 20U,
+                    [&running](Backend::Task task) { running->post(std::move(task)); });
     backend.progress_ms = duration_ms("--progress-interval", arguments.progress);
     backend.etcd_version = arguments.etcd_version;
     EtcdRoutes routes(backend);
@@ -206,8 +213,8 @@ void serve(const Arguments& arguments) {
     };
     const auto tick = [&backend, &keyring] {
         backend.tick();
-        if (keyring) {
-            keyring->tick();
+        if (keyring && keyring->tick()) {
+            backend.cache().clear();  // It may hold values that the new keyring cannot decrypt.
         }
     };
     server.run(tick, awaits_cleanups);

@@ -6,6 +6,7 @@
 
 #include "base/big_endian.h"
 #include "gateway/etcd/feeds.h"
+#include "gateway/etcd/read_cache.h"
 
 namespace loyal::gateway {
 
@@ -38,10 +39,12 @@ class ClientPort final : public ClusterPort {
 
 }  // namespace
 
-Backend::Backend(client::Client& client, const config::Cluster& cluster, std::function<void(Task)> post)
+Backend::Backend(client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
+                 std::function<void(Task)> post)
     : client_(client),
       port_(std::make_unique<ClientPort>(*this, client)),
       feeds_(std::make_unique<Feeds>(*port_)),
+      cache_(std::make_unique<ReadCache>(*port_, cache_bytes)),
       post_(std::move(post)),
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
       member_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view().subspan(8))) {}
@@ -210,6 +213,7 @@ void Backend::fail_calls_that_need_leader() {
 }
 
 void Backend::tick() {
+    cache_->tick();
     const bool in_loss = loss_.observe(client_.connections());
     std::erase_if(streams_, [](const auto& stream) { return stream.second.expired(); });
     std::erase_if(need_leader_, [](const auto& call) { return call.second.expired(); });

@@ -15,6 +15,7 @@ namespace loyal::gateway {
 
 class ClusterPort;
 class Feeds;
+class ReadCache;
 
 using CallPtr = std::shared_ptr<Call>;
 
@@ -28,11 +29,13 @@ class Backend {
     using Task = std::function<void()>;
 
     // `post` must schedule a task on the server's thread. It is called from the client library's thread.
-    Backend(client::Client& client, const config::Cluster& cluster, std::function<void(Task)> post);
+    Backend(client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
+            std::function<void(Task)> post);
     ~Backend();
 
     [[nodiscard]] client::Client& client() { return client_; }
     [[nodiscard]] Feeds& feeds() { return *feeds_; }
+    [[nodiscard]] ReadCache& cache() { return *cache_; }
     // Wraps the callback `take` for use with the client library, which runs on its own thread. The wrapper moves the
     // result back to the server's thread and calls `take` there. It may be called only once.
     template <class T, class Take>
@@ -127,6 +130,7 @@ class Backend {
     // What these hold was read with the permissions and the keyring of `client_`, and must serve no other client.
     std::unique_ptr<ClusterPort> port_;
     std::unique_ptr<Feeds> feeds_;
+    std::unique_ptr<ReadCache> cache_;
     std::function<void(Task)> post_;
     std::uint64_t cluster_id_, member_id_;
     std::mutex mutex_;

@@ -2,6 +2,7 @@
 #include "client/recipes/page_read.h"
 #include "client/recipes/whole_range.h"
 #include "client/recipes/whole_txn.h"
+#include "gateway/etcd/read_cache.h"
 #include "gateway/etcd/services.h"
 
 namespace loyal::gateway {
@@ -88,17 +89,16 @@ class Deletion : public std::enable_shared_from_this<Deletion> {
 
 // Reads are linearizable even if the request sets `serializable`, because a single replica may be Byzantine.
 Reply<void> serve_range(Backend& backend, const CallPtr& call, const etcd::RangeRequest& request) {
-    using Whole = client::Answer<client::WholeRange>;
     kvstore::Range range = TRY(translate(request));
-    auto done = [&backend, call](const Whole& whole) {
-        if (backend.goes_on(*call, whole)) {
-            auto response = backend.response_at<etcd::RangeResponse>(whole->revision);
-            fill(response, whole->range);
-            backend.finish(*call, response);
+    auto done = [&backend, call](const client::Answer<EncodedRange>& result) {
+        if (backend.goes_on(*call, result)) {
+            auto response = backend.response_at<etcd::RangeResponse>(result->revision);
+            response.set_more(result->more);
+            response.set_count(static_cast<std::int64_t>(result->count));
+            backend.finish(*call, response, result->kvs);
         }
     };
-    client::read_whole(backend.client(), std::move(range), backend.back<Whole>(std::move(done)),
-                       Backend::options_of(*call));
+    backend.cache().read(std::move(range), Backend::options_of(*call), std::move(done));
     return {};
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/daemon.h"
 #include "gateway/etcd/feeds.h"
+#include "gateway/etcd/read_cache.h"
 
 namespace loyal::gateway {
 
@@ -63,6 +64,7 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
         failures[std::to_string(static_cast<int>(code))] = count;
     }
     const client::SessionStatus session = backend.client().session_status();
+    const ReadCache::Counters& cache = backend.cache().counters();
     std::vector families{
         counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls.by_method),
         requests_by_api_version(calls),
@@ -74,6 +76,12 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
         gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.watches),
         gauge("loyal_gateway_watch_feeds", "Subscriptions at the replicas that serve the open watches.",
               backend.feeds().size()),
+        counters("loyal_gateway_cache_reads_total", "Range calls, by whether the read cache served them.", "result",
+                 {{"hit", cache.hits}, {"miss", cache.misses}, {"fallback", cache.fallbacks}}),
+        counter("loyal_gateway_cache_probes_total", "Reads that checked whether the read cache is current.",
+                cache.probes),
+        gauge("loyal_gateway_cache_bytes", "Memory of the keys and values in the read cache.", backend.cache().bytes()),
+        gauge("loyal_gateway_cache_prefixes", "Prefixes that the read cache watches.", backend.cache().prefixes()),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
               session.in_flight + session.waiting),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),

@@ -87,7 +87,7 @@ def test_a_revoked_permission_cancels_all_watches(cluster):
     gateway = cluster.gateway("--as=reader")
     watches = [watch(gateway) for _ in range(3)]
     assert feeds(gateway) == 1
-    cluster.loyal("auth revoke reader --rights read")
+    cluster.loyal("auth revoke reader read")
     cluster.loyal("put k secret")
     assert all("permission denied" in next(told)["cancel_reason"] for told in watches) and feeds(gateway) == 0
 

@@ -1,0 +1,235 @@
+#include "gateway/etcd/read_cache.h"
+
+#include <algorithm>
+
+#include "gateway/etcd/translation.h"
+
+namespace loyal::gateway {
+
+namespace {
+
+using client::WatchNews;
+using kvstore::Revision;
+
+constexpr std::size_t prefixes_max = 64;
+constexpr Revision unreachable_revision(INT64_MAX);
+
+bool is_cacheable(const kvstore::Range& range) {
+    const auto holds_all = [](const kvstore::Revisions& filter) {
+        return filter.hold(Revision(0)) && filter.hold(Revision(UINT64_MAX));
+    };
+    const kvstore::Selection selection = range.selection.value_or(kvstore::Selection());
+    return !range.reverse && !range.keys_only && !range.count_only && !range.at && !range.history &&
+           selection.order == kvstore::SortBy::key && holds_all(selection.created) && holds_all(selection.modified);
+}
+
+EncodedRange encode_range(const client::WholeRange& whole) {
+    EncodedRange encoded{whole.revision, {}, whole.range.total.value_or(whole.range.count), whole.range.more};
+    encoded.kvs.reserve(whole.range.items.size());
+    for (const kvstore::Item& item : whole.range.items) {
+        encoded.kvs.push_back(encode_kv(item));
+    }
+    return encoded;
+}
+
+std::int64_t cost_of(const EncodedRange& result) {
+    return cache_cost::read(result.kvs.size(), result.bytes());
+}
+
+}  // namespace
+
+struct ReadCache::Prefix {
+    std::string text;
+    std::optional<CachedRange> content;  // Absent once the prefix is dropped.
+    client::WatchId feed{};
+    std::int64_t credit = cache_cost::admission;  // What the hits have saved, less the cost of the feed and the probes.
+    std::uint64_t last_used = 0;                  // The number of all hits and misses at its last read.
+    std::vector<Read> batch{};                    // The reads whose probe has not been sent yet.
+};
+
+// ---- Reads
+
+// Prefixes can be nested. The longest one serves a read, because its feed is the cheapest.
+ReadCache::PrefixPtr ReadCache::covering(const kvstore::Range& range) const {
+    if (prefixes_.empty() || !is_cacheable(range)) {
+        return nullptr;
+    }
+    const std::string_view wanted = prefix_of(range);
+    PrefixPtr longest;
+    for (const PrefixPtr& each : prefixes_) {
+        if (wanted.starts_with(each->text) && (!longest || each->text.size() > longest->text.size())) {
+            longest = each;
+        }
+    }
+    return longest;
+}
+
+void ReadCache::read(kvstore::Range range, client::CallOptions options, Done done) {
+    Read read{std::move(range), std::move(options), std::move(done)};
+    const PrefixPtr prefix = covering(read.range);
+    if (prefix) {
+        prefix->last_used = counters_.hits + counters_.misses;
+    }
+    if (!prefix || !prefix->content->expects(read.range)) {
+        ++counters_.misses;
+        return read_from_cluster(std::move(read));
+    }
+    prefix->batch.push_back(std::move(read));
+    if (prefix->batch.size() == 1) {
+        port_.defer([this, prefix] { send_probe(prefix); });
+    }
+}
+
+// A result is added only to a prefix that has been cached throughout the read, so no rollback and no change of the
+// keyring lies between them.
+void ReadCache::read_from_cluster(Read read) {
+    auto take = [this, prefix = covering(read.range), range = read.range,
+                 done = std::move(read.done)](const client::Answer<client::WholeRange>& whole) {
+        const client::Answer<EncodedRange> result = whole.map(encode_range);
+        if (!result || result->bytes() >= bytes_max_ / 2 || !is_cacheable(range)) {
+            return done(result);
+        }
+        if (prefix && prefix->content) {
+            prefix->content->add(range, whole->range.items, *result);
+            evict_excess();
+        } else if (prefixes_.size() < prefixes_max && !covering(range)) {
+            if (auto text = admission_.note_read(range, whole->range, cost_of(*result))) {
+                open(std::move(*text), whole->revision);
+            }
+        }
+        done(result);
+    };
+    port_.read_whole(std::move(read.range), read.options, std::move(take));
+}
+
+// The probe requests values, because an auditor may read the keys alone. It reads at the oldest revision that the batch
+// names, which shows whether that is compacted. If there is none, it names a future revision, so that the replicas
+// check the permission and read nothing.
+void ReadCache::send_probe(const PrefixPtr& prefix) {
+    std::vector<Read> batch = std::exchange(prefix->batch, {});
+    if (!prefix->content) {
+        return on_probe(*prefix, batch, {}, {});
+    }
+    Revision oldest = unreachable_revision;
+    for (const Read& read : batch) {
+        oldest = std::min(oldest, read.range.revision.value_or(oldest));
+    }
+    ++counters_.probes;
+    const Bytes begin = bytes_of(prefix->text);
+    port_.probe({.begin = begin, .end = kvstore::end_of_prefix(begin), .limit = 1, .revision = oldest},
+                [this, prefix, batch = std::move(batch), floor = prefix->content->position()](
+                    const client::ReadResult& probe) mutable { on_probe(*prefix, batch, probe, floor); });
+}
+
+// `floor` is the feed's position when the probe was sent. Only a rollback can put the store below it.
+void ReadCache::on_probe(Prefix& prefix, std::vector<Read>& batch, const client::ReadResult& probe, Revision floor) {
+    const bool is_permitted =
+        probe.ok || probe.status == kvstore::Status::future_revision || probe.status == kvstore::Status::compacted;
+    if (probe.denied || probe.rolled_back || (is_permitted && probe.revision < floor)) {
+        drop(prefix, probe.denied);
+    }
+    std::int64_t savings = -cache_cost::probe;
+    for (Read& read : batch) {
+        const bool is_confirmed = is_permitted && (probe.ok || !read.range.revision) && prefix.content &&
+                                  prefix.content->position() >= probe.revision;
+        if (auto result = is_confirmed ? prefix.content->find(read.range) : std::nullopt) {
+            ++counters_.hits;
+            savings += cost_of(*result);
+            read.done(std::move(*result));
+        } else {
+            ++counters_.fallbacks;
+            savings -= cache_cost::probe;  // The read has lost a round trip.
+            read_from_cluster(std::move(read));
+        }
+    }
+    add_credit(prefix, savings);
+}
+
+// ---- Feeds
+
+// The feed is not shared with etcd watches, because each of them would have to process its frequent progress.
+void ReadCache::open(std::string text, Revision start) {
+    const Bytes begin = bytes_of(text);
+    const auto prefix = std::make_shared<Prefix>(Prefix{std::move(text), CachedRange(start)});
+    const auto told = [this, weak = std::weak_ptr(prefix)](const WatchNews& news) {
+        if (const PrefixPtr alive = weak.lock(); alive && alive->content) {
+            on_news(*alive, news);
+        }
+    };
+    prefix->feed = port_.watch({.begin = begin,
+                                .end = kvstore::end_of_prefix(begin),
+                                .from = start.next(),
+                                .progress_ms = client::prompt_progress_ms,
+                                .whole_revisions = true},
+                               told);
+    prefixes_.push_back(prefix);
+}
+
+void ReadCache::on_news(Prefix& prefix, const WatchNews& news) {
+    if (news.kind == WatchNews::Kind::ended || news.kind == WatchNews::Kind::behind) {
+        return drop(prefix, true);
+    }
+    prefix.content->apply(news);
+    if (!news.changes.empty()) {
+        std::int64_t cost = cache_cost::notification;
+        for (const kvstore::Change& change : news.changes) {
+            cost += cache_cost::change(change.key.size() + change.now.value.size());
+        }
+        add_credit(prefix, -cost);
+        evict_excess();
+    }
+}
+
+// ---- Limits
+
+void ReadCache::add_credit(Prefix& prefix, std::int64_t amount) {
+    prefix.credit = std::min(prefix.credit + amount, cache_cost::credit_max);
+    if (prefix.credit < 0) {
+        drop(prefix, true);
+    }
+}
+
+// The caller must hold a pointer to the prefix.
+void ReadCache::drop(Prefix& prefix, bool backs_off) {
+    if (!prefix.content) {
+        return;
+    }
+    prefix.content.reset();
+    port_.unwatch(prefix.feed);
+    if (backs_off) {
+        admission_.back_off(prefix.text);
+    }
+    std::erase_if(prefixes_, [](const PrefixPtr& each) { return !each->content; });
+}
+
+void ReadCache::clear() {
+    for (const PrefixPtr& prefix : std::vector(prefixes_)) {
+        drop(*prefix, false);
+    }
+}
+
+void ReadCache::tick() {
+    admission_.tick();
+    for (const PrefixPtr& prefix : std::vector(prefixes_)) {
+        add_credit(*prefix, -cache_cost::tick);
+    }
+}
+
+std::size_t ReadCache::bytes() const {
+    std::size_t sum = 0;
+    for (const PrefixPtr& prefix : prefixes_) {
+        sum += prefix->content->bytes();
+    }
+    return sum;
+}
+
+void ReadCache::evict_excess() {
+    const auto goes_first = [](const PrefixPtr& a, const PrefixPtr& b) {
+        return std::pair(a->content->bytes() == 0, a->last_used) < std::pair(b->content->bytes() == 0, b->last_used);
+    };
+    while (bytes() > bytes_max_) {
+        (*std::min_element(prefixes_.begin(), prefixes_.end(), goes_first))->content->evict();
+    }
+}
+
+}  // namespace loyal::gateway
