@@ -15,13 +15,6 @@ namespace loyal::client {
 
 using wire::WatchId;
 
-// A *prompt* watch keeps a cache up to date (docs/internals/protocol/watches.md). It differs from others in two ways:
-//
-// - It reports progress as soon as f+1 replicas have, and so before the result of a read that requested the progress.
-// - It reports `behind` once f+1 replicas have connected since it began. The whole cluster may have been rolled back
-//   meanwhile, which no read reveals if new writes have already used the lost revisions.
-inline constexpr std::uint64_t prompt_progress_ms = 1;  // The WatchOptions::progress_ms that makes a watch prompt.
-
 struct WatchOptions {
     Bytes begin;  // The first key of the range, or the only key if `end` is absent.
     // The exclusive end of the range. If it is present but has zero length, the range has no upper bound.
@@ -33,6 +26,11 @@ struct WatchOptions {
     std::uint64_t progress_ms = 0;  // Minimum interval between progress notifications. 0 disables them.
     bool want_authors = false;      // If true, each change includes the name of the client that made it.
     bool whole_revisions = false;   // If true, all changes of one revision arrive in a single notification.
+    // A prompt watch is meant to keep a cache up to date (docs/internals/protocol/watches.md). It needs `progress_ms`.
+    // - It also reports progress as soon as f+1 replicas have sent it, without waiting for that interval.
+    // - It reports `behind` once f+1 replicas have reconnected. The whole cluster may have been rolled back meanwhile,
+    //   which no read reveals if new writes have already used the lost revisions.
+    bool prompt = false;
 };
 
 // One notification of a watch.

@@ -155,7 +155,7 @@ void WatchTable::ask(WatchId id, Watch& watch, std::size_t replica) {
     stream.answer_by_ms = now_ms_ + watch_backoff(answer_wait_ms, stream.tries) + delivery_ms();
     links_[replica].unanswered.emplace(stream.answer_by_ms, id);
     stream.upto = watch.at;
-    if (watch.options.progress_ms == prompt_progress_ms) {
+    if (watch.options.prompt) {
         links_[replica].prompt.insert(id);
     }
     wire::Watch request;
@@ -243,7 +243,7 @@ void WatchTable::connected(ReplicaId replica, std::uint64_t now_ms) {
             continue;
         }
         ask_later(id, watch.streams[replica.value], replica.value, 0);
-        watch.reconnected |= watch.options.progress_ms == prompt_progress_ms ? bit_of(replica) : 0;
+        watch.reconnected |= watch.options.prompt ? bit_of(replica) : 0;
         if (count_of(watch.reconnected) >= quorum_.w) {
             watch.reconnected = 0;
             WatchNews news;

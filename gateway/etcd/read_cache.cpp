@@ -159,8 +159,9 @@ void ReadCache::open(std::string text, Revision start) {
     prefix->feed = port_.watch({.begin = begin,
                                 .end = kvstore::end_of_prefix(begin),
                                 .from = start.next(),
-                                .progress_ms = client::prompt_progress_ms,
-                                .whole_revisions = true},
+                                .progress_ms = limits::watch_progress_ms,
+                                .whole_revisions = true,
+                                .prompt = true},
                                told);
     prefixes_.push_back(prefix);
 }

@@ -35,6 +35,7 @@ void SimWatch::begin(std::optional<Revision> from) {
     options_.from = from;
     options_.want_previous = options_.want_authors = random_.one_in(2);
     options_.progress_ms = random_.one_in(2) ? 100 : 0;
+    options_.prompt = options_.progress_ms != 0 && options_.want_previous;
     options_.begin = bytes_of(workload_.key(random_.below(workload_.keys)));
     if (random_.one_in(3)) {
         options_.begin = bytes_of(workload_.key_prefix);

@@ -29,7 +29,7 @@ class WatchTableTest : public testing::Test {
         }
     }
 
-    void begin(Revision from, WatchBounds bounds = {}, std::uint64_t progress_ms = 0) {
+    void begin(Revision from, WatchBounds bounds = {}, bool prompt = false) {
         book.emplace(consensus::Quorum::of(consensus::FaultModel::byzantine, 4), bounds);
         for (std::uint16_t i = 0; i < 4; ++i) {
             book->connected(ReplicaId(i), now);
@@ -37,7 +37,8 @@ class WatchTableTest : public testing::Test {
         WatchOptions options;
         options.begin = bytes_of("key");
         options.from = from;
-        options.progress_ms = progress_ms;
+        options.progress_ms = prompt ? 1 : 0;
+        options.prompt = prompt;
         book->add(
             the_watch, options, [this](const WatchNews& news) { hear(news); }, now);
         take();
@@ -113,7 +114,7 @@ class WatchTableTest : public testing::Test {
 };
 
 TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_have) {
-    begin(Revision(3), {}, prompt_progress_ms);
+    begin(Revision(3), {}, true);
     say(0, events(0, 2, 2));
     say(1, events(1, 2, 2));
     say(0, wire::WatchProgress{end_of(Revision(1'000)), 1});
@@ -127,7 +128,7 @@ TEST_F(WatchTableTest, a_prompt_watch_reports_progress_as_soon_as_two_replicas_h
 }
 
 TEST_F(WatchTableTest, a_prompt_watch_is_behind_once_two_replicas_have_reconnected) {
-    begin(Revision(3), {}, prompt_progress_ms);
+    begin(Revision(3), {}, true);
     for (const ReplicaId replica : {ReplicaId(0), ReplicaId(0), ReplicaId(1)}) {
         EXPECT_EQ(all_news.back().kind, WatchNews::Kind::started);
         book->disconnected(replica);
