@@ -164,9 +164,20 @@ void WatchTable::receive(ReplicaId from, const wire::WatchProgress& progress, st
         link.due.push_back(progress);
     }
     apply_progress(link);
+    if (link.prompt.empty()) {
+        return;
+    }
+    // A claim beyond the w-th highest advances no watch, so a Byzantine replica must not cause any work with it.
+    std::vector<ChangeId> claims;
+    claims.reserve(quorum_.n);
+    for (std::size_t replica = 0; replica < quorum_.n; ++replica) {
+        claims.push_back(links_[replica].progress.upto);
+    }
+    std::sort(claims.begin(), claims.end(), std::greater<>());
+    const ChangeId credible = std::min(link.progress.upto, claims[quorum_.w - 1]);
     for (auto next = link.prompt.begin(); next != link.prompt.end();) {
         const WatchId id = *next++;  // A watch that ends leaves the set.
-        if (Watch& watch = watches_.at(id); watch.progress_told < link.progress.upto) {
+        if (Watch& watch = watches_.at(id); watch.progress_told < credible) {
             watch.progress_told_ms = 0;
             tick_watch(id, watch);
         }
@@ -222,7 +233,7 @@ const Change* WatchTable::agreed_next(const Watch& watch) const {
         }
         const Change& next = watch.streams[i].ahead.front();
         const auto same = std::count_if(watch.streams.begin(), watch.streams.end(), [&next](const Stream& other) {
-            return !other.ahead.empty() && other.ahead.front() == next;
+            return !other.ahead.empty() && (&other.ahead.front() == &next || other.ahead.front() == next);
         });
         if (static_cast<std::size_t>(same) >= quorum_.w) {
             return &next;
