@@ -101,14 +101,20 @@ void Feeds::share(FeedPtr feed) {
         for (const auto& [id, listener] : other->listeners) {
             feed_of_.at(id) = feed;
         }
-        feed->listeners.merge(other->listeners);
+        const auto moved = std::exchange(other->listeners, {});
+        feed->listeners.insert(moved.begin(), moved.end());
         feed->quiet_since = std::min(feed->quiet_since, other->quiet_since);
         close(*other);
         if (other->position < feed->position) {  // An idle feed would never report its position again.
             WatchNews progress;
             progress.kind = WatchNews::Kind::progress;
             progress.revision = feed->position;
-            feed->tell(progress);
+            FeedNews shared(progress);
+            for (const auto& [id, listener] : moved) {
+                if (feed_of_.contains(id)) {  // An earlier listener may have ended this subscription.
+                    (*listener)(shared);
+                }
+            }
         }
     }
 }

@@ -15,6 +15,7 @@ struct Subscriber {
     Subscriber(Feeds& from, const Feeds::Topic& topic, std::uint64_t start, bool checks_compaction = false)
         : feeds(from), key(topic.begin), after(start) {
         subscription = feeds.subscribe(topic, after, checks_compaction, [this](FeedNews& shared) {
+            ++notifications;
             has_ended = shared.news.kind == client::WatchNews::Kind::ended;
             for (std::size_t i = 0; i < shared.news.changes.size(); ++i) {
                 EXPECT_GT(shared.news.changes[i].now.id.revision, subscription.position);
@@ -33,6 +34,7 @@ struct Subscriber {
     Feeds::Subscription subscription;
     std::vector<kvstore::Change> changes;
     EncodedField last_event;
+    int notifications = 0;
     bool has_ended = false;
 };
 
@@ -57,6 +59,21 @@ TEST(Feeds, an_ended_feed_notifies_all_subscribers_and_cannot_be_joined) {
     Subscriber third(feeds, {"a", {}}, 0);
     EXPECT_TRUE(first.has_ended && second.has_ended);
     EXPECT_EQ(cluster.watches_begun, 2U);
+}
+
+TEST(Feeds, a_merge_notifies_only_the_subscribers_that_move) {
+    ModelCluster cluster;
+    Feeds feeds(cluster);
+    std::list<Subscriber> subscribers;
+    for (int i = 0; i < 100; ++i) {
+        subscribers.emplace_back(feeds, Feeds::Topic{"a", {}}, cluster.revision().value);
+        cluster.write("other", "");
+    }
+    cluster.advance_all();
+    EXPECT_EQ(feeds.size(), 1U);
+    for (const Subscriber& each : subscribers) {
+        EXPECT_EQ(each.notifications, 1);
+    }
 }
 
 TEST(Feeds, subscribers_get_each_change_once_and_end_up_on_one_feed) {
