@@ -35,7 +35,7 @@ class CacheAdmission {
     // Records a read that the cluster has served at the given cost. Returns a prefix if it should be cached now.
     [[nodiscard]] std::optional<std::string> note_read(const kvstore::Range& range, const kvstore::RangeResult& result,
                                                        std::int64_t cost);
-    // Ignores the directory of a prefix whose feed did not pay, for twice as long each time.
+    // Ignores the directory of a prefix whose feed cost more than it saved, for twice as long each time.
     void back_off(std::string_view prefix);
     void tick();
 

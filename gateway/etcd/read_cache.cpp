@@ -13,6 +13,24 @@ using kvstore::Revision;
 
 constexpr std::size_t prefixes_max = 64;
 constexpr Revision unreachable_revision(INT64_MAX);
+// While the large hits that clients have not received yet exceed `unsent_bytes_max`, further ones go to the cluster,
+// whose window paces them. A burst of lists would otherwise exceed the budget of the gateway's buffers.
+constexpr std::size_t large_hit_bytes = 32U << 10U, unsent_bytes_max = 64U << 20U;
+
+// Counts a large result in `unsent` until its last key has been sent or discarded. Returns false if `unsent` is full.
+bool count_until_sent(EncodedRange& result, const std::shared_ptr<std::size_t>& unsent) {
+    const std::size_t bytes = result.bytes();
+    if (bytes < large_hit_bytes) {
+        return true;
+    }
+    if (*unsent >= unsent_bytes_max) {
+        return false;
+    }
+    *unsent += bytes;
+    const EncodedField last = result.kvs.back();
+    result.kvs.back() = EncodedField(last.get(), [last, unsent, bytes](const std::string*) { *unsent -= bytes; });
+    return true;
+}
 
 bool is_cacheable(const kvstore::Range& range) {
     const auto holds_all = [](const kvstore::Revisions& filter) {
@@ -42,7 +60,7 @@ struct ReadCache::Prefix {
     std::string text;
     std::optional<CachedRange> content;  // Absent once the prefix is dropped.
     client::WatchId feed{};
-    std::int64_t credit = cache_cost::admission;  // What the hits have saved, less the cost of the feed and the probes.
+    std::int64_t credit = cache_cost::admission;  // The hits' savings, less the cost of the feed and the probes.
     std::uint64_t last_used = 0;                  // The number of all hits and misses at its last read.
     std::vector<Read> batch{};                    // The reads whose probe has not been sent yet.
 };
@@ -128,11 +146,15 @@ void ReadCache::on_probe(Prefix& prefix, std::vector<Read>& batch, const client:
     if (probe.denied || probe.rolled_back || (is_permitted && probe.revision < floor)) {
         drop(prefix, probe.denied);
     }
-    std::int64_t savings = -cache_cost::probe;
+    std::int64_t savings = -cache_cost::read(0, probe.result.size());
+    std::vector<EncodedField>
+        counted;  // JSON and gzip copy a result, but it must still count for the rest of the batch.
     for (Read& read : batch) {
         const bool is_confirmed = is_permitted && (probe.ok || !read.range.revision) && prefix.content &&
-                                  prefix.content->position() >= probe.revision;
-        if (auto result = is_confirmed ? prefix.content->find(read.range) : std::nullopt) {
+                                  prefix.content->position() >= probe.revision && !read.options.stop.stop_requested();
+        if (auto result = is_confirmed ? prefix.content->find(read.range) : std::nullopt;
+            result && count_until_sent(*result, unsent_bytes_)) {
+            counted.push_back(result->kvs.empty() ? nullptr : result->kvs.back());
             ++counters_.hits;
             savings += cost_of(*result);
             read.done(std::move(*result));

@@ -1,7 +1,7 @@
 // ReadCache serves one client's linearizable range reads, from memory where it can and otherwise from the cluster. It
 // does no I/O. docs/internals/protocol/watches.md explains why a hit is linearizable.
 //
-// Each cached prefix has a feed. The reads that arrive together share one *probe*: a read without a result, which is
+// Each cached prefix has a feed. The reads that arrive together share one *probe*: a read of at most one key, which is
 // sent after them, and confirms the store's revision and the client's permission. If the feed has not reached that
 // revision when the probe returns, or anything else is in doubt, they become ordinary reads. No read waits for a feed.
 #pragma once
@@ -59,6 +59,7 @@ class ReadCache {
     CacheAdmission admission_;
     std::vector<PrefixPtr> prefixes_;
     Counters counters_;
+    std::shared_ptr<std::size_t> unsent_bytes_ = std::make_shared<std::size_t>(0);  // Responses can outlive the cache.
 };
 
 }  // namespace loyal::gateway

@@ -147,6 +147,34 @@ TEST(ReadCache, a_feed_that_does_not_pay_is_dropped_and_returns_after_a_pause) {
     EXPECT_TRUE(world.cluster.watches.empty());
 }
 
+TEST(ReadCache, large_hits_stop_while_too_many_are_unsent) {
+    World world(1, 8U << 20U);
+    world.cluster.write("a/1", std::string(1U << 20U, 'v'));
+    ASSERT_TRUE(world.warm(key("a/1")));
+    const std::uint64_t before = world.cache.counters().hits;
+    std::vector<EncodedRange> unsent;
+    for (int i = 0; i < 70; ++i) {
+        world.cache.read(key("a/1"), {}, [&](const auto& result) { unsent.push_back(result.value()); });
+        world.cluster.settle();
+    }
+    EXPECT_EQ(unsent.size(), 70U);
+    EXPECT_EQ(world.cache.counters().hits - before, 64U);
+    unsent.clear();
+    EXPECT_TRUE(world.hits(key("a/1")));
+}
+
+TEST(ReadCache, clearing_it_discards_the_result_of_a_pending_probe) {
+    World world;
+    ASSERT_TRUE(world.warm(key("a/1")));
+    const std::uint64_t before = world.cache.counters().hits;
+    world.read(key("a/1"));
+    ASSERT_TRUE(world.cluster.step() && world.cluster.step());
+    world.cache.clear();
+    world.cluster.settle();
+    EXPECT_EQ(world.pending, 0);
+    EXPECT_EQ(world.cache.counters().hits, before);
+}
+
 void act_randomly(World& world) {
     ModelCluster& cluster = world.cluster;
     const std::string name = "a/" + std::to_string(cluster.below(8));
