@@ -12,14 +12,21 @@ constexpr std::size_t small_reads_max = 512, large_reads_max = 64;
 constexpr std::uint64_t distance_step_ms = 20, distance_factor_max = 4;
 constexpr std::size_t remembered_queries_max = 1024;
 
+// No store reaches this revision. The gateway's cache reads at it to learn the current one, and gets no keys.
+bool reads_no_key(const kvstore::Query& query) {
+    const auto* range = std::get_if<kvstore::Range>(&query);
+    return range != nullptr && range->revision == kvstore::Revision(INT64_MAX);
+}
+
 ReadLane small_lane_of(const kvstore::Query& query) {
     const auto* range = std::get_if<kvstore::Range>(&query);
-    return range != nullptr && (range->end || range->history) ? ReadLane::scan : ReadLane::point;
+    return range != nullptr && (range->end || range->history) && !reads_no_key(query) ? ReadLane::scan
+                                                                                      : ReadLane::point;
 }
 
 // Reads of the same keys at different revisions have results of about the same size.
 Bytes size_key_of(kvstore::Query query) {
-    if (auto* range = std::get_if<kvstore::Range>(&query)) {
+    if (auto* range = std::get_if<kvstore::Range>(&query); range != nullptr && !reads_no_key(query)) {
         range->revision.reset();
         range->at.reset();
     }
