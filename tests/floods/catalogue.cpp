@@ -226,6 +226,16 @@ kvstore::Revision newest_revision(const Sender& sender) {
     return sender.execute(sender.envelope(puts(1, 0))).revision;
 }
 
+// Returns one watch, and the reads that request its progress.
+Frames progress_requests(const Sender& sender) {
+    Frames frames = watches({bytes_of(small_key)}, newest_revision(sender), 0);
+    kvstore::Range probe = seeded_range();
+    probe.limit = 1;
+    probe.revision = kvstore::Revision(INT64_MAX);
+    std::fill(frames.all.begin() + 1, frames.all.end(), frame_of(read_of(probe)));
+    return frames;
+}
+
 // Returns watches on distinct ranges with the longest bounds. They are several times as many as a replica accepts.
 Frames long_key_watches(const Sender& sender) {
     const kvstore::ChangeId after = wire::end_of(newest_revision(sender));
@@ -528,7 +538,8 @@ Variants variants(Of<wire::Watch> /*type*/) {
           [](const Sender& s) {
               return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0);
           }},
-         {"keys", long_key_watches}}};
+         {"keys", long_key_watches},
+         {"progress", progress_requests}}};
 }
 
 Variants variants(Of<wire::Unwatch> /*type*/) {
