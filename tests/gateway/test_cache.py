@@ -45,13 +45,14 @@ def record_calls(gateways, client, over):
     chance, history = random.Random(f"{SEED}/{client}"), []
     for number in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
         gateway, key, action = chance.choice(gateways), chance.choice(KEYS), chance.random()
-        call = {"client": client, "call": time.monotonic_ns(), "status": "ok"}
+        call = {"client": client, "call": time.monotonic_ns()}
         if action < 0.05:
             gateway.post("kv/put", key=b64("elsewhere"))
         elif action < 0.15:
             value = f"{client}.{number}"
-            status = "ok" if gateway.post("kv/put", key=b64(key), value=b64(value + PADDING))["http"] == 200 else "unknown"
-            history.append({**call, "ret": time.monotonic_ns(), "op": "put", "key": key, "value": value, "status": status})
+            response = gateway.post("kv/put", key=b64(key), value=b64(value + PADDING))
+            call.update(ret=time.monotonic_ns(), op="put", status="ok" if response["http"] == 200 else "unknown")
+            history.append({**call, "key": key, "value": value})
         else:
             keys, request = (KEYS, ALL) if action < 0.6 else ([key], {"key": b64(key)})
             response = gateway.post("kv/range", **request)
@@ -103,7 +104,8 @@ def test_cached_responses_equal_those_of_the_cluster(cluster, gateway):
                    lambda: plain.put("app/2", "new")):
         change()
         for request in ({**ALL, "limit": 5}, ALL, {**ALL, "key": b64("app/3"), "limit": 2}, {"key": b64("app/2")}):
-            assert gateway.post("kv/range", **request) == cached(gateway, **request) == plain.post("kv/range", **request)
+            expected = plain.post("kv/range", **request)
+            assert gateway.post("kv/range", **request) == cached(gateway, **request) == expected
         for more in ({"keys_only": True}, {"count_only": True}, {"sort_order": "DESCEND"}, {"sort_target": "MOD"},
                      {"min_mod_revision": 3}, {"revision": 1}, {"revision": 2}, {"revision": 99}):
             assert gateway.post("kv/range", **ALL, **more) == plain.post("kv/range", **ALL, **more)
