@@ -99,6 +99,27 @@ void Backend::read_revision(client::CallOptions options, std::function<void(clie
                  back<client::ReadResult>(std::move(done)), options);
 }
 
+void Backend::read_together(const Call& call, const kvstore::Range& range, client::OnRead take) {
+    const auto [entry, is_first] = unsent_reads_.try_emplace(string_of(kvstore::encode_query(range)));
+    entry->second.push_back(std::move(take));
+    if (!is_first) {
+        return;
+    }
+    hand_over([this, unsent = entry, range, options = options_of(call)]() mutable {
+        std::vector<client::OnRead> takers = std::move(unsent_reads_.extract(unsent).mapped());
+        options.timeout_ms = probe_timeout_ms();
+        if (takers.size() > 1) {
+            options.stop = {};  // One caller must not cancel the read of the others.
+        }
+        auto done = [takers = std::move(takers)](const client::ReadResult& read) {
+            for (const client::OnRead& each : takers) {
+                each(read);
+            }
+        };
+        client_.read(range, back<client::ReadResult>(std::move(done)), options);
+    });
+}
+
 void Backend::fill_header(etcd::ResponseHeader& header, kvstore::Revision revision) {
     newest_ = std::max(newest_, revision);
     header.set_cluster_id(cluster_id_);

@@ -61,6 +61,9 @@ class Backend {
     }
     // Reads the store's current revision. This works even if the gateway's key has no read permission.
     void read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take);
+    // Performs a linearizable read for `call` within probe_timeout_ms(). Identical reads that arrive together share one
+    // request, which is sent after all of them.
+    void read_together(const Call& call, const kvstore::Range& range, client::OnRead take);
 
     template <class Response>
     [[nodiscard]] Response response_at(kvstore::Revision revision) {
@@ -135,6 +138,7 @@ class Backend {
     std::uint64_t cluster_id_, member_id_;
     std::mutex mutex_;
     std::vector<Task> handed_over_;
+    std::map<std::string, std::vector<client::OnRead>> unsent_reads_;  // Of read_together(), by encoded query.
     kvstore::Revision newest_;
     client::Rollbacks rollbacks_;
     std::uint64_t ticks_ = 0;

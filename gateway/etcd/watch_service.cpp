@@ -176,14 +176,12 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         } else if (watch.request.prev_kv() && watch.told.value != 0) {
             one.revision = watch.told;
         }
-        client::CallOptions options = Backend::options_of(*call_);
-        options.timeout_ms = backend_.probe_timeout_ms();
         auto done = [weak = weak_from_this(), watch](const client::ReadResult& read) {
             if (const auto self = weak.lock()) {
                 self->on_first_read(watch, read);
             }
         };
-        backend_.client().read(one, backend_.back<client::ReadResult>(std::move(done)), options);
+        backend_.read_together(*call_, one, std::move(done));
     }
     // Without a quorum, the other watches on the stream continue, and this one waits. Only a watch that starts at a
     // revision that the gateway has seen needs no quorum, because f+1 replicas suffice to confirm its events.

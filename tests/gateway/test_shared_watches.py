@@ -42,6 +42,15 @@ def test_each_watch_keeps_its_own_options(gateway):
     assert gateway.put("k") == int(next(plain)["events"][0]["kv"]["mod_revision"])
 
 
+def test_watches_that_are_created_together_start_after_all_completed_writes(gateway):
+    def create(_):
+        written = gateway.put("k")
+        return int(next(stream(gateway, {"create_request": prefix("k")}))["header"]["revision"]) >= written
+
+    with ThreadPoolExecutor(16) as pool:
+        assert all(pool.map(create, range(200)))
+
+
 def test_lagging_watches_join_while_the_keys_change(cluster, gateway):
     cluster.loyal("fault set 1 byzantine lie-to-clients")
     over = threading.Event()
