@@ -98,6 +98,7 @@ def test_two_gateways_stay_linearizable(cluster, tmp_path, is_encrypted):
 def test_cached_responses_equal_those_of_the_cluster(cluster, gateway):
     plain = cluster.gateway("--read-cache-mib=0")
     fill(plain)
+    cached(gateway, **ALL)  # The feed must deliver the lease too.
     lease = plain.post("lease/grant", TTL=600)["ID"]
     for change in (lambda: plain.put("app/00", lease=lease), lambda: plain.etcdctl("del app/1"),
                    lambda: plain.post("lease/revoke", ID=lease), lambda: cluster.loyal("members set window=4"),
@@ -111,6 +112,45 @@ def test_cached_responses_equal_those_of_the_cluster(cluster, gateway):
             assert gateway.post("kv/range", **ALL, **more) == plain.post("kv/range", **ALL, **more)
     assert gateway.etcdctl("get --prefix app/ -w json") == plain.etcdctl("get --prefix app/ -w json")
     assert reads(plain) == 0
+
+
+def test_cached_lists_show_one_revision_while_keys_come_and_go(cluster, gateway):
+    plain = cluster.gateway("--read-cache-mib=0")
+    fill(plain)
+    over = threading.Event()
+
+    def move_a_key():
+        for number in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
+            plain.post("kv/txn", success=[{"request_delete_range": {"key": b64(f"app/{number % 8}x")}},
+                                          {"request_put": {"key": b64(f"app/{(number + 1) % 8}x")}}])
+            listed.wait()  # More writes than reads would make the gateway drop the prefix.
+            listed.clear()
+
+    listed = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(move_a_key)
+        try:
+            for _ in range(100):
+                listed.set()
+                got = cached(gateway, **ALL)
+                expected = plain.post("kv/range", **ALL, revision=got["header"]["revision"])
+                assert (got["kvs"], got["count"]) == (expected["kvs"], expected["count"])
+        finally:
+            over.set()
+            listed.set()
+    writer.result()
+    assert len(got["kvs"]) == len(KEYS) + 1
+
+
+def test_permission_to_list_keys_does_not_open_the_cached_values(cluster):
+    cluster.loyal("auth grant writer read --prefix app/")
+    gateway = cluster.gateway("--as=writer")
+    fill(gateway)
+    cached(gateway, **ALL)
+    cluster.loyal("auth grant writer auditor")
+    cluster.loyal("auth revoke writer read --prefix app/")
+    assert "permission denied" in gateway.post("kv/range", **ALL)["error"]
+    assert len(gateway.post("kv/range", **ALL, keys_only=True)["kvs"]) == len(KEYS)
 
 
 def test_writes_to_other_keys_do_not_prevent_hits(gateway):
@@ -137,12 +177,13 @@ def test_memory_is_bounded_and_deleted_values_and_costly_feeds_are_dropped(clust
     cached(gateway, **ALL)
     for number in range(15):
         gateway.put(f"app/large{number}", "v" * 100_000)
-        for _ in range(4):
+        for _ in range(12):
             cached(gateway, key=b64(f"app/large{number}"))
     assert 1 << 19 < gateway.metric("loyal_gateway_cache_bytes") <= 1 << 20
     gateway.post("kv/deleterange", **ALL)
     assert values(gateway.post("kv/range", key=b64("app/large14"))) == {}
     soon(lambda: gateway.metric("loyal_gateway_cache_bytes") < len(PADDING))
+    assert gateway.metric("loyal_gateway_cache_prefixes") == 1
     for _ in range(20):
         gateway.put("app/0", "v" * 500_000)
     assert gateway.metric("loyal_gateway_cache_prefixes") == 0

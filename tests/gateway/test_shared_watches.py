@@ -53,6 +53,8 @@ def test_watches_that_are_created_together_start_after_all_completed_writes(gate
 
 def test_lagging_watches_join_while_the_keys_change(cluster, gateway):
     cluster.loyal("fault set 1 byzantine lie-to-clients")
+    while gateway.put("k") < 100:
+        pass
     over = threading.Event()
 
     def write():
