@@ -173,6 +173,8 @@ class Core {
     // Reports the size of the relays that still wait in the send queue for the primary (rule C2). Call it before each
     // Tick.
     void relays_queued(std::size_t bytes);
+    // Reports how long this host takes to handle a request, in percent of the time that rule T7 assumes.
+    void host_slowdown(std::uint64_t percent);
 
     // Returns the newest VOTE and VIEW-CHANGE received from `peer`, or nullopt if there is neither. They are sent back
     // to the peer, which can then detect whether it has lost its record of its votes.

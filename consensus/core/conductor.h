@@ -65,6 +65,7 @@ class Core::Conductor {
     [[nodiscard]] bool serving() const;
     void log_begins_at(Height first) { fetch_budget_.log_begins_at(first); }
     void relays_queued(std::size_t bytes);
+    void host_slowdown(std::uint64_t percent) { turnaround_.host_slowdown(percent); }
     [[nodiscard]] ReadTarget read_target() const { return voter_.read_target(); }
     [[nodiscard]] bool is_executed(const BlockRef& block) const;
     void check_invariants() const;

@@ -62,6 +62,10 @@ void Core::relays_queued(std::size_t bytes) {
     conductor_->relays_queued(bytes);
 }
 
+void Core::host_slowdown(std::uint64_t percent) {
+    conductor_->host_slowdown(percent);
+}
+
 bool Core::is_executed(const BlockRef& block) const {
     return conductor_->is_executed(block);
 }

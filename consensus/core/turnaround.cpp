@@ -14,6 +14,8 @@ constexpr std::size_t turn_samples_min = 8;
 constexpr std::uint64_t voting_rounds_allowed = 3;
 // Generous costs of verifying an envelope and of handling an operation, which delay a block before it is accepted.
 constexpr std::uint64_t envelope_cost_us = 150, operation_cost_us = 20;
+// Clients can keep a host busy, so there is a limit to how far its slowness raises those costs.
+constexpr std::uint64_t slowdown_percent_max = 1'000;
 // A sample that exceeds its limit by less than the first margin is noise. One that exceeds it by less than the second
 // counts only partly, so that a busy host needs far longer to look slow than a primary that stalls on purpose.
 constexpr std::uint64_t noise_ms = 5, clearly_slow_ms = 10;
@@ -38,6 +40,10 @@ void Turnaround::begin_turn(ReplicaId primary) {
     slow_ms_ = slow_until_tick_ = 0;
 }
 
+void Turnaround::host_slowdown(std::uint64_t percent) {
+    slowdown_percent_ = std::clamp<std::uint64_t>(percent, 100, slowdown_percent_max);
+}
+
 // An envelope that is never proposed is not judged here. It may have become invalid, and T5 covers the other case.
 // Nor is one that waits behind earlier relays, because it would measure this replica's uplink.
 void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Instant now) {
@@ -54,7 +60,7 @@ void Turnaround::relayed(const Envelope& envelope, const EnvelopePool& pool, Ins
 void Turnaround::excuse_wasted_relays(const EnvelopePool& pool) {
     const EnvelopePool::Wasted wasted = pool.wasted_relays();
     const EnvelopePool::Wasted before = std::exchange(wasted_, wasted).value_or(wasted);
-    excused_us_ += (wasted.envelopes - before.envelopes) * 2 * (setup_.quorum.n - 1) * envelope_cost_us;
+    excuse_work((wasted.envelopes - before.envelopes) * 2 * (setup_.quorum.n - 1) * envelope_cost_us);
     bytes_ += wasted.bytes - before.bytes;
 }
 
@@ -69,7 +75,7 @@ void Turnaround::accepted(const Block& block, const EnvelopePool& pool, Reputati
         operations += envelope.count;
     }
     bytes_ += block.header.body_bytes;
-    excused_us_ += block.envelopes.size() * envelope_cost_us + operations * operation_cost_us;
+    excuse_work(block.envelopes.size() * envelope_cost_us + operations * operation_cost_us);
     // A full block also makes the requests behind it wait for another round of votes.
     if (operations >= limits::block_ops_target || 2 * block.header.body_bytes >= limits::body_bytes_target) {
         excused_us_ += static_cast<std::uint64_t>(voting_ms_.mean() * 1'000);

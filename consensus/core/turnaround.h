@@ -33,6 +33,10 @@ class Turnaround {
     // Records a tick during which this replica's own executor or checkpoint would have held up any primary.
     void busy() { excused_us_ += setup_.options.tick_ms * 1'000; }
 
+    // Scales the time that is deducted for verifying and handling requests, on the assumption that the primary's host
+    // is as slow or as busy as this one.
+    void host_slowdown(std::uint64_t percent);
+
     // What is known about the primary from other sources.
     struct Reputation {
         bool on_trial = false;        // Its last turn ended in a timeout (protocol rule L3).
@@ -57,6 +61,7 @@ class Turnaround {
         std::uint64_t excused_us = 0, bytes = 0;
     };
     [[nodiscard]] std::optional<std::uint64_t> usual_of_others_ms() const;
+    void excuse_work(std::uint64_t usual_us) { excused_us_ += usual_us * slowdown_percent_ / 100; }
     void excuse_wasted_relays(const EnvelopePool& pool);
     void judge(const Sample& sample, Reputation reputation, std::uint64_t allowance_ms, Instant now);
     void charge(std::uint64_t waited_ms, std::uint64_t percent, bool on_trial, std::uint64_t tick);
@@ -64,6 +69,7 @@ class Turnaround {
     const Setup& setup_;
     const Distances& distances_;
     ReplicaId primary_;
+    std::uint64_t slowdown_percent_ = 100;
     std::deque<Sample> open_;  // The relayed envelopes that are not proposed yet, oldest first.
     // Running totals: the time that no primary could have saved, and the size of the accepted blocks and wasted relays.
     std::uint64_t excused_us_ = 0, bytes_ = 0;

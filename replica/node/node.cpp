@@ -173,6 +173,7 @@ void Node::tick() {
     monotonic_ms_ += standing_.options.core.tick_ms;
     peers_.quorum_first().tick(monotonic_ms_);
     core_->relays_queued(port_.backlog(core_->stance().leader, wire::SendClass::relay));
+    core_->host_slowdown(port_.slowdown_percent());
     step(consensus::Tick{});
     clients_.tick(monotonic_ms_);
     tick_reconfiguration();

@@ -92,6 +92,8 @@ class NodePort : public ProposalQueues {
     // Returns this replica's physical time in microseconds, for comparison with the peers' clocks. Block timestamps are
     // based on the same clock.
     [[nodiscard]] virtual std::uint64_t wall_us() = 0;
+    // Returns the argument of Core::host_slowdown().
+    [[nodiscard]] virtual std::uint64_t slowdown_percent() { return 100; }
     // Returns how far the machine's system clock was ahead of wall_us() at its last reading. A port that returns
     // nullopt takes no part in stepping the clocks (protocol rule H6).
     [[nodiscard]] virtual std::optional<std::int64_t> system_lead_us() { return std::nullopt; }

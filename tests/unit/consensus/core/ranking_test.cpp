@@ -100,9 +100,12 @@ void submit_to_backups(TimedCluster& timed, const std::string& text, std::uint64
 
 // The sample is taken only if the rivals leave one of the 16 places for open samples.
 TEST(Turnaround, relays_that_a_client_makes_obsolete_are_not_blamed_on_the_primary) {
-    const auto is_replaced = [](std::uint64_t rivals) {
+    const auto is_replaced = [](std::uint64_t rivals, std::uint64_t delay_ms, std::uint64_t slowdown_percent) {
         TimedCluster timed(shape_of({}, {}));
-        delay_relays_behind_rivals(timed, 20);
+        for (const auto& replica : timed.cluster.replicas) {
+            replica.core->host_slowdown(slowdown_percent);
+        }
+        delay_relays_behind_rivals(timed, delay_ms);
         for (std::uint64_t round = 0; round < 20 && timed.highest_view() == View(0); ++round) {
             for (std::uint64_t i = 1; i <= rivals; ++i) {
                 submit_to_backups(timed, "B", round * rivals + i, 1);
@@ -116,8 +119,11 @@ TEST(Turnaround, relays_that_a_client_makes_obsolete_are_not_blamed_on_the_prima
         }
         return timed.highest_view() > View(0);
     };
-    EXPECT_TRUE(is_replaced(0));
-    EXPECT_FALSE(is_replaced(12));
+    EXPECT_TRUE(is_replaced(0, 20, 100));
+    EXPECT_FALSE(is_replaced(12, 20, 100));
+    EXPECT_TRUE(is_replaced(12, 80, 100));
+    EXPECT_FALSE(is_replaced(12, 80, 800)) << "a slow host takes longer for the same rivals";
+    EXPECT_TRUE(is_replaced(0, 20, UINT64_MAX)) << "the host's slowness counts only up to a limit";
 }
 
 TEST(Turnaround, a_large_obsolete_relay_that_is_still_in_transit_is_not_blamed_on_the_primary) {
