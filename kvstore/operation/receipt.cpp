@@ -22,8 +22,15 @@ tl::unexpected<Error> refuse_receipt(const char* why) {
     return fail(Errc::invalid_argument, std::string("invalid receipt: ") + why);
 }
 
-tl::unexpected<Error> malformed_envelope() {
-    return fail(Errc::corrupted, "cannot decode the operations of an executed envelope");
+Result<ByteView> encoding_of(const ExecutedOperationRef& executed) {
+    if (executed.count == 1) {
+        return executed.operations;
+    }
+    const auto operations = decode_operations(executed.operations, executed.count);
+    if (!operations || executed.index >= operations->size()) {
+        return fail(Errc::corrupted, "cannot decode the operations of an executed envelope");
+    }
+    return (*operations)[executed.index].bytes;
 }
 
 // Returns true if the receipt's operation decodes and, for a successful range read, so does its result.
@@ -109,19 +116,9 @@ std::optional<crypto::Digest> executed_digest_of(const Receipt& receipt) {
 Result<ReceiptTree> receipt_tree(const BlockResults& results) {
     std::vector<crypto::Digest> leaves;
     leaves.reserve(results.operations.size());
-    std::vector<EncodedOperation> operations;
-    const std::uint8_t* parsed = nullptr;  // Identifies the envelope that `operations` was decoded from.
     for (const ExecutedOperationRef& of : results.operations) {
-        if (of.operations.data() != parsed) {
-            auto decoded = decode_operations(of.operations, of.count);
-            if (!decoded) {
-                return malformed_envelope();
-            }
-            operations = std::move(*decoded);
-            parsed = of.operations.data();
-        }
-        LOYAL_ASSERT(of.index < operations.size(), "the operation index must be within its envelope");
-        leaves.push_back(result_leaf(of.client, of.session, operations[of.index].bytes, of.outcome));
+        const ByteView operation = TRY(encoding_of(of));
+        leaves.push_back(result_leaf(of.client, of.session, operation, of.outcome));
     }
     ReceiptTree made{ResultTree(std::move(leaves)), {}};
     ExecutionOpening opening = results.opening;
@@ -133,11 +130,7 @@ Result<ReceiptTree> receipt_tree(const BlockResults& results) {
 Result<Receipt> make_receipt(const BlockResults& results, const ResultTree& tree, std::uint32_t index) {
     LOYAL_ASSERT(index < results.operations.size(), "the result index must be within the block");
     const ExecutedOperationRef& of = results.operations[index];
-    const auto operations = decode_operations(of.operations, of.count);
-    if (!operations || of.index >= operations->size()) {
-        return malformed_envelope();
-    }
-    const ByteView operation = (*operations)[of.index].bytes;
+    const ByteView operation = TRY(encoding_of(of));
     return Receipt{of.client,
                    of.session,
                    {operation.begin(), operation.end()},

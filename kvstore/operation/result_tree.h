@@ -74,11 +74,11 @@ struct ExecutionOpening {
 struct ExecutedOperationRef {
     consensus::ClientId client;
     consensus::SessionId session;
-    // The encoded operations of the whole request batch (envelope) that contains this operation. Points into the
-    // block's body.
+    // A run of encoded operations that contains this one. It points into the block's body. The state machine lists
+    // each operation in a run of its own, because decoding a whole envelope can take tens of milliseconds.
     ByteView operations;
-    std::uint16_t count = 0;  // Number of operations in the envelope.
-    std::uint16_t index = 0;  // Index of this operation within the envelope.
+    std::uint16_t count = 0;  // Number of operations in the run.
+    std::uint16_t index = 0;  // Index of this operation within the run.
     Outcome outcome;
 };
 struct BlockResults {

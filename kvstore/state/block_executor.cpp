@@ -269,12 +269,11 @@ void BlockExecutor::note_result(const Submission& submission, std::size_t index,
         return;
     }
     const consensus::Envelope& envelope = submission.envelope;
+    const ByteView operation = (*submission.operations)[index].bytes;
     if (hashes_results()) {
-        const ByteView operation = (*submission.operations)[index].bytes;
         leaves_.push_back(result_leaf(envelope.client, envelope.session, operation, outcome));
     }
-    executed_.push_back({envelope.client, envelope.session, envelope.operations, envelope.count,
-                         static_cast<std::uint16_t>(index), outcome});
+    executed_.push_back({envelope.client, envelope.session, operation, 1, 0, outcome});
 }
 
 std::vector<ExecutedOperationRef> BlockExecutor::take_results() {

@@ -237,10 +237,7 @@ class BlockEntries {
     }
 
     [[nodiscard]] const kvstore::Operation* decode(const kvstore::ExecutedOperationRef& executed) {
-        if (decoded_from_ != executed.operations.data()) {
-            decoded_from_ = executed.operations.data();
-            decoded_ = kvstore::decode_operations(executed.operations, executed.count);
-        }
+        decoded_ = kvstore::decode_operations(executed.operations, executed.count);
         return decoded_ ? &(*decoded_)[executed.index].operation : nullptr;
     }
 
@@ -329,7 +326,6 @@ class BlockEntries {
     const std::function<bool(const std::string&)>& may_tell_;
     std::vector<AuditEntry> entries_;
     std::map<consensus::ClientId, kvstore::ClientRecord> added_;
-    const std::uint8_t* decoded_from_ = nullptr;
     Result<std::vector<kvstore::EncodedOperation>> decoded_;
     std::size_t next_write_ = 0;
 };

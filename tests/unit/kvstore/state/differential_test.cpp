@@ -181,18 +181,15 @@ class DifferentialRun {
         for (const ExecutedOperationRef& each : chain_.back().second.results->operations) {
             coverage_.statuses.insert(each.outcome.status);
         }
-        note_successes(*block, chain_.back().second);
+        note_successes(chain_.back().second);
     }
-    void note_successes(const consensus::Block& block, const ExecutedBlock& executed) {
-        for (const consensus::Envelope& envelope : block.envelopes) {
-            const auto operations = decode_operations(envelope.operations, envelope.count);
-            for (const ExecutedOperationRef& each : executed.results->operations) {
-                if (each.outcome.status == Status::ok && each.operations.data() == envelope.operations.data()) {
-                    const Operation& operation = operations->at(each.index).operation;
-                    coverage_.succeeded.insert(operation.index());
-                    if (execution_rules_of(operation) == consensus::execution_rules_etcd_limits) {
-                        coverage_.succeeded_since_6.insert(operation.index());
-                    }
+    void note_successes(const ExecutedBlock& executed) {
+        for (const ExecutedOperationRef& each : executed.results->operations) {
+            if (each.outcome.status == Status::ok) {
+                const Operation operation = decode_operations(each.operations, each.count)->at(each.index).operation;
+                coverage_.succeeded.insert(operation.index());
+                if (execution_rules_of(operation) == consensus::execution_rules_etcd_limits) {
+                    coverage_.succeeded_since_6.insert(operation.index());
                 }
             }
         }
