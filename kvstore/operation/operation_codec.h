@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "crypto/canonical.h"
+#include "kvstore/operation/operation.h"
 
 namespace loyal::kvstore {
 
@@ -82,5 +83,8 @@ inline void write_key(crypto::CanonicalWriter& out, ByteView key) {
     const ByteView value = in.sized(limits::value_bytes_max);
     return {value.begin(), value.end()};
 }
+
+// Reads one operation. Leaves the reader in the failed state if the operation is malformed or exceeds a limit.
+[[nodiscard]] Operation read_operation(crypto::CanonicalReader& in);
 
 }  // namespace loyal::kvstore

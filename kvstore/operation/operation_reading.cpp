@@ -324,7 +324,8 @@ MembersStep read_members_step(CanonicalReader& in, std::uint8_t flags) {
     return step;
 }
 
-// Reads one operation. Leaves the reader in the failed state if the operation is malformed or exceeds a limit.
+}  // namespace
+
 Operation read_operation(CanonicalReader& in) {
     const auto kind = in.number<std::uint8_t>();
     const auto flags = in.number<std::uint8_t>();
@@ -364,8 +365,6 @@ Operation read_operation(CanonicalReader& in) {
         default: in.reject(); return Delete{};
     }
 }
-
-}  // namespace
 
 Result<std::vector<EncodedOperation>> decode_operations(ByteView bytes, std::size_t count) {
     if (count == 0 || count > limits::envelope_ops_max) {

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "crypto/canonical.h"
 #include "kvstore/operation/long_keys.h"
+#include "kvstore/state/envelope_cost.h"
 
 namespace loyal::kvstore {
 
@@ -132,6 +133,13 @@ Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     if (auto operations = decode_operations(envelope.operations, envelope.count);
         operations && are_known(*operations, block_.header.execution_rules, context_.format)) {
         submission.operations = std::move(*operations);
+        // Steps that never run must still be decoded. Only the client pays for that, not the block's budget.
+        EnvelopeCost cost;
+        for (const EncodedOperation& each : *submission.operations) {
+            cost.add(each.operation);
+        }
+        submission.work_units = cost.steps;
+        replies.scans = cost.scans;
     }
     if (context_.rules.horizon) {
         submission.expired = block_.header.hlc > envelope.not_after;

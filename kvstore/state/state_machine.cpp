@@ -5,8 +5,10 @@
 #include "base/assert.h"
 #include "kvstore/operation/governed_clients.h"
 #include "kvstore/operation/long_keys.h"
+#include "kvstore/operation/operation_codec.h"
 #include "kvstore/state/block_executor.h"
 #include "kvstore/state/conversion.h"
+#include "kvstore/state/envelope_cost.h"
 #include "kvstore/state/erasure.h"
 #include "kvstore/state/key_reader.h"
 #include "kvstore/state/queries.h"
@@ -40,17 +42,6 @@ bool epoch_needs_block(const LiveState& live) {
                return client == nullptr || !is_operator(*client);
            });
 }
-
-struct CanScan {
-    bool operator()(const Range& range) const { return range.end || range.history; }
-    bool operator()(const Delete& erase) const { return erase.end.has_value(); }
-    bool operator()(const Txn& txn) const {
-        const auto step_scans = [this](const TxnOperation& step) { return std::visit(*this, step); };
-        return std::ranges::any_of(txn.compares, [](const Compare& each) { return each.end.has_value(); }) ||
-               std::ranges::any_of(txn.then, step_scans) || std::ranges::any_of(txn.otherwise, step_scans);
-    }
-    bool operator()(const auto& /*operation*/) const { return false; }
-};
 
 // The tables of format 2 may be erased as soon as write_frozen() has converted them, which is before drop_frozen()
 // switches to the tree. The check follows the lookup, so that it also covers a conversion that ends in the meantime.
@@ -223,14 +214,28 @@ Result<AdmissionResult> StateMachine::admit(const Envelope& envelope) const {
     const auto session = TRY(unless_converted(view.session({envelope.client, envelope.session}),
                                               is_conversion_due(live_.meta), store_, options_.formats));
     AdmissionResult result = judge(envelope, session.get());
-    const auto operations = decode_operations(envelope.operations, envelope.count);
-    const auto is_roomless = [this](const EncodedOperation& each) { return !needs_disk_space(each.operation); };
-    result.takes_no_room = operations && envelope.operations.size() <= limits::roomless_bytes_max &&
-                           std::all_of(operations->begin(), operations->end(), is_roomless);
-    result.scans = operations && std::any_of(operations->begin(), operations->end(), [](const EncodedOperation& each) {
-                       return std::visit(CanScan{}, each.operation);
-                   });
+    if (result.verdict == Admission::admit) {
+        classify(envelope, result);
+    }
     return result;
+}
+
+// An envelope can hold 262,144 transaction steps, which take tens of milliseconds to decode. A client could make the
+// primary alone spend that time, so decoding stops once the result is known.
+void StateMachine::classify(const Envelope& envelope, AdmissionResult& result) const {
+    crypto::CanonicalReader in(envelope.operations);
+    bool is_roomless = envelope.operations.size() <= limits::roomless_bytes_max;
+    EnvelopeCost cost;
+    for (std::uint16_t i = 0; i < envelope.count && (is_roomless || !cost.scans); ++i) {
+        const Operation operation = read_operation(in);
+        if (!in.ok()) {
+            return;
+        }
+        cost.add(operation);
+        is_roomless = is_roomless && !needs_disk_space(operation);
+    }
+    result.scans = cost.scans;
+    result.takes_no_room = is_roomless && envelope.count > 0 && in.finish();
 }
 
 bool StateMachine::needs_disk_space(const Operation& operation) const {
@@ -292,9 +297,10 @@ AdmissionResult StateMachine::judge(const Envelope& envelope, const ExecutedWind
     return is_new ? AdmissionResult{Admission::admit, {}} : result;
 }
 
-Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Query& query) const {
+Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Query& query,
+                                      const ReadCancel& cancel) const {
     if (may_ask(client, query)) {
-        return read_as(live_.clients.find(client), query);
+        return read_as(live_.clients.find(client), query, cancel);
     }
     if (rights_at_door_) {
         return fail(Errc::permission, "this client does not have permission for that read");
@@ -304,10 +310,11 @@ Result<ReadAnswer> StateMachine::read(const consensus::ClientId& client, const Q
 }
 
 Result<ReadAnswer> StateMachine::read(const Query& query) const {
-    return read_as(nullptr, query);
+    return read_as(nullptr, query, {});
 }
 
-Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query& query) const {
+Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query& query,
+                                         const ReadCancel& cancel) const {
     if (format_ == StateFormat::linked_tables && has_long_key(query)) {
         return options_.formats.tree_from
                    ? fail(Errc::unavailable, "this replica has not converted its state to format 3 yet; try again")
@@ -316,6 +323,7 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
     StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
+    view.meter().poll(cancel);
     KeyReader reader(view, meta, last_rules_);
     const QuerySource source{reader, view, meta, live_.clients, last_rules_, live_.leases, live_.ledger, caller};
     Bytes answer = TRY(unless_converted(encoded_answer_to(source, query, limits::range_bytes_max),
@@ -326,15 +334,16 @@ Result<ReadAnswer> StateMachine::read_as(const ClientRecord* caller, const Query
 // Replicas of earlier releases cannot return a page of versions, so their hashes would differ. Only an executed block
 // shows that the cluster has no such replica.
 Result<ReadAnswer> StateMachine::read_versions(const consensus::ClientId& client, const Query& query,
-                                               std::size_t bytes_max) const {
+                                               std::size_t bytes_max, const ReadCancel& cancel) const {
     const auto* range = std::get_if<Range>(&query);
     if (format_ != StateFormat::tree || last_rules_ < execution_rules_version_pages || live_.meta.height.value == 0 ||
         range == nullptr || !KeyReader::lists_versions(*range) || !may_ask(client, query)) {
-        return read(client, query);
+        return read(client, query, cancel);
     }
     StateView view(*engine_, overlay_);
     const StateMeta& meta = live_.meta;
     view.meter().start({options_.work_limits.operation, true});
+    view.meter().poll(cancel);
     KeyReader reader(view, meta, last_rules_);
     VersionPage page;
     const KeyReader::Answer found = TRY(reader.versions(*range, limits::range_bytes_max, page.versions));

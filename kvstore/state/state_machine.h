@@ -29,6 +29,7 @@
 #include "kvstore/state/live_state.h"
 #include "kvstore/state/overlay.h"
 #include "kvstore/state/state_engine.h"
+#include "kvstore/state/work_meter.h"
 #include "kvstore/store/store.h"
 
 namespace loyal::kvstore {
@@ -52,9 +53,10 @@ enum class Admission : std::uint8_t {
 struct AdmissionResult {
     Admission verdict = Admission::admit;
     Replies replies;  // The cached outcomes to respond with, if the request's operations were all executed before.
+    // The remaining members are set only with the verdict `admit`.
     // True if the request needs no additional disk space, so it may be accepted even when the disk is nearly full.
     bool takes_no_room = false;
-    // True if an operation reads or deletes a range of keys, so that the request's size says little about its cost.
+    // True if the request's size says little about its cost (EnvelopeCost).
     bool scans = false;
 };
 
@@ -111,13 +113,15 @@ class StateMachine {
     [[nodiscard]] Result<AdmissionResult> admit(const consensus::Envelope& envelope) const;
     // Serves one page of a query from this replica's current state, doing at most the work allowed for one operation.
     // For a linearizable read, the caller must first wait until the replica has executed far enough (protocol rule R2).
-    // If the client lacks permission, the result is a normal response with Status::denied.
-    [[nodiscard]] Result<ReadAnswer> read(const consensus::ClientId& client, const Query& query) const;
+    // If the client lacks permission, the result is a normal response with Status::denied. A long read calls `cancel`
+    // at intervals, and fails with Errc::unavailable if that returns true.
+    [[nodiscard]] Result<ReadAnswer> read(const consensus::ClientId& client, const Query& query,
+                                          const ReadCancel& cancel = {}) const;
     [[nodiscard]] Result<ReadAnswer> read(const Query& query) const;
     // Like read(), but returns a page of versions where protocol rule R6 allows one. Of a page that is larger than
     // `bytes_max`, it returns only the digest.
     [[nodiscard]] Result<ReadAnswer> read_versions(const consensus::ClientId& client, const Query& query,
-                                                   std::size_t bytes_max) const;
+                                                   std::size_t bytes_max, const ReadCancel& cancel = {}) const;
     // Returns a page of key changes from the history, up to the last block that this replica has executed.
     [[nodiscard]] Result<ChangePage> changes(const ChangeQuery& query) const;
     [[nodiscard]] bool may_ask(const consensus::ClientId& client, const Query& query) const;
@@ -191,7 +195,9 @@ class StateMachine {
  private:
     StateMachine(Store& store, StateFormat format, StateMachineOptions options);
 
-    [[nodiscard]] Result<ReadAnswer> read_as(const ClientRecord* caller, const Query& query) const;
+    [[nodiscard]] Result<ReadAnswer> read_as(const ClientRecord* caller, const Query& query,
+                                             const ReadCancel& cancel) const;
+    void classify(const consensus::Envelope& envelope, AdmissionResult& result) const;
     [[nodiscard]] Result<ExecutedBlock> execute_all(const consensus::Block& block, Changes changes);
     [[nodiscard]] std::optional<consensus::Hlc> due(std::uint8_t rules, bool drops_history) const;
     [[nodiscard]] std::uint8_t rules_in(const consensus::Recovered& recovered) const;

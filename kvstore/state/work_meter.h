@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -38,6 +39,9 @@ struct Allowance {
     bool is_full = false;
 };
 
+// Returns true if a read outside consensus must be given up. Blocks never use it, because it depends on timing.
+using ReadCancel = std::function<bool()>;
+
 class WorkMeter {
  public:
     // Starts a new count with the given allowance. A meter that was never started has no limit, which is the case in
@@ -46,6 +50,12 @@ class WorkMeter {
         allowance_ = allowance;
         used_ = 0;
         interrupted_ = false;
+    }
+    // Makes check() call `cancel` at intervals, and fail with Errc::unavailable if it returns true. `cancel` may be
+    // empty, and must outlive this object.
+    void poll(const ReadCancel& cancel) {
+        cancel_ = &cancel;
+        next_poll_ = cancel ? poll_interval : UINT64_MAX;
     }
     void add(std::uint64_t units) { used_ += prepaid_ ? 0 : units; }
 
@@ -61,6 +71,13 @@ class WorkMeter {
     // Checks the work allowance; call it before each step of a read. Within try_read(), it returns an error once the
     // allowance is used up, which aborts the read. Outside try_read(), it always succeeds.
     [[nodiscard]] Result<void> check() {
+        if (used_ >= next_poll_) {
+            next_poll_ = used_ + poll_interval;
+            if ((*cancel_)()) {
+                return fail(Errc::unavailable,
+                            "the primary gave up this long read in order to serve writes; try another replica");
+            }
+        }
         if (!interruptible_ || !is_spent()) {
             return {};
         }
@@ -86,6 +103,10 @@ class WorkMeter {
     }
 
  private:
+    static constexpr std::uint64_t poll_interval = 256;
+
+    const ReadCancel* cancel_ = nullptr;
+    std::uint64_t next_poll_ = UINT64_MAX;
     std::optional<Allowance> allowance_;
     std::uint64_t used_ = 0;
     bool interruptible_ = false;

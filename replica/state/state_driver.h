@@ -62,7 +62,8 @@ class StateDriver {
     [[nodiscard]] std::optional<kvstore::ExecutedBlock> execute(const consensus::Block& block, kvstore::Changes changes,
                                                                 ExecutionWitness* witness);
     [[nodiscard]] Result<kvstore::AdmissionResult> admit(const consensus::Envelope& envelope) const;
-    [[nodiscard]] Result<kvstore::ReadAnswer> read(const consensus::ClientId& client, const wire::Read& request) const;
+    [[nodiscard]] Result<kvstore::ReadAnswer> read(const consensus::ClientId& client, const wire::Read& request,
+                                                   const kvstore::ReadCancel& cancel = {}) const;
     [[nodiscard]] Result<kvstore::ChangePage> changes(const kvstore::ChangeQuery& query) const;
 
     // Returns true if no more blocks are executed or flushed. The log still has them.

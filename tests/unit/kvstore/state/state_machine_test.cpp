@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/limits.h"
+#include "kvstore/state/envelope_cost.h"
 #include "tests/unit/kvstore/state/due_time.h"
 #include "tests/unit/kvstore/support.h"
 
@@ -225,6 +226,22 @@ TEST(StateMachine, admission_reports_whether_an_envelope_can_scan) {
     compare.end = bytes_of("z");
     EXPECT_TRUE(scans(Txn{{compare}, {del("k")}, {}}));
     EXPECT_TRUE(scans(Txn{{}, {}, {Txn{{}, {all}, {}}}}));
+}
+
+TEST(StateMachine, very_many_transaction_steps_count_as_a_scan_and_are_charged_even_if_they_do_not_run) {
+    Machine machine;
+    Txn txn;
+    txn.otherwise.assign(limits::txn_parts_max, del("k"));
+    Submission submission;
+    submission.operations.assign(EnvelopeCost::plain_steps_max / limits::txn_parts_max, txn);
+    EXPECT_FALSE(must(machine->admit(envelope_of(submission))).scans);
+    submission.operations.emplace_back(txn);
+    EXPECT_TRUE(must(machine->admit(envelope_of(submission))).scans);
+    const ExecutedBlock block = machine.execute({envelope_of(submission)});
+    EXPECT_TRUE(block.replies.at(0).scans);
+    EXPECT_GT(block.replies.at(0).work_units, EnvelopeCost::plain_steps_max);
+    EXPECT_EQ(block.results->operations.at(1).operations.size(), encode_operation(txn).size())
+        << "a receipt must not have to decode the other operations";
 }
 
 // Every log keeps what is compared, whatever becomes of the state.

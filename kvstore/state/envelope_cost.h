@@ -1,0 +1,39 @@
+// EnvelopeCost tells from an envelope's operations whether executing it can cost far more than its size suggests. It is
+// used only for scheduling (docs/internals/shares.md), so results do not depend on it.
+#pragma once
+
+#include <cstddef>
+#include <variant>
+
+#include "kvstore/operation/operation.h"
+
+namespace loyal::kvstore {
+
+struct EnvelopeCost {
+    static constexpr std::size_t plain_steps_max = 16'384;
+
+    // The comparisons, operations and nested transactions in all branches of the transactions.
+    std::size_t steps = 0;
+    // True if an operation reads or deletes a range of keys, or if there are more than `plain_steps_max` steps.
+    bool scans = false;
+
+    void add(const Operation& operation) { std::visit(*this, operation); }
+
+    void operator()(const Range& range) { scans = scans || range.end || range.history; }
+    void operator()(const Delete& erase) { scans = scans || erase.end; }
+    void operator()(const Txn& txn) {
+        steps += txn.compares.size() + txn.then.size() + txn.otherwise.size();
+        scans = scans || steps > plain_steps_max;
+        for (const Compare& compare : txn.compares) {
+            scans = scans || compare.end;
+        }
+        for (const auto* branch : {&txn.then, &txn.otherwise}) {
+            for (const TxnOperation& step : *branch) {
+                std::visit(*this, step);
+            }
+        }
+    }
+    void operator()(const auto& /*operation*/) {}
+};
+
+}  // namespace loyal::kvstore
