@@ -38,6 +38,11 @@ std::size_t bytes_of_change(const Change& change) {
            (change.previous ? change.previous->value.size() : 0);
 }
 
+// A page holds its first change whatever the size, so the limit on reads in progress does not bound the size of these.
+bool is_oversized(const kvstore::ChangePage& page) {
+    return !page.changes.empty() && bytes_of_change(page.changes.front()) > limits::watch_read_bytes_max;
+}
+
 std::size_t long_key_bytes_of(const wire::Watch& asked) {
     const std::size_t bytes = asked.begin.size() + (asked.end ? asked.end->size() : 0);
     return bytes - std::min(bytes, WatchBounds::short_key_bytes);
@@ -707,6 +712,9 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
     const Handle handle = found->first;
     Watch& watch = found->second;
     watch.ticket = 0;
+    // A CPU debt does not count here, because each attempt to read the page could cause one.
+    const bool lacks_space =
+        is_not_reading(watch.link) || (congested(watch.link) && !scheduler_.is_in_debt(links_.at(watch.link).owner));
     if (!page && page.error().code == Errc::permission) {
         end(handle, wire::WatchEndReason::denied);
     } else if (!page && page.error().code == Errc::invalid_argument) {
@@ -716,6 +724,8 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         queue(handle, watch, for_work);
     } else if (page->compacted) {
         end(handle, wire::WatchEndReason::compacted, *page->compacted);
+    } else if (is_oversized(*page) && lacks_space) {
+        queue(handle, watch, for_work);  // The page is read again once the connection can take it.
     } else {
         watch.allowed = true;
         Run run(watch.asked);
@@ -733,6 +743,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
         if (!newest_) {
             newest_ = recent_after_ = wire::end_of(revision);
         }
+        scheduler_.charge(links_.at(watch.link).owner, run.cost() * ns_per_cost);
         // Executions and reads are answered in one order: the state that was read is the newest one here.
         tell(watch, std::move(run.changes), whole ? *newest_ : upto, whole && !is_behind_progress(watch.link));
         if (!watch.live) {

@@ -122,6 +122,22 @@ TEST(WatchHub, a_probe_gets_new_progress_without_waiting_for_a_tick) {
     EXPECT_EQ(world.told_of<WatchProgress>(link).back().upto, wire::end_of(Revision(4)));
 }
 
+TEST(WatchHub, a_large_change_is_not_queued_for_a_connection_that_filled_up_during_the_read) {
+    Committed log;
+    log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
+    log.block();
+    HubWorld world(log);
+    world.execute_all();
+    world.hub.ask(link, watch_of(1, "a"));
+    world.slow.insert(link);
+    world.answer_reads();
+    EXPECT_TRUE(world.told_of<WatchEvents>(link).empty());
+    world.slow.clear();
+    world.tick();
+    world.answer_reads();
+    EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
+}
+
 TEST(WatchHub, who_does_not_read_is_told_so_and_fed_when_it_reads_again) {
     Committed log = some_writes(2);
     WatchBounds bounds;
