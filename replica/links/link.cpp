@@ -357,6 +357,11 @@ void Link::send(SharedBytes frame) {
     if (!limits_.is_between_replicas || wire::send_class_of(kind, frame->size()) == wire::SendClass::bulk) {
         payer_.account->spend(sent_frame_cost + sent_byte_cost * static_cast<std::int64_t>(frame->size()));
     }
+    if (buffers_ && buffers_->unsent_bytes > PartyBuffers::unsent_bytes_closing &&
+        frame->size() > PartyBuffers::small_frame_bytes) {
+        scheduler_.throttles().add(payer_.principal, consensus::Resource::replies);
+        return close("this client or its organization has too many unread responses");
+    }
     queue_.push(std::move(frame), kind);
     count_unsent();
     if (queue_.bytes() > limits_.outbound_bytes_max && !limits_.drop_oldest) {

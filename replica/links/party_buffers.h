@@ -15,6 +15,8 @@ struct PartyBuffers {
     // Above the first limit, a connection that has unsent bytes is not read and gets no large response. Above the
     // second, no connection of the party gets a large response.
     static constexpr std::size_t unsent_bytes_share = std::size_t{24} << 20U, unsent_bytes_max = 2 * unsent_bytes_share;
+    // Replies to writes and receipts cannot wait or be refused. Above this limit, a large one closes its connection.
+    static constexpr std::size_t unsent_bytes_closing = std::size_t{64} << 20U;
     // Only `receivers_max` connections at a time may buffer more than `small_frame_bytes` of an incomplete frame.
     static constexpr std::size_t small_frame_bytes = std::size_t{16} << 10U, receivers_max = 12;
 

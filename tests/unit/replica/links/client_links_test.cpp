@@ -193,6 +193,24 @@ TEST_F(ClientLinksTest, an_organization_receives_only_a_few_large_frames_at_a_ti
     EXPECT_TRUE(until([&] { return got_.size() == senders; }));
 }
 
+TEST_F(ClientLinksTest, a_large_response_that_cannot_wait_closes_its_connection_if_the_party_reads_none) {
+    start_clients();
+    govern();
+    const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);
+    const std::size_t connections = PartyBuffers::unsent_bytes_closing / (2 * response->size()) + 1;
+    for (std::size_t i = 0; i < connections + 2; ++i) {
+        join(i <= connections ? 10 : 30);
+    }
+    for (std::size_t i = 0; i < 2 * connections && i * response->size() <= PartyBuffers::unsent_bytes_closing; ++i) {
+        clients_->send(up_[i / 2].first, response);
+    }
+    clients_->send(up_[0].first, frame("a small one"));
+    clients_->send(up_[connections + 1].first, response);
+    clients_->send(up_[connections].first, response);
+    ASSERT_TRUE(until([&] { return !down_.empty(); }));
+    EXPECT_EQ(down_, std::vector{up_[connections].first});
+}
+
 TEST_F(ClientLinksTest, unread_responses_count_for_the_whole_organization) {
     start_clients();
     govern();
