@@ -275,6 +275,11 @@ class AuditLog::Writer : public std::enable_shared_from_this<Writer> {
             lines_.push_back(line_of(entry.fields, wall_ms));
             in_lines_.add(1, height);
         }
+        // Escaping can make a line six times as long as its key, so the queue's bound does not bound the lines.
+        constexpr std::size_t buffered_lines_max = 1'024;
+        if (lines_.size() >= buffered_lines_max) {
+            flush(false);
+        }
     }
 
     void flush(bool tells_loss) {
