@@ -158,6 +158,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void accuse(const consensus::Accuse& accusation) override;
     void log(const std::string& text) override;
     std::uint64_t wall_us() override;
+    std::uint64_t slowdown_percent() override;
     std::optional<std::int64_t> system_lead_us() override { return clock_.behind_wall_us(); }
     void step_clock() override { clock_monitor_.step(); }
 

@@ -310,6 +310,9 @@ void Replica::on_executor_result(ExecutorResult result) {
                                    }
                                });
     } else if (const auto* changes = std::get_if<ChangesDone>(&result)) {
+        if (workers_.executor) {
+            workers_.executor->answer_taken(changes->bytes);
+        }
         if (changes->denied) {
             services_.audit().denied(caller_of(clients_, 0, changes->denied->client), "watch",
                                      range_of(changes->denied->query));

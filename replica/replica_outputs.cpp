@@ -29,6 +29,27 @@ constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation 
 // then run up a correct client's debt with copies.
 constexpr CpuTime relay_cost{150'000};
 
+// Returns how many times as long this CPU takes to verify a signature as rule T7 assumes, or 1 if it is faster.
+double cpu_slowdown() {
+    constexpr std::chrono::duration<double, std::micro> assumed{60};
+    const crypto::Identity signer = crypto::Identity::from_seed({});
+    const crypto::Signature signature = signer.sign({});
+    CpuTime fastest = CpuTime::max();
+    for (int i = 0; i < 8; ++i) {
+        const CpuTime before = thread_cpu_time();
+        (void)crypto::Ed25519Verifier().verify(signer.public_key(), {}, signature);
+        fastest = std::min(fastest, thread_cpu_time() - before);
+    }
+    return std::max(1.0, fastest / assumed);
+}
+
+// A Byzantine primary can order a client's envelope again and again, which must not keep that client resting.
+bool is_first_execution(const kvstore::Replies& replies, consensus::Height height) {
+    return !replies.asked_again && std::ranges::any_of(replies.outcomes, [height](const kvstore::Outcome& outcome) {
+        return outcome.height == height && outcome.status == kvstore::Status::ok;
+    });
+}
+
 // A block with at most one envelope means that the load is low, so the event loop can afford to wait for the write.
 bool is_short(const consensus::Persist& persist) {
     return persist.records.size() <= short_write_records &&
@@ -118,16 +139,16 @@ ChargePtr Replica::charge_peer(consensus::ReplicaId peer, CpuTime estimate) {
 
 // A relayed envelope is charged in advance, unless its client has sent it too. The pool bounds how many are pending.
 bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope, bool scans) {
-    const std::optional<Payer> payer = payer_of(link);
-    if (!payer || pending_writes_.contains(envelope)) {
+    if (link == from_pool || pending_writes_.contains(envelope)) {
         return true;
     }
+    // A client pays even if it has closed its connection meanwhile.
+    const Payer payer = relayed_by(link) ? *payer_of(link) : scheduler_.payer(principal_of(envelope.client));
     if (relayed_by(link)) {
         const auto bytes = static_cast<std::int64_t>(envelope.bytes.size());
-        payer->account->spend(envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes);
-    } else if (!pending_writes_.add(envelope, *payer, payer->account->estimate(operation_cost, envelope.count),
-                                    scans)) {
-        throttled(payer->principal, consensus::Resource::writes);
+        payer.account->spend(envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes);
+    } else if (!pending_writes_.add(envelope, payer, payer.account->estimate(operation_cost, envelope.count), scans)) {
+        throttled(payer.principal, consensus::Resource::writes);
         return false;
     }
     return true;
@@ -145,10 +166,12 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
 void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
     for (const kvstore::Replies& replies : block.replies) {
         const CpuTime cost = envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units);
-        if (!replies.outcomes.empty()) {
-            pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq);
-        }
+        const bool was_pending = !replies.outcomes.empty() &&
+                                 pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq);
         charge_client(replies.client, replies.outcomes.size(), cost);
+        if (replies.scans && (was_pending || is_first_execution(replies, block.height))) {
+            PendingWrites::rest_after(*scheduler_.payer(principal_of(replies.client)).account, cost);
+        }
     }
 }
 
@@ -214,6 +237,7 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
                 fail(Errc::unavailable, "this client or its organization has too many reads queued; try again")});
             return;
         }
+        queued.gives_way = node_.standing().primary == self_ && membership_.quorum().fb > 0;
         const CpuTime cost = usual_cost_of(queued.request);
         queued.charge =
             charge(link, cost == lookup_cost ? 0 : kvstore::encode_query(queued.request.query).size(), cost);
@@ -265,6 +289,11 @@ void Replica::state_chunk(consensus::ReplicaId from, consensus::StateChunk chunk
 
 std::uint64_t Replica::wall_us() {
     return clock_.now_us();
+}
+
+std::uint64_t Replica::slowdown_percent() {
+    static const double of_cpu = cpu_slowdown();
+    return static_cast<std::uint64_t>(100 * of_cpu * scheduler_.contention());
 }
 
 void Replica::log(const std::string& text) {

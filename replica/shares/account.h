@@ -20,6 +20,11 @@ using CpuTime = std::chrono::nanoseconds;
 // The cost of reading a socket, which arises outside the turns of the connection's principal.
 inline constexpr CpuTime received_byte_cost{1};
 
+// The executor does not interrupt a block or a read, so other parties wait while it runs. After work that took at least
+// `long_work`, a party with rivals gets no more of that kind for `long_work_rests` times as long.
+inline constexpr CpuTime long_work = std::chrono::milliseconds(4);
+inline constexpr int long_work_rests = 2;
+
 // Returns the CPU time that the calling thread has used. Unlike elapsed time, it does not grow while the thread is
 // preempted.
 [[nodiscard]] inline CpuTime thread_cpu_time() {
@@ -52,8 +57,11 @@ struct Account {
     const std::shared_ptr<Usage> of_kind;  // The sum over all parties of the same kind.
     // The fraction of a core to which a worker thread slows down the party's long tasks. It is 1 without a CPU limit.
     std::atomic<double> worker_pace{1};
+    std::atomic<bool> has_rivals{false};  // True while a client of another party is sending requests.
     // The executor refuses the party's reads that it queued before this time. No other thread uses it.
     std::chrono::steady_clock::time_point reads_refused_before;
+    // Until this time, the party's long reads give way on the primary. Only the executor uses it.
+    std::chrono::steady_clock::time_point reads_give_way_until;
 
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.
@@ -65,6 +73,7 @@ struct Account {
     CpuTime request_cost{};
     CpuTime pending_scans{};    // The estimated cost of the party's pending envelopes with scans (PendingWrites).
     CpuTime costliest_write{};  // The highest charge for one of its envelopes, which halves every second.
+    std::chrono::steady_clock::time_point scans_rest_until;
     // The fraction of a core that the party may use, or nullopt if it has no limit (cpu_limits.h).
     std::optional<double> cpu_limit;
     // Under a limit, the party has paid for `paid_ns` of its CPU time once `paid_at` has passed.

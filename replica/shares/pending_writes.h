@@ -18,6 +18,8 @@ class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;
     static constexpr std::chrono::seconds counted_for{1};
+    // A refused client must get its turn before its request times out.
+    static constexpr std::chrono::seconds rest_max{2};
     // With these estimates, the scans that a party has pending fit one block, and so share one work budget.
     static constexpr CpuTime scan_operation_cost = std::chrono::microseconds(200);
     static constexpr CpuTime pending_scans_max = std::chrono::milliseconds(50);
@@ -26,11 +28,13 @@ class PendingWrites {
         return entries_.contains(key_of(envelope));
     }
     // Adds an envelope that its client has sent. An envelope that `scans` can cost all that a party may use of a block,
-    // whatever its size. Returns false instead if the party has enough of those pending.
+    // whatever its size. Returns false instead if the party has enough of those pending, or must rest after
+    // the last ones.
     [[nodiscard]] bool add(const consensus::Envelope& envelope, const Payer& payer, CpuTime estimate, bool scans,
                            Clock::time_point now = Clock::now()) {
         Account& account = *payer.account;
-        if (scans && account.pending_scans >= pending_scans_max) {
+        const bool rests = account.has_rivals && now < account.scans_rest_until;
+        if (scans && (rests || account.pending_scans >= pending_scans_max)) {
             return false;
         }
         const CpuTime of_scans =
@@ -41,12 +45,21 @@ class PendingWrites {
         }
         return true;
     }
-    // Removes the session's envelopes up to operation `last`.
-    void executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last) {
+    // Records that an envelope with scans took `time` to execute.
+    static void rest_after(Account& account, CpuTime time, Clock::time_point now = Clock::now()) {
+        if (time >= long_work && account.has_rivals) {
+            const Clock::time_point until = std::max(account.scans_rest_until, now) + time * long_work_rests;
+            account.scans_rest_until = std::min(until, now + rest_max);
+        }
+    }
+    // Removes the session's envelopes up to operation `last`. Returns true if there were any.
+    bool executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last) {
         const Operation first{client, session, consensus::Seq(0)}, end{client, session, last};
+        const std::size_t before = entries_.size();
         for (auto entry = entries_.lower_bound({first, {}}); entry != entries_.end() && entry->first.first <= end;) {
             entry = remove(entry);
         }
+        return entries_.size() < before;
     }
     void expire(Clock::time_point now) {
         for (auto entry = entries_.begin(); entry != entries_.end();) {

@@ -35,6 +35,9 @@ constexpr double slack_growth = 1.05, slack_drop = 1.4, slack_max = 16;
 constexpr auto relay_delay_remembered = 10s;
 // A party is no rival once it has had no new or unfinished request for this long, however busy it was before.
 constexpr auto rival_lasts = 150ms;
+// For long work, a client is a rival at a far lower rate than for the CPU limits, because each of its requests can wait
+// for that work. A status poll every second rarely reaches it.
+constexpr double delayed_rival_requests_per_s = 2;
 // The weight of the last review in the averages.
 constexpr double review_weight = 0.075;
 // The same for the averages that show a shortage. A single preemption must not look like one.
@@ -233,7 +236,8 @@ void Scheduler::review(Clock::time_point now) {
     std::erase_if(accounts_, [now](const auto& entry) {
         const Account& account = *entry.second;
         return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now &&
-               account.requests_per_s < rival_requests_per_s && account.costliest_write < turn_length;
+               account.requests_per_s < delayed_rival_requests_per_s && account.costliest_write < turn_length &&
+               account.scans_rest_until <= now;
     });
     const double reviews = elapsed_s / Seconds(review_interval).count();
     const double weight = std::min(1.0, review_weight * reviews);
@@ -265,7 +269,13 @@ void Scheduler::review(Clock::time_point now) {
     clients_contend_ = slack_ && std::ranges::count_if(uses, is_active_client) > 1;
     const auto limits = slack_ ? cpu_limits(uses) : std::vector<std::optional<double>>(uses.size());
     auto limit = limits.begin();
-    for (const auto& [party, account] : accounts_) {
+    const auto is_sending = [](const auto& entry) {
+        return entry.first.kind == Party::Kind::client && entry.second->requests_per_s >= delayed_rival_requests_per_s;
+    };
+    const std::ptrdiff_t senders = std::ranges::count_if(accounts_, is_sending);
+    for (const auto& entry : accounts_) {
+        const auto& [party, account] = entry;
+        account->has_rivals = senders > (is_sending(entry) ? 1 : 0);
         if (!account->cpu_limit || hooks_.is_needed(party)) {
             account->paid_ns = account->reviewed_ns;  // Time that was used without a limit is not owed.
             account->paid_at = {};

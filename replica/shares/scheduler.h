@@ -70,6 +70,9 @@ class Scheduler {
     void charge(const Payer& payer, CpuTime time);
     // Resumes the parties that are within their share again. A timer does that too, but later.
     void resume();
+    // Returns how many times as long the event loop's work has recently taken because it had to wait for a core. The
+    // result is 1 while no party is busy.
+    [[nodiscard]] double contention() const { return loop_runs_ > 0 ? 1 + loop_waits_ / loop_runs_ : 1; }
     // Runs no more jobs.
     void stop();
 

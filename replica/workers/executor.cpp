@@ -31,6 +31,10 @@ constexpr std::chrono::milliseconds copy_quota_use_every{200};
 // What it costs to read, hash, encrypt and send a byte of a result.
 constexpr CpuTime answer_byte_cost{4};
 constexpr std::chrono::milliseconds paced_backlog_max{300};
+// A stale read can use only one replica, so the primary finishes a party's long read now and then. Its next ones give
+// way for long enough that the backup replicas forget the delay (rule T7).
+constexpr std::chrono::milliseconds give_way_min{500};
+constexpr int give_way_factor = 8;
 // A party's single-key reads do not wait behind its scans.
 enum ReadLane : std::uint8_t { lookup_lane, scan_lane, history_lane };
 
@@ -87,6 +91,14 @@ std::chrono::steady_clock::time_point steady_time_of(std::uint64_t monotonic_us)
     return std::chrono::steady_clock::time_point(std::chrono::microseconds(monotonic_us));
 }
 
+std::size_t bytes_in(const kvstore::ChangePage& page) {
+    std::size_t bytes = 0;
+    for (const kvstore::Change& change : page.changes) {
+        bytes += change.key.size() + change.now.value.size() + (change.previous ? change.previous->value.size() : 0);
+    }
+    return bytes;
+}
+
 ChargePtr charge_of(const ExecutorTask& task) {
     return std::visit(
         [](const auto& one) -> ChargePtr {
@@ -136,6 +148,7 @@ Executor::~Executor() {
 void Executor::submit(ExecutorTask task) {
     unfinished_.fetch_add(1, std::memory_order_relaxed);
     waiting_blocks_.fetch_add(std::holds_alternative<ExecuteTask>(task) ? 1 : 0, std::memory_order_relaxed);
+    waiting_admissions_.fetch_add(std::holds_alternative<AdmitTask>(task) ? 1 : 0, std::memory_order_relaxed);
     queue_.push(std::move(task));
 }
 
@@ -264,6 +277,7 @@ void Executor::serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::
             elapsed.emplace_back(charge ? charge->payer().account : nullptr, CpuTime());
         }
         std::visit([this](auto& one) { handle(one); }, task);
+        waiting_admissions_.fetch_sub(std::holds_alternative<AdmitTask>(task) ? 1 : 0, std::memory_order_relaxed);
         unfinished_.fetch_sub(are_reads ? 0 : 1, std::memory_order_release);
         const auto before = std::exchange(now, std::chrono::steady_clock::now());
         tasks.charge(flow, now - before);
@@ -283,15 +297,20 @@ Flow Executor::flow_of(const ReadTask& task) const {
 
 // The size of a result is unknown until it is read, so a party can queue far more work than it has reserved. Its CPU
 // limit therefore applies to that backlog too, and the part that has waited for long is refused.
-void Executor::rest_after(const ReadTask& task, std::size_t answer_bytes) {
-    const double pace = task.charge && !here_ ? task.charge->payer().account->worker_pace.load() : 1;
-    if (pace < 1 && answer_bytes > short_answer_bytes) {
-        const auto rest =
-            std::chrono::duration_cast<CpuTime>(answer_byte_cost * (static_cast<double>(answer_bytes) / pace));
-        const auto now = std::chrono::steady_clock::now();
-        reads_.block(flow_of(task), true);
-        resting_.emplace(now + rest, flow_of(task));
-        task.charge->payer().account->reads_refused_before = now - paced_backlog_max;
+void Executor::rest_after(const ChargePtr& charge, const Flow& flow, CpuTime took, std::size_t answer_bytes) {
+    if (!charge || here_) {
+        return;
+    }
+    Account& account = *charge->payer().account;
+    CpuTime rest = took >= long_work && account.has_rivals ? took * long_work_rests : CpuTime();
+    if (const double pace = account.worker_pace; pace < 1 && answer_bytes > short_answer_bytes) {
+        const auto paced = answer_byte_cost * (static_cast<double>(answer_bytes) / pace);
+        rest = std::max(rest, std::chrono::duration_cast<CpuTime>(paced));
+        account.reads_refused_before = std::chrono::steady_clock::now() - paced_backlog_max;
+    }
+    if (rest > CpuTime()) {
+        reads_.block(flow, true);
+        resting_.emplace(std::chrono::steady_clock::now() + rest, flow);
     }
 }
 
@@ -456,15 +475,32 @@ void Executor::handle(ReadTask& task) {
         return finish(ReadDone{task.link, std::move(task.request), task.lock, fail(Errc::unavailable, why),
                                std::move(task.charge), true});
     }
-    Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request);
+    const bool is_timed = !is_short(task);  // Reading the CPU clock is a system call.
+    const CpuTime began = is_timed ? thread_cpu_time() : CpuTime();
+    const auto took = [is_timed, began] { return is_timed ? thread_cpu_time() - began : CpuTime(); };
+    const auto delays_writes = [&] {
+        return task.gives_way && task.charge && waiting_blocks_ + waiting_admissions_ > 0 && took() >= long_work;
+    };
+    bool gave_way = false;
+    const auto must_give_way = [&] {
+        gave_way =
+            delays_writes() && std::chrono::steady_clock::now() < task.charge->payer().account->reads_give_way_until;
+        return gave_way;
+    };
+    Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request, std::cref(must_give_way));
+    if (!gave_way && delays_writes()) {
+        task.charge->payer().account->reads_give_way_until =
+            std::chrono::steady_clock::now() + give_way_min + give_way_factor * took();
+    }
     const std::size_t bytes = answer ? answer->result.size() : 0;
     answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
     const std::size_t read_bytes = answer ? bytes + answer->withheld_bytes : 0;
     if (here_ && read_bytes > short_answer_bytes) {
         not_here_yet_ = std::chrono::steady_clock::now() + not_here_for;
     }
-    rest_after(task, read_bytes);
-    finish(ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge)});
+    rest_after(task.charge, flow_of(task), took(), read_bytes);
+    finish(
+        ReadDone{task.link, std::move(task.request), task.lock, std::move(answer), std::move(task.charge), gave_way});
 }
 
 void Executor::handle(ChangesTask& task) {
@@ -473,8 +509,12 @@ void Executor::handle(ChangesTask& task) {
             task.ticket, fail(Errc::permission, "this client does not have permission to read these keys"), {}, task});
         return;
     }
+    const CpuTime began = thread_cpu_time();
     Result<kvstore::ChangePage> page = driver_.changes(task.query);
-    finish(ChangesDone{task.ticket, std::move(page), machine_.revision()});
+    const std::size_t bytes = page ? bytes_in(*page) : 0;
+    answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+    rest_after(task.charge, {principal_of(task.charge), history_lane}, thread_cpu_time() - began, bytes);
+    finish(ChangesDone{task.ticket, std::move(page), machine_.revision(), std::nullopt, bytes});
 }
 
 void Executor::start_flush(kvstore::Durability durability) {

@@ -49,6 +49,9 @@ struct ReadTask {
     wire::Read request;
     consensus::Height lock;
     ChargePtr charge = nullptr;
+    // If true, the read may be given up once it has run for long while a block or an admission check waits. The backup
+    // replicas would otherwise blame the primary for a delay that a client has caused there alone (rule T7).
+    bool gives_way = false;
     std::chrono::steady_clock::time_point queued =
         std::chrono::steady_clock::time_point::max();  // Set by the executor.
 };
@@ -73,13 +76,14 @@ struct ReadDone {
     consensus::Height lock;
     Result<kvstore::ReadAnswer> answer;
     ChargePtr charge = nullptr;
-    bool is_throttled = false;  // True if the read was refused because of its party's CPU limit.
+    bool is_throttled = false;  // True if the read was refused because of its party's CPU limit, or gave way.
 };
 struct ChangesDone {
     std::uint64_t ticket = 0;
     Result<kvstore::ChangePage> page;
     kvstore::Revision revision;  // Revision of the state that the changes were read from.
     std::optional<ChangesTask> denied = {};
+    std::size_t bytes = 0;  // The size of the page's keys and values.
 };
 // Reports that the state is corrupt. It is sent only once; later reads fail with Errc::unavailable.
 struct StateFailed {
@@ -134,8 +138,8 @@ class Executor final : private ExecutionPort {
     // Stops without writing anything more. Used when the state is discarded.
     void abandon();
 
-    // Reports that the event loop has sent or discarded a read result of size `bytes`. The executor serves no reads
-    // while too many bytes of results wait for that.
+    // Reports that the event loop has sent or discarded a read result or a page of changes of size `bytes`. The
+    // executor serves no reads while too many bytes of results wait for that.
     void answer_taken(std::size_t bytes);
 
     [[nodiscard]] std::size_t waiting() const { return queue_.size(); }
@@ -172,7 +176,7 @@ class Executor final : private ExecutionPort {
     }
     void serve(FairQueue<ExecutorTask>& tasks, std::chrono::steady_clock::duration slice);
     [[nodiscard]] Flow flow_of(const ReadTask& task) const;
-    void rest_after(const ReadTask& task, std::size_t answer_bytes);
+    void rest_after(const ChargePtr& charge, const Flow& flow, CpuTime took, std::size_t answer_bytes);
     void end_rests(std::chrono::steady_clock::time_point until);
     void refuse_waiting_tasks();
     // Precondition: `machine_mutex_` is held.
@@ -211,7 +215,7 @@ class Executor final : private ExecutionPort {
     std::multimap<std::chrono::steady_clock::time_point, Flow> resting_;
     // Number of submitted tasks that an inline task must not overtake: those in `queue_`, and admission checks.
     std::atomic<std::size_t> unfinished_{0};
-    std::atomic<std::size_t> waiting_blocks_{0};
+    std::atomic<std::size_t> waiting_blocks_{0}, waiting_admissions_{0};
     mutable std::mutex quota_mutex_;
     mutable std::vector<kvstore::QuotaUse> quota_use_;  // Guarded by `quota_mutex_`.
     // Guards the state machine and all members below, except atomics and queues. It is held by the executor thread, or

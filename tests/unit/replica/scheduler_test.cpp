@@ -206,6 +206,31 @@ TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_a
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
+TEST(PendingWritesTest, a_party_with_rivals_rests_after_long_scans) {
+    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    Account& account = *payer.account;
+    const PendingWrites::Clock::time_point start = PendingWrites::Clock::now();
+    const auto takes = [&](bool scans, std::chrono::milliseconds after) {
+        PendingWrites pending;
+        const bool is_taken = pending.add(envelope_number(1), payer, CpuTime(), scans, start + after);
+        pending.executed({}, {}, consensus::Seq(1));
+        return is_taken;
+    };
+    PendingWrites::rest_after(account, 100ms, start);
+    account.has_rivals = true;
+    PendingWrites::rest_after(account, long_work / 2, start);
+    EXPECT_TRUE(takes(true, 0ms)) << "neither work that was done alone nor short work counts";
+    PendingWrites::rest_after(account, 100ms, start);
+    PendingWrites::rest_after(account, 50ms, start);
+    EXPECT_FALSE(takes(true, 299ms));
+    EXPECT_TRUE(takes(false, 0ms));
+    EXPECT_TRUE(takes(true, 300ms));
+    PendingWrites::rest_after(account, 100s, start);
+    EXPECT_TRUE(takes(true, PendingWrites::rest_max));
+    account.has_rivals = false;
+    EXPECT_TRUE(takes(true, 0ms));
+}
+
 class SchedulerTest : public test::LoopTest {
  protected:
     SchedulerHooks hooks() {
@@ -335,6 +360,27 @@ TEST_F(SchedulerTest, a_limit_ends_when_the_rival_stops_however_busy_that_was) {
         ASSERT_TRUE(until([&] { return samples_ > seen; }));
     }
     EXPECT_LE(limited_reviews, 8);
+}
+
+TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
+    const Payer loader = scheduler_.payer(key_in("d", 1)), rival = scheduler_.payer(key_in("a", 2));
+    const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
+    std::uint64_t requests = 0;
+    std::function<void()> run = [&] {
+        loader.account->spend(1s);
+        ++loader.account->requests;
+        ++peer.account->requests;
+        rival.account->requests += requests;
+        scheduler_.post_input(peer, run);
+    };
+    run();
+    ASSERT_TRUE(until([&] { return rival.account->has_rivals.load(); }));
+    EXPECT_FALSE(loader.account->has_rivals);
+    requests = 1;
+    EXPECT_TRUE(until([&] { return loader.account->has_rivals.load(); }));
+    EXPECT_EQ(scheduler_.contention(), 1);
+    is_short_of_cpu_ = true;
+    EXPECT_TRUE(until([&] { return scheduler_.contention() > 1.9; }));
 }
 
 TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {

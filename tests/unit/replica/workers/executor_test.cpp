@@ -25,6 +25,8 @@ class TestDisk final : public kvstore::Store {
         ++reads;
         const std::lock_guard allowed(reads_gate);
         std::this_thread::sleep_for(read_takes.load());
+        for (const CpuTime end = thread_cpu_time() + read_computes.load(); thread_cpu_time() < end;) {
+        }
         if (damaged) {
             return fail(Errc::corrupted, "a record does not match its seal");
         }
@@ -48,6 +50,7 @@ class TestDisk final : public kvstore::Store {
     std::atomic<bool> full{false}, damaged{false};
     std::atomic<int> reads{0}, attempts{0}, writes{0}, syncs{0};
     std::atomic<std::chrono::milliseconds> write_takes{0ms}, read_takes{0ms};
+    std::atomic<CpuTime> read_computes{};
     std::mutex reads_gate;  // reads wait while a test holds it
 
  private:
@@ -226,6 +229,65 @@ TEST(ExecutorTest, a_backlog_of_large_reads_that_a_cpu_limit_holds_up_is_refused
         return read != nullptr && !read->answer && read->is_throttled && read->charge;
     };
     EXPECT_GE(std::ranges::count_if(results, is_refused), 20);
+}
+
+ReadTask scan_of(char client, ChargePtr charge) {
+    ReadTask task{1, kvstore::test::client_of(client), {}, Height(0), std::move(charge)};
+    task.request.query = kvstore::Range{{}, Bytes{}};
+    return task;
+}
+
+TEST(ExecutorTest, a_party_with_rivals_rests_after_a_long_read) {
+    ExecutorRig rig;
+    rig.disk.read_computes = 10 * long_work;
+    const ChargePtr charge = charge_to('r');
+    charge->payer().account->has_rivals = true;
+    const auto began = std::chrono::steady_clock::now();
+    rig.executor.submit(scan_of('r', charge));
+    rig.executor.submit(scan_of('r', charge));
+    ASSERT_EQ(rig.waiter.collect(rig.results, 2).size(), 2U);
+    EXPECT_GE(std::chrono::steady_clock::now() - began, (2 + long_work_rests) * 10 * long_work);
+}
+
+TEST(ExecutorTest, a_long_read_on_the_primary_gives_way_to_a_waiting_write) {
+    ExecutorOptions options;
+    options.flush.freeze_ms = 3'600'000;  // A flush would read the disk too.
+    ExecutorRig rig(options);
+    kvstore::test::Submission submission;
+    while (submission.operations.size() < limits::envelope_ops_max) {
+        submission.operations.push_back(kvstore::test::put(std::to_string(submission.operations.size()), "v"));
+    }
+    auto block = kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms);
+    rig.execute({block});
+    ASSERT_EQ(rig.waiter.collect(rig.results, 1).size(), 1U);
+    rig.disk.read_computes = long_work;
+    const ChargePtr charge = charge_to('r');
+    const auto is_served = [&](bool is_primary, bool block_waits) {
+        {
+            const std::lock_guard closed(rig.disk.reads_gate);
+            const int reads = rig.disk.reads;
+            ReadTask task = scan_of('r', charge);
+            task.gives_way = is_primary;
+            rig.executor.submit(std::move(task));
+            while (rig.disk.reads == reads) {
+                std::this_thread::yield();
+            }
+            if (block_waits) {
+                block = kvstore::test::block_on(block, {}, kvstore::test::start_ms + block->header.height.value);
+                rig.execute({block});
+            }
+        }
+        const ReadDone done = std::get<ReadDone>(rig.waiter.collect(rig.results, block_waits ? 2 : 1).at(0));
+        EXPECT_EQ(done.is_throttled, !done.answer);
+        EXPECT_TRUE(done.answer || done.answer.error().code == Errc::unavailable);
+        return done.answer.has_value();
+    };
+    EXPECT_TRUE(is_served(true, true)) << "the first one finishes";
+    EXPECT_GT(charge->payer().account->reads_give_way_until, std::chrono::steady_clock::time_point());
+    charge->payer().account->reads_give_way_until = std::chrono::steady_clock::time_point::max();
+    EXPECT_TRUE(is_served(true, false));
+    EXPECT_TRUE(is_served(false, true));
+    EXPECT_FALSE(is_served(true, true));
 }
 
 TEST(ExecutorTest, reads_from_a_cold_page_cache_do_not_delay_blocks) {
@@ -454,6 +516,27 @@ TEST(ExecutorTest, answers_that_nobody_takes_are_bounded) {
         << "the last read waits, a block does not";
     rig.executor.answer_taken(2 * limits::early_value_bytes_max);
     EXPECT_TRUE(std::get<ReadDone>(rig.waiter.collect(rig.results, 1).at(0)).answer);
+}
+
+TEST(ExecutorTest, pages_of_changes_count_toward_the_bound_on_answers) {
+    ExecutorRig rig;
+    kvstore::test::Submission submission;
+    submission.operations = {kvstore::test::put("key", std::string(limits::early_value_bytes_max, 'v'))};
+    const auto first =
+        kvstore::test::block_on(nullptr, {kvstore::test::envelope_of(submission)}, kvstore::test::start_ms + 1);
+    rig.execute({first});
+    const std::size_t fit = limits::read_answers_bytes_max / limits::early_value_bytes_max;
+    for (std::uint64_t ticket = 0; ticket <= fit; ++ticket) {
+        rig.executor.submit(ChangesTask{kvstore::test::client_of('r'), ticket, {{}, {}, Bytes{}}});
+    }
+    const auto results = rig.waiter.collect(rig.results, 1 + fit);
+    ASSERT_EQ(results.size(), 1 + fit);
+    rig.execute({kvstore::test::block_on(first, {}, kvstore::test::start_ms + 2)});
+    const auto meanwhile = rig.waiter.collect(rig.results, 1);
+    ASSERT_EQ(meanwhile.size(), 1U);
+    EXPECT_TRUE(std::holds_alternative<kvstore::ExecutedBlock>(meanwhile[0])) << "the last page waits";
+    rig.executor.answer_taken(std::get<ChangesDone>(results.back()).bytes);
+    EXPECT_TRUE(std::get<ChangesDone>(rig.waiter.collect(rig.results, 1).at(0)).page);
 }
 
 TEST(ExecutorTest, a_large_overlay_is_written_in_the_background) {
