@@ -14,7 +14,7 @@ import rig
 from versus.machine import cpu_seconds, memory_of
 from versus.metrics import scrape
 
-MODES = ("one", "many", "reconnect", "deaf")
+MODES = ("one", "many", "reconnect", "deaf", "primary")
 TOOL = rig.PROGRAMS / "loyal-flood"
 HONEST_RATE = 200
 STEADY = f"--rate {HONEST_RATE} --mix 50/50 --keys 100"
@@ -65,15 +65,16 @@ class Flood:
         """Returns how much these counters have grown on each replica since the flood began."""
         return [total(scrape(port), *prefixes) - total(old, *prefixes) for port, old in zip(self.ports, self.before)]
 
-    def arrives(self) -> bool:
-        """Waits until every replica has counted frames that only the flood can explain. Other clients must be idle."""
+    def arrives(self, targets: int | None = None) -> bool:
+        """Waits until every replica, or each of the first `targets`, has counted frames that only the flood can
+        explain. Other clients must be idle."""
         wanted = min(max((64 << 10) // self.frame_bytes, 4), 1000 if self.kind == "replica" else 8)
         counter = "loyal_peer" if self.kind == "replica" else "loyal_client"
         end = time.monotonic() + ARRIVAL_S
         while time.monotonic() < end:
             if (
-                min(self.growth(f"{counter}_frames_in_total")) >= wanted
-                and min(self.growth(f"{counter}_bytes_in_total")) >= wanted * self.frame_bytes / 2
+                min(self.growth(f"{counter}_frames_in_total")[:targets]) >= wanted
+                and min(self.growth(f"{counter}_bytes_in_total")[:targets]) >= wanted * self.frame_bytes / 2
             ):
                 return True
             time.sleep(0.05)
@@ -182,7 +183,7 @@ class Arena:
             words = [self.tool, name, self.cluster.folder, mode, seconds * (1 + with_times), *self.keys]
             flood = Flood(words, self.kind, self.ports, at_end)
             began = time.monotonic()
-            outcome.frame_bytes, outcome.arrived = flood.frame_bytes, flood.arrives()
+            outcome.frame_bytes, outcome.arrived = flood.frame_bytes, flood.arrives(1 if mode == "primary" else None)
             arrived, cpu_s = time.monotonic(), cpu_seconds([flood.process.pid])
             steady = self.honest(STEADY, seconds, outcome, memory)
             outcome.failures = steady["errors"] if steady else int(HONEST_RATE * seconds)

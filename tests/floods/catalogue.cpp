@@ -100,6 +100,36 @@ kvstore::Range sorted_range() {
     return range;
 }
 
+// Returns a read that sorts as many keys as one read may, after writing them.
+kvstore::Range long_sorted_range(const Sender& sender) {
+    for (std::size_t written = 0; written < kvstore::range_count_max;) {
+        std::vector<kvstore::Txn> transactions(100);
+        for (kvstore::Txn& txn : transactions) {
+            while (txn.then.size() < 125) {
+                txn.then.emplace_back(kvstore::Put{bytes_of("d/many/" + std::to_string(written++)), {}});
+            }
+        }
+        (void)sender.execute(sender.envelope({transactions.begin(), transactions.end()}));
+    }
+    kvstore::Range range = sorted_range();
+    range.begin = bytes_of("d/many/");
+    range.end = kvstore::end_of_prefix(range.begin);
+    range.reverse = true;
+    return range;
+}
+
+// Returns transactions that have nearly as many steps as fit an envelope, most of them in branches that do not run.
+Operations many_steps() {
+    kvstore::Txn txn;
+    txn.then.assign(limits::txn_parts_max - 1, kvstore::Delete{bytes_of("x")});
+    txn.otherwise = txn.then;
+    for (int level = 0; level < 2; ++level) {
+        txn = kvstore::Txn{{}, {txn}, {txn}};
+    }
+    Operations operations(limits::envelope_ops_max, txn);
+    return operations;
+}
+
 StateRequest root_request(const Sender& sender) {
     return {sender.snapshot(), StatePart::records, 0, {kvstore::name_of_node(kvstore::root_level, 0)}};
 }
@@ -200,8 +230,8 @@ wire::Read versions_of(kvstore::Range range, bool want_result) {
 }
 
 // A receipt contains the operation.
-Frames receipt_of(const Sender& sender, std::size_t value_bytes, std::size_t response_bytes) {
-    const Envelope envelope = sender.envelope(puts(1, value_bytes));
+Frames receipt_of(const Sender& sender, const Operations& operations, std::size_t response_bytes) {
+    const Envelope envelope = sender.envelope(operations);
     return only(wire::ReceiptAsk{1, envelope.session, envelope.seq0, sender.execute(envelope).height}, response_bytes);
 }
 
@@ -443,6 +473,12 @@ Frames rivals(const Sender& sender, std::size_t value_bytes, double per_second, 
     return frames;
 }
 
+Frames retries_of(const Sender& sender, const Operations& operations) {
+    const Envelope executed = sender.envelope(operations);
+    (void)sender.execute(executed);
+    return only(wire::Submit{executed}, any_response);
+}
+
 Variants variants(Of<wire::Submit> /*type*/) {
     using wire::Submit;
     constexpr std::size_t most = limits::envelope_ops_max;
@@ -455,11 +491,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
     };
     // Each repetition of an executed envelope gets all its cached outcomes. The envelope is too large to be admitted on
     // the event loop.
-    const Prepare retries = [](const Sender& s) {
-        const Envelope executed = s.envelope(puts(most, 16));
-        (void)s.execute(executed);
-        return only(Submit{executed}, any_response);
-    };
+    const Prepare retries = [](const Sender& s) { return retries_of(s, puts(most, 16)); };
     return {"submit",
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
@@ -469,7 +501,9 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"rivals", [](const Sender& s) { return rivals(s, 0, 2000, 56); }},
              {"large_rivals", [](const Sender& s) { return rivals(s, 30'000, 400, 56); }},
              {"invalid", [](const Sender& s) { return only(Submit{forged(s.envelope(puts(1, 0)))}); }},
-             {"retries", retries}}};
+             {"retries", retries},
+             {"steps", [](const Sender& s) { return envelopes<Submit>(s, many_steps(), 10); }},
+             {"retried_steps", [](const Sender& s) { return retries_of(s, many_steps()); }}}};
 }
 
 Variants variants(Of<wire::Read> /*type*/) {
@@ -481,7 +515,8 @@ Variants variants(Of<wire::Read> /*type*/) {
              {"digests", [](const Sender&) { return only(versions_of({bytes_of(large_key)}, false), any_response); }},
              {"keepalive",
               [](const Sender&) { return keepalives(read_of({bytes_of(small_key)}), wire::client_keepalive()); }},
-             {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }}}};
+             {"scan", [](const Sender&) { return only(read_of(sorted_range()), any_response); }},
+             {"long_scan", [](const Sender& s) { return only(read_of(long_sorted_range(s)), any_response); }}}};
 }
 
 Variants variants(Of<wire::StatusRequest> /*type*/) {
@@ -519,13 +554,21 @@ Variants variants(Of<wire::StateAsk> /*type*/) {
 }
 
 Variants variants(Of<wire::ReceiptAsk> /*type*/) {
-    return {"receipt_ask", [](const Sender& s) { return receipt_of(s, 0, any_response); },
-            [](const Sender& s) { return receipt_of(s, limits::value_bytes_max, large_response); }};
+    return {"receipt_ask",
+            [](const Sender& s) { return receipt_of(s, puts(1, 0), any_response); },
+            [](const Sender& s) { return receipt_of(s, puts(1, limits::value_bytes_max), large_response); },
+            {{"steps", [](const Sender& s) { return receipt_of(s, many_steps(), any_response); }}}};
 }
 
 Variants variants(Of<wire::StateProofAsk> /*type*/) {
     return {"state_proof_ask", [](const Sender& s) { return proof_of(s, {bytes_of(small_key)}, any_response); },
             [](const Sender& s) { return proof_of(s, seeded_range(), large_response / 4); }};
+}
+
+// Each watch replays one change that has two values of the maximum size.
+Frames large_value_watches(const Sender& sender) {
+    const kvstore::Put put{bytes_of(large_key), Bytes(limits::value_bytes_max, 1)};
+    return watches({put.key}, sender.execute(sender.envelope({put})).revision.minus(1), large_response);
 }
 
 // The large watches replay the history of the seeded keys, and the live ones receive every write of the honest client.
@@ -539,6 +582,7 @@ Variants variants(Of<wire::Watch> /*type*/) {
               return watches({bytes_of("a"), Bytes()}, newest_revision(s), 0);
           }},
          {"keys", long_key_watches},
+         {"values", large_value_watches},
          {"progress", progress_requests}}};
 }
 

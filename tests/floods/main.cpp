@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 
 constexpr const char* usage = R"(usage: loyal-flood list
        loyal-flood seed CLUSTER CLIENT_KEY
-       loyal-flood FLOOD CLUSTER one|many|reconnect|deaf SECONDS [REPLICA_KEY] CLIENT_KEY...
+       loyal-flood FLOOD CLUSTER one|many|reconnect|deaf|primary SECONDS [REPLICA_KEY] CLIENT_KEY...
 A flood starts with a newline on standard input.
 It stops when that is closed, and at the latest a minute after SECONDS, which may be up to 7200.)";
 
@@ -33,7 +33,7 @@ struct Mode {
 
 Mode mode_named(const std::string& name, bool is_from_peer, std::size_t frame_bytes) {
     const bool is_large = frame_bytes > (64U << 10U);
-    if (name == "one") {
+    if (name == "one" || name == "primary") {
         return {};
     }
     if (name == "many") {  // A peer's connections replace each other. Each large frame takes the sender's memory too.
@@ -232,6 +232,9 @@ void run_flood(const Flood& flood, const std::vector<std::string>& words) {
         }
         for (const config::ReplicaEntry* replica : sender.targets()) {
             streams.push_back({replica, flood.is_from_peer ? sender.replica_key : &client_keys[i], &prepared[i]});
+            if (words[2] == "primary") {  // The first target leads, unless the view has changed since the test's start.
+                break;
+            }
         }
     }
     const std::size_t frame_bytes = prepared.front().all.back().size();

@@ -57,6 +57,15 @@ def test_flood(clusters, name):
         assert outcome.queued_bytes <= 8 * MIB + frames * outcome.frame_bytes + MIB
 
 
+@pytest.mark.parametrize("name", ["read.long_scan", "receipt_ask.steps", "submit.retried_steps", "watch.values"])
+def test_a_client_that_floods_only_the_primary_cannot_replace_it(clusters, name):
+    """The backup replicas are idle, so they have no load of their own that would explain a delay."""
+    outcome = clusters.measure(name, "primary", 3)
+    assert outcome.arrived and outcome.failures == 0
+    assert outcome.view_changes <= outcome.planned_view_changes
+    assert outcome.grown_mib < 128
+
+
 @pytest.mark.parametrize("name", ["submit.copies", "submit.rivals"])
 def test_a_client_without_a_cpu_limit_cannot_replace_the_primary(tmp_path, at_end, name):
     """The flood runs alone, because a client has a CPU limit only beside another one."""
