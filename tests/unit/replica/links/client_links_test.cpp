@@ -197,11 +197,11 @@ TEST_F(ClientLinksTest, a_large_response_that_cannot_wait_closes_its_connection_
     start_clients();
     govern();
     const auto response = std::make_shared<const Bytes>(limits::frame_bytes_max, 0x41);
-    const std::size_t connections = PartyBuffers::unsent_bytes_closing / (2 * response->size()) + 1;
+    const std::size_t connections = PartyBuffers::unsent_bytes_closing / (2 * response->size());
     for (std::size_t i = 0; i < connections + 2; ++i) {
         join(i <= connections ? 10 : 30);
     }
-    for (std::size_t i = 0; i < 2 * connections && i * response->size() <= PartyBuffers::unsent_bytes_closing; ++i) {
+    for (std::size_t i = 0; i < 2 * connections; ++i) {  // The frames' overhead takes them above the limit.
         clients_->send(up_[i / 2].first, response);
     }
     clients_->send(up_[0].first, frame("a small one"));
