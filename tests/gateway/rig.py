@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
-from reserved_ports import reserve_ports  # noqa: E402
+from reserved_ports import init_on_reserved_ports  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "build/release/bin"
@@ -102,9 +102,8 @@ class Cluster:
     def __init__(self, folder, at_end, options=""):
         self.folder, self.at_end = folder / "cluster", at_end
         self.kills = 0
-        self.loyal("cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write "
-                   + options)
-        reserve_ports(self.folder / "cluster.toml", at_end)
+        init = "cluster init --replicas 4 --base-port 0 --experiments --client reader=read --client writer=write "
+        init_on_reserved_ports(lambda: self.loyal(init + options), self.folder, at_end)
         at_end.callback(self.loyal, "cluster down")
         self.loyal("cluster up")
 

@@ -1,15 +1,34 @@
 """Lets tests run side by side without taking each other's ports."""
 import contextlib
 import re
+import shutil
 import socket
+from collections.abc import Callable
 from pathlib import Path
 
 
-def reserve_ports(file: Path, at_end: contextlib.ExitStack) -> None:
+def reserve_ports(file: Path, at_end: contextlib.ExitStack) -> bool:
     """Keeps a concurrent test from picking the ports in `file` while their replica is down. A socket that is bound with
-    SO_REUSEADDR and does not listen makes a port look taken, but still lets a server listen on it."""
+    SO_REUSEADDR and does not listen makes a port look taken, but still lets a server listen on it. Returns False if
+    another socket already had one of the ports, which can also be that of a running replica."""
+    were_free = True
     for port in re.findall(r"(?m)^(?:peer|client|http)_port = (\d+)", file.read_text()):
-        holder = at_end.enter_context(socket.socket())
+        holder, address = at_end.enter_context(socket.socket()), ("127.0.0.1", int(port))
+        with contextlib.suppress(OSError):
+            holder.bind(address)  # With the option, this would succeed beside another test's reservation.
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        with contextlib.suppress(OSError):  # the replica already listens on it
-            holder.bind(("127.0.0.1", int(port)))
+        if holder.getsockname() != address:
+            were_free = False
+            with contextlib.suppress(OSError):  # the replica already listens on it
+                holder.bind(address)
+    return were_free
+
+
+def init_on_reserved_ports(init: Callable[[], object], directory: Path, at_end: contextlib.ExitStack) -> None:
+    """Calls `init`, which creates a cluster in `directory`, again if a concurrent test has picked one of its ports."""
+    for _ in range(5):
+        init()
+        if reserve_ports(directory / "cluster.toml", at_end):
+            return
+        shutil.rmtree(directory)
+    raise AssertionError("the ports of a new cluster are always taken")

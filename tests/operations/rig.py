@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from reserved_ports import reserve_ports
+from reserved_ports import init_on_reserved_ports, reserve_ports
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = Path(os.environ.get("LOYAL_BIN", ROOT / "build/release/bin")).resolve()
@@ -83,9 +83,10 @@ class Cluster:
                  up: bool = True, programs: Path = PROGRAMS) -> None:
         self.folder, self.programs = folder, programs
         self.command = f"loyal --cluster {folder}"
-        if not (folder / "cluster.toml").exists():
-            self.loyal(f"cluster init --base-port 0 {options}")
-        reserve_ports(folder / "cluster.toml", at_end)
+        if (folder / "cluster.toml").exists():
+            reserve_ports(folder / "cluster.toml", at_end)
+        else:
+            init_on_reserved_ports(lambda: self.loyal(f"cluster init --base-port 0 {options}"), folder, at_end)
         at_end.callback(self.loyal, "cluster down", None)
         if up:
             self.loyal("cluster up")
