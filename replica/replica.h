@@ -131,8 +131,9 @@ class Replica final : private NodePort, private WatchScheduler {
     void read(LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(LinkId link) override;
-    WatchScheduler& watch_scheduler() override { return *this; }  // The next four methods implement it.
+    WatchScheduler& watch_scheduler() override { return *this; }  // The next five methods implement it.
     bool may_send_events(LinkId link) override;
+    bool has_space_for_events(LinkId link) override;
     void charge(const consensus::Principal& principal, std::uint64_t ns) override {
         scheduler_.payer(principal).account->spend(CpuTime(ns));
     }

@@ -265,6 +265,11 @@ bool Replica::may_send_events(LinkId link) {
     return target == nullptr || (target->has_room_for_large_frame() && !scheduler_.is_in_debt(target->payer()));
 }
 
+bool Replica::has_space_for_events(LinkId link) {
+    const Link* target = clients_.find(link);
+    return target == nullptr || target->has_room_for_large_frame();
+}
+
 void Replica::serve_committed(const consensus::ServeCommitted& request) {
     if (answers_.begin(request)) {
         workers_.background.submit(request, charge_peer(request.to, scan_cost));

@@ -211,8 +211,9 @@ class SimReplica final : private replica::NodePort,
     void read(replica::LinkId link, wire::Read request, consensus::Height lock) override;
     void read_changes(replica::LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) override;
     std::size_t client_backlog(replica::LinkId link) override;
-    replica::WatchScheduler& watch_scheduler() override { return *this; }  // The next three methods implement it.
+    replica::WatchScheduler& watch_scheduler() override { return *this; }  // The next four methods implement it.
     bool may_send_events(replica::LinkId link) override;
+    bool has_space_for_events(replica::LinkId link) override { return may_send_events(link); }
     bool post(const consensus::Principal& principal, const std::function<void()>& job) override;
     bool is_in_debt(const consensus::Principal& principal) override;
     consensus::Principal principal_of(const consensus::ClientId& client) override;

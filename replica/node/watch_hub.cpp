@@ -713,8 +713,7 @@ void WatchHub::changes_read(std::uint64_t ticket, const Result<kvstore::ChangePa
     Watch& watch = found->second;
     watch.ticket = 0;
     // A CPU debt does not count here, because each attempt to read the page could cause one.
-    const bool lacks_space =
-        is_not_reading(watch.link) || (congested(watch.link) && !scheduler_.is_in_debt(links_.at(watch.link).owner));
+    const bool lacks_space = is_not_reading(watch.link) || !scheduler_.has_space_for_events(watch.link);
     if (!page && page.error().code == Errc::permission) {
         end(handle, wire::WatchEndReason::denied);
     } else if (!page && page.error().code == Errc::invalid_argument) {

@@ -14,6 +14,8 @@ class WatchScheduler {
     virtual ~WatchScheduler() = default;
     // Returns false while the connection's party is above its share of CPU time or of unread responses.
     [[nodiscard]] virtual bool may_send_events(std::uint64_t /*link*/) { return true; }
+    // Returns false while it is above its share of unread responses.
+    [[nodiscard]] virtual bool has_space_for_events(std::uint64_t /*link*/) { return true; }
     virtual void charge(const consensus::Principal& /*principal*/, std::uint64_t /*ns*/) {}
     // Returns true while the principal's party is above its share of CPU time.
     [[nodiscard]] virtual bool is_in_debt(const consensus::Principal& /*principal*/) { return false; }

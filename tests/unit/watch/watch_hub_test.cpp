@@ -138,6 +138,21 @@ TEST(WatchHub, a_large_change_is_not_queued_for_a_connection_that_filled_up_duri
     EXPECT_EQ(world.changes_told(link, WatchId(1)), log.all());
 }
 
+TEST(WatchHub, a_large_change_waits_for_space_in_its_party_but_not_for_a_cpu_debt) {
+    Committed log;
+    log.change("a", std::string(2 * limits::watch_read_bytes_max, 'v'));
+    log.block();
+    for (const bool is_party_full : {true, false}) {
+        HubWorld world(log);
+        world.execute_all();
+        world.hub.ask(link, watch_of(1, "a"));
+        world.is_party_full = is_party_full;
+        world.debtor = world.principal_of(link).party;
+        world.answer_reads();
+        EXPECT_EQ(world.told_of<WatchEvents>(link).empty(), is_party_full);
+    }
+}
+
 TEST(WatchHub, who_does_not_read_is_told_so_and_fed_when_it_reads_again) {
     Committed log = some_writes(2);
     WatchBounds bounds;

@@ -60,7 +60,10 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
         return consensus::Principal::in_organization(std::to_string(link / 100),
                                                      {{static_cast<std::uint8_t>(link), 1}});
     }
-    [[nodiscard]] bool may_send_events(std::uint64_t link) override { return !is_in_debt(principal_of(link)); }
+    [[nodiscard]] bool may_send_events(std::uint64_t link) override {
+        return !is_party_full && !is_in_debt(principal_of(link));
+    }
+    [[nodiscard]] bool has_space_for_events(std::uint64_t /*link*/) override { return !is_party_full; }
     void charge(const consensus::Principal& principal, std::uint64_t ns) override {
         charged[principal.party] += std::chrono::nanoseconds(ns);
     }
@@ -104,6 +107,7 @@ class HubWorld final : public replica::WatchPort, public replica::WatchScheduler
     kvstore::Revision compacted;
     std::set<std::uint64_t> slow, denied;
     std::optional<consensus::Party> debtor;
+    bool is_party_full = false;
     std::map<consensus::Party, std::chrono::nanoseconds> charged;
     std::optional<std::deque<std::function<void()>>> jobs;  // If set, the hub's posted jobs wait here.
     std::deque<Read> reads;
