@@ -60,8 +60,8 @@ struct Account {
     std::atomic<bool> has_rivals{false};  // True while a client of another party is sending requests.
     // The executor refuses the party's reads that it queued before this time. No other thread uses it.
     std::chrono::steady_clock::time_point reads_refused_before;
-    // Until this time, the party's long reads give way on the primary. Only the executor uses it.
-    std::chrono::steady_clock::time_point reads_give_way_until;
+    // Until this time, the party's long reads give way on the primary. Only the executor sets it.
+    std::atomic<std::chrono::steady_clock::time_point> reads_give_way_until;
 
     // Only the event loop uses the remaining members.
     std::uint64_t requests = 0;    // The number of messages and operations since the last review of the CPU limits.

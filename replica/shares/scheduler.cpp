@@ -38,9 +38,6 @@ constexpr auto rival_lasts = 150ms;
 // For long work, a client is a rival at a far lower rate than for the CPU limits, because each of its requests can wait
 // for that work. A status poll every second rarely reaches it.
 constexpr double delayed_rival_requests_per_s = 2;
-// An unused account is kept until its average has fallen to this. After a long read, that takes longer than the party's
-// reads must give way on the primary, so reconnecting does not end that time.
-constexpr double forgotten_cores = 0.001;
 // The weight of the last review in the averages.
 constexpr double review_weight = 0.075;
 // The same for the averages that show a shortage. A single preemption must not look like one.
@@ -240,7 +237,7 @@ void Scheduler::review(Clock::time_point now) {
         const Account& account = *entry.second;
         return entry.second.use_count() == 1 && account.own.spent_ns == account.reviewed_ns && account.paid_at <= now &&
                account.requests_per_s < delayed_rival_requests_per_s && account.costliest_write < turn_length &&
-               account.scans_rest_until <= now && account.cores < forgotten_cores;
+               account.scans_rest_until <= now && account.reads_give_way_until.load() <= now;
     });
     const double reviews = elapsed_s / Seconds(review_interval).count();
     const double weight = std::min(1.0, review_weight * reviews);

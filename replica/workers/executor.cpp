@@ -483,8 +483,8 @@ void Executor::handle(ReadTask& task) {
     };
     bool gave_way = false;
     const auto must_give_way = [&] {
-        gave_way =
-            delays_writes() && std::chrono::steady_clock::now() < task.charge->payer().account->reads_give_way_until;
+        gave_way = delays_writes() &&
+                   std::chrono::steady_clock::now() < task.charge->payer().account->reads_give_way_until.load();
         return gave_way;
     };
     Result<kvstore::ReadAnswer> answer = driver_.read(task.client, task.request, std::cref(must_give_way));

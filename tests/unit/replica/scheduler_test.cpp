@@ -383,15 +383,15 @@ TEST_F(SchedulerTest, only_a_client_of_another_party_is_a_rival_for_long_work) {
     EXPECT_TRUE(until([&] { return scheduler_.contention() > 1.9; }));
 }
 
-TEST_F(SchedulerTest, the_account_of_a_party_that_disconnects_after_long_work_is_kept_for_a_while) {
+TEST_F(SchedulerTest, the_account_of_a_party_that_disconnects_after_a_long_read_is_kept_while_its_reads_give_way) {
     const Payer peer = scheduler_.payer(Principal::member(consensus::ReplicaId(1)));
     std::function<void()> run = [&] { scheduler_.post_input(peer, run); };
     run();
     const auto began = Scheduler::Clock::now();
     const std::weak_ptr<Account> account = scheduler_.payer(key_in("d", 1)).account;
-    account.lock()->spend(100ms);
+    account.lock()->reads_give_way_until = began + 300ms;
     ASSERT_TRUE(until([&] { return account.expired(); }));
-    EXPECT_GT(Scheduler::Clock::now() - began, 300ms);
+    EXPECT_GE(Scheduler::Clock::now() - began, 300ms);
 }
 
 TEST_F(SchedulerTest, limits_are_raised_step_by_step_after_a_shortage) {

@@ -283,7 +283,7 @@ TEST(ExecutorTest, a_long_read_on_the_primary_gives_way_to_a_waiting_write) {
         return done.answer.has_value();
     };
     EXPECT_TRUE(is_served(true, true)) << "the first one finishes";
-    EXPECT_GT(charge->payer().account->reads_give_way_until, std::chrono::steady_clock::time_point());
+    EXPECT_GT(charge->payer().account->reads_give_way_until.load(), std::chrono::steady_clock::time_point());
     charge->payer().account->reads_give_way_until = std::chrono::steady_clock::time_point::max();
     EXPECT_TRUE(is_served(true, false));
     EXPECT_TRUE(is_served(false, true));
