@@ -46,7 +46,8 @@ double cpu_slowdown() {
 // A Byzantine primary can order a client's envelope again and again, which must not keep that client resting.
 bool is_first_execution(const kvstore::Replies& replies, consensus::Height height) {
     return !replies.asked_again && std::ranges::any_of(replies.outcomes, [height](const kvstore::Outcome& outcome) {
-        return outcome.height == height && outcome.status == kvstore::Status::ok;
+        return outcome.height == height &&
+               (outcome.status == kvstore::Status::ok || outcome.status == kvstore::Status::too_large);
     });
 }
 
@@ -169,8 +170,11 @@ void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
         const bool was_pending = !replies.outcomes.empty() &&
                                  pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq);
         charge_client(replies.client, replies.outcomes.size(), cost);
-        if (replies.scans && (was_pending || is_first_execution(replies, block.height))) {
+        if (replies.scans && is_first_execution(replies, block.height)) {
             PendingWrites::rest_after(*scheduler_.payer(principal_of(replies.client)).account, cost);
+        } else if (replies.scans && was_pending) {
+            PendingWrites::rest_alone_after(*scheduler_.payer(principal_of(replies.client)).account, cost,
+                                            membership_.quorum().n);
         }
     }
 }

@@ -45,11 +45,20 @@ class PendingWrites {
         }
         return true;
     }
-    // Records that an envelope with scans took `time` to execute.
+    // Records that an envelope with scans took `time` to execute, and that all replicas start the same rest.
     static void rest_after(Account& account, CpuTime time, Clock::time_point now = Clock::now()) {
         if (time >= long_work && account.has_rivals) {
             const Clock::time_point until = std::max(account.scans_rest_until, now) + time * long_work_rests;
             account.scans_rest_until = std::min(until, now + rest_max);
+        }
+    }
+    // The same for an envelope after which only the replicas that got it from the client rest. The rest is longer, so
+    // that the client gains nothing by sending to each of them in turn.
+    static void rest_alone_after(Account& account, CpuTime time, std::size_t replicas,
+                                 Clock::time_point now = Clock::now()) {
+        if (time >= long_work) {
+            const std::int64_t cycle = static_cast<std::int64_t>(replicas) * (long_work_rests + 1);
+            rest_after(account, time * (cycle - 1) / long_work_rests, now);
         }
     }
     // Removes the session's envelopes up to operation `last`. Returns true if there were any.

@@ -225,6 +225,9 @@ TEST(PendingWritesTest, a_party_with_rivals_rests_after_long_scans) {
     EXPECT_FALSE(takes(true, 299ms));
     EXPECT_TRUE(takes(false, 0ms));
     EXPECT_TRUE(takes(true, 300ms));
+    PendingWrites::rest_alone_after(account, 100ms, 4, start + 300ms);
+    EXPECT_FALSE(takes(true, 1'399ms)) << "four replicas in turn give the party a third of the time";
+    EXPECT_TRUE(takes(true, 1'400ms));
     PendingWrites::rest_after(account, 100s, start);
     EXPECT_TRUE(takes(true, PendingWrites::rest_max));
     account.has_rivals = false;
