@@ -171,6 +171,7 @@ SchedulerHooks Replica::scheduler_hooks() {
                (party == consensus::Principal::member(node_.standing().primary).party || !node_.core().serving() ||
                 node_.stance().in_view_change);
     };
+    hooks.writes_wait = [this] { return !pending_writes_.empty(); };
     hooks.thread_times = [] {
         const SlownessMonitor::ThreadTimes times = SlownessMonitor::main_thread();
         return LoopTimes{times.ran_ns, times.waited_ns};

@@ -24,7 +24,9 @@ struct RecentUse {
     double requests_per_s = 0;
 };
 
-// Returns the fraction of a core that each party may use, or nullopt for a party that has no rival.
-[[nodiscard]] std::vector<std::optional<double>> cpu_limits(const std::vector<RecentUse>& parties);
+// Returns the fraction of a core that each party may use, or nullopt for a party that has no rival. `writes_wait` is
+// true if a client has sent this replica a write that is not executed yet.
+[[nodiscard]] std::vector<std::optional<double>> cpu_limits(const std::vector<RecentUse>& parties,
+                                                            bool writes_wait = false);
 
 }  // namespace loyal::replica

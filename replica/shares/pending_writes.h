@@ -24,6 +24,7 @@ class PendingWrites {
     static constexpr CpuTime scan_operation_cost = std::chrono::microseconds(200);
     static constexpr CpuTime pending_scans_max = std::chrono::milliseconds(50);
 
+    [[nodiscard]] bool empty() const { return entries_.empty(); }
     [[nodiscard]] bool contains(const consensus::Envelope& envelope) const {
         return entries_.contains(key_of(envelope));
     }

@@ -267,7 +267,8 @@ void Scheduler::review(Clock::time_point now) {
         return use.kind == Party::Kind::client && use.requests_per_s >= 1;
     };
     clients_contend_ = slack_ && std::ranges::count_if(uses, is_active_client) > 1;
-    const auto limits = slack_ ? cpu_limits(uses) : std::vector<std::optional<double>>(uses.size());
+    const auto limits =
+        slack_ ? cpu_limits(uses, hooks_.writes_wait()) : std::vector<std::optional<double>>(uses.size());
     auto limit = limits.begin();
     const auto is_sending = [](const auto& entry) {
         return entry.first.kind == Party::Kind::client && entry.second->requests_per_s >= delayed_rival_requests_per_s;

@@ -31,6 +31,7 @@ struct SchedulerHooks {
     std::function<void(bool has_more)> after_slice = [](bool) {};
     // Returns true if the replica depends on this party's messages at the moment, so that it gets no CPU limit.
     std::function<bool(const consensus::Party&)> is_needed = [](const consensus::Party&) { return false; };
+    std::function<bool()> writes_wait = [] { return false; };  // See cpu_limits().
     std::function<LoopTimes()> thread_times = [] { return LoopTimes(); };
     // The number of peers whose relays may be limited. Their timeouts must not be enough to replace the primary.
     std::size_t limited_relays_max = 0;

@@ -162,6 +162,13 @@ TEST(CpuLimitsTest, a_single_caller_whose_requests_a_flood_delays_is_still_a_riv
     EXPECT_EQ(cpu_limits({{Kind::member, 0.9, 5'000}, {Kind::member, 0.001, 20}})[0], std::nullopt) << "an idle member";
 }
 
+TEST(CpuLimitsTest, a_member_that_slows_the_blocks_down_is_limited_while_writes_wait) {
+    const RecentUse flood{Kind::member, 0.9, 200}, slowed{Kind::member, 0.01, 20}, client{Kind::client, 0.01, 200};
+    EXPECT_EQ(cpu_limits({flood, slowed, slowed, client}, true)[0], cpu_limit_min);
+    EXPECT_GT(cpu_limits({flood, slowed, slowed, client}, true)[1], slowed.cores);
+    EXPECT_EQ(cpu_limits({flood, slowed, slowed, client}, false)[0], std::nullopt) << "a catch-up beside a reader";
+}
+
 consensus::Envelope envelope_number(std::uint64_t seq) {
     consensus::Envelope envelope;
     envelope.seq0 = consensus::Seq(seq);
