@@ -101,9 +101,12 @@ void Replica::verify(VerifyTask task, const Payer& payer) {
         return on_verified(workers_.pool.verify(std::move(task)));
     }
     const bool is_from_peer = std::holds_alternative<PeerFrame>(task.author);
-    task.charge = std::make_shared<const Charge>(
-        payer, task.frame.size(),
-        is_from_peer ? wire::peer_frame_cost(task.frame) : wire::client_frame_cost(task.frame));
+    CpuTime estimate = is_from_peer ? wire::peer_frame_cost(task.frame) : wire::client_frame_cost(task.frame);
+    if (!is_from_peer && wire::begins_as_submit(task.frame)) {
+        const std::size_t operations = wire::submitted_operations(task.frame);
+        estimate = std::max(estimate, estimated_write(*payer.account, operations, task.frame.size()));
+    }
+    task.charge = std::make_shared<const Charge>(payer, task.frame.size(), estimate);
     if (!is_from_peer && node_.standing().primary == self_) {
         awaited_.add(task.charge, task.frame.size());
     }

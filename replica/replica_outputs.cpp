@@ -19,12 +19,6 @@ constexpr std::chrono::microseconds lookup_cost{10}, scan_cost{500};
 // One block can release the reads that a party has parked for seconds. Those beyond this much estimated work are
 // refused.
 constexpr std::chrono::milliseconds released_reads_max{500};
-// What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
-// envelopes, so it cannot be measured for one client.
-constexpr CpuTime envelope_cost{80'000}, envelope_byte_cost{15}, work_unit_cost{400};
-constexpr std::size_t envelope_cost_bytes = 4096;        // The size up to which envelope_cost includes the bytes.
-constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
-
 // What a relay costs this replica and the primary. The primary cannot charge the client, because a faulty peer could
 // then run up a correct client's debt with copies.
 constexpr CpuTime relay_cost{150'000};
@@ -145,10 +139,11 @@ bool Replica::count_pending(LinkId link, const consensus::Envelope& envelope, bo
     }
     // A client pays even if it has closed its connection meanwhile.
     const Payer payer = relayed_by(link) ? *payer_of(link) : scheduler_.payer(principal_of(envelope.client));
+    const std::size_t bytes = envelope.bytes.size();
     if (relayed_by(link)) {
-        const auto bytes = static_cast<std::int64_t>(envelope.bytes.size());
-        payer.account->spend(envelope_cost + operation_cost * envelope.count + envelope_byte_cost * bytes);
-    } else if (!pending_writes_.add(envelope, payer, payer.account->estimate(operation_cost, envelope.count), scans)) {
+        payer.account->spend(envelope_cost + operation_cost * envelope.count +
+                             envelope_byte_cost * static_cast<std::int64_t>(bytes));
+    } else if (!pending_writes_.add(envelope, payer, estimated_write(*payer.account, envelope.count, bytes), scans)) {
         throttled(payer.principal, consensus::Resource::writes);
         return false;
     }
@@ -210,9 +205,11 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
         workers_.executor_results.push(AdmitDone{link, std::move(envelope), tl::unexpected(recovering_error())});
         return;
     }
-    const std::size_t bytes = envelope->bytes.size();
+    const std::size_t operations = envelope->count, bytes = envelope->bytes.size();
     if (ExecutorTask task = AdmitTask{link, std::move(envelope)}; !execute_here(task)) {
-        std::get<AdmitTask>(task).charge = charge(link, bytes, lookup_cost);
+        const std::optional<Payer> client = clients_.client_of(link) != nullptr ? payer_of(link) : std::nullopt;
+        const CpuTime write = client ? estimated_write(*client->account, operations, bytes) : CpuTime();
+        std::get<AdmitTask>(task).charge = charge(link, bytes, std::max<CpuTime>(lookup_cost, write));
         workers_.executor->submit(std::move(task));
     }
 }

@@ -1,5 +1,10 @@
 #include "wire/message_costs.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
+#include <algorithm>
+
+#include "crypto/canonical.h"
 #include "wire/codec_support.h"
 
 // The switches below must name every message.
@@ -92,6 +97,19 @@ nanoseconds client_frame_cost(ByteView frame) {
 
 bool begins_as_submit(ByteView client_frame) {
     return first_field(client_frame) == v1::ClientFrame::kSubmitFieldNumber;
+}
+
+std::size_t submitted_operations(ByteView client_frame) {
+    constexpr std::uint32_t submit_tag = v1::ClientFrame::kSubmitFieldNumber << 3U | 2U;  // length-delimited
+    constexpr std::size_t count_offset = 16 + 32 + 8 + 8;                                 // consensus/envelope.h
+    google::protobuf::io::CodedInputStream input(client_frame.data(), static_cast<int>(client_frame.size()));
+    std::uint32_t size = 0;
+    if (input.ReadTag() != submit_tag || !input.ReadVarint32(&size) || size < count_offset ||
+        size != client_frame.size() - static_cast<std::size_t>(input.CurrentPosition())) {
+        return limits::envelope_ops_max;
+    }
+    crypto::CanonicalReader envelope(client_frame.last(size - count_offset));
+    return std::min<std::size_t>(envelope.number<std::uint16_t>(), limits::envelope_ops_max);
 }
 
 }  // namespace loyal::wire

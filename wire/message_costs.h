@@ -15,5 +15,8 @@ namespace loyal::wire {
 // Returns true if the frame starts like a Submit. decode_client() rejects any other frame that contains one, so
 // handling such a frame needs no signature check.
 [[nodiscard]] bool begins_as_submit(ByteView client_frame);
+// Returns at least the number of operations in the Submit that decode_client() would find, without decoding the frame.
+// The result is exact if the frame has no other field.
+[[nodiscard]] std::size_t submitted_operations(ByteView client_frame);
 
 }  // namespace loyal::wire

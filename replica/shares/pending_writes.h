@@ -14,6 +14,21 @@
 
 namespace loyal::replica {
 
+// What a committed envelope costs a replica to verify, log, execute and flush. That work is shared with other
+// envelopes, so it cannot be measured for one client.
+inline constexpr CpuTime envelope_cost{80'000}, envelope_byte_cost{15}, work_unit_cost{400};
+inline constexpr std::size_t envelope_cost_bytes = 4096;  // The size up to which envelope_cost includes the bytes.
+inline constexpr CpuTime operation_cost = 10 * work_unit_cost;  // Until the operation is executed.
+
+// Returns the work that an envelope reserves from its arrival until it is executed. Verifying it costs far less, so
+// that cost alone would let a party pass a burst of large envelopes through the verifier before any of them counts.
+// The bytes count only beside a rival, so that a bulk load that is alone can fill a long pipeline.
+[[nodiscard]] inline CpuTime estimated_write(const Account& account, std::size_t operations, std::size_t bytes) {
+    const std::size_t counted_bytes = account.has_rivals && bytes > envelope_cost_bytes ? bytes : 0;
+    return std::max(account.estimate(operation_cost, static_cast<std::int64_t>(operations)),
+                    envelope_byte_cost * static_cast<std::int64_t>(counted_bytes));
+}
+
 class PendingWrites {
  public:
     using Clock = std::chrono::steady_clock;

@@ -176,6 +176,14 @@ consensus::Envelope envelope_number(std::uint64_t seq) {
     return envelope;
 }
 
+TEST(PendingWritesTest, the_bytes_of_a_write_count_only_beside_a_rival) {
+    Account account(std::make_shared<Usage>());
+    EXPECT_EQ(estimated_write(account, 256, 1'000'000), 256 * operation_cost);
+    account.has_rivals = true;
+    EXPECT_EQ(estimated_write(account, 256, 1'000'000), 1'000'000 * envelope_byte_cost);
+    EXPECT_EQ(estimated_write(account, 1, 1'000), operation_cost);
+}
+
 TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_passed) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     PendingWrites pending;

@@ -72,6 +72,17 @@ RC_GTEST_PROP(CodecClient, submits_and_nothing_else_begin_as_one, ()) {
     RC_ASSERT(begins_as_submit(encode(message)) == std::holds_alternative<Submit>(message));
 }
 
+RC_GTEST_PROP(CodecClient, a_submit_cannot_hide_its_operations_from_the_estimate, ()) {
+    const Submit first{any_envelope()}, second{any_envelope()};
+    Bytes frame = encode(ClientMessage(first));
+    RC_ASSERT(submitted_operations(frame) == first.envelope.count);
+    const auto cut = *rc::gen::inRange<std::size_t>(0, frame.size());
+    RC_ASSERT(submitted_operations(ByteView(frame).first(cut)) == limits::envelope_ops_max);
+    const Bytes more = encode(ClientMessage(second));  // Protobuf keeps the last value of a field.
+    frame.insert(frame.end(), more.begin(), more.end());
+    RC_ASSERT(submitted_operations(frame) == limits::envelope_ops_max);
+}
+
 TEST(CodecClient, an_envelope_that_pretends_to_be_a_read_is_refused) {
     const Bytes query = kvstore::encode_query(kvstore::Range{{'k'}, {}, 0, false, false, false});
     EXPECT_TRUE(rc::check([&query] {
