@@ -1,7 +1,7 @@
 // Computes Lamport, vector and hybrid logical timestamps for the messages that a show draws.
 import type { Lesson, Party, Run } from '../data';
 import type { Flight } from './moments';
-import type { Show } from './show';
+import type { World } from './world';
 
 export const CLOCKS = ['wall', 'lamport', 'vector', 'hybrid'] as const;
 export type Clock = (typeof CLOCKS)[number];
@@ -38,8 +38,8 @@ const NAMES = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ';
 export const logicalClockOf = (lesson: Lesson | null): Clock | undefined =>
   CLOCKS.find((clock) => lesson?.show.includes(clock));
 
-function stepsOf(show: Show): Step[] {
-  const actions = show.flights.flatMap((flight) => [
+function stepsOf(flights: readonly Flight[]): Step[] {
+  const actions = flights.flatMap((flight) => [
     { who: flight.from, t: flight.t, at: flight.leaves, flight, sends: true },
     ...(flight.r === null ? [] : [{ who: flight.to, t: flight.r, at: flight.lands, flight, sends: false }]),
   ]);
@@ -73,17 +73,16 @@ function wallClock(run: Run, who: Party, t: number): number {
 }
 
 /** Returns the first 26 events of a show, each with the timestamps of all clocks. */
-export function stampedEvents(show: Show): StampedEvent[] {
-  const world = show.worldAt(0);
+export function stampedEvents(world: World, flights: readonly Flight[]): StampedEvent[] {
   const parties = [...world.people.keys(), ...world.replicas.keys()];
-  const steps = stepsOf(show).filter((step) => parties.includes(step.who));
+  const steps = stepsOf(flights).filter((step) => parties.includes(step.who));
   const latest = new Map<Party, StampedEvent>();
   const carried = new Map<Flight, StampedEvent>();
   return steps.slice(0, NAMES.length).map(({ who, t, at, received, sent }, index) => {
     const causes = [latest.get(who), ...received.map((flight) => carried.get(flight))].flatMap((each) => each ?? []);
     const largest = (least: number, part: (cause: StampedEvent) => number): number =>
       Math.max(least, ...causes.map(part));
-    const wall = wallClock(show.run, who, t);
+    const wall = wallClock(world.run, who, t);
     const time = largest(wall, (cause) => cause.hybrid[0]);
     const event: StampedEvent = {
       name: NAMES.charAt(index),

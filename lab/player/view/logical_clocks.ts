@@ -16,7 +16,7 @@ const OVERHANG = 28;
 const cache = new WeakMap<Show, StampedEvent[]>();
 
 export function eventsOf(show: Show): StampedEvent[] {
-  const events = cache.get(show) ?? stampedEvents(show);
+  const events = cache.get(show) ?? stampedEvents(show.worldAt(0), show.flights);
   cache.set(show, events);
   return events;
 }
