@@ -2,7 +2,6 @@
 import { CLIENTS, FIRST_CLIENT, FIRST_TWIN } from '../data';
 import type { Breach, Fact, FactOf, Party, Place, Run } from '../data';
 import type { Entries, Entry } from './entries';
-import { AcceptedEntries } from './log';
 import { affects, lostVotesOf } from './lost_votes';
 import type { LostVotes } from './lost_votes';
 import type { Flight, Moment } from './moments';
@@ -15,6 +14,25 @@ export interface Vote extends Place {
 }
 /** By voter; solid: that voter has seen enough votes itself. */
 export type Tally = Map<number, 'plain' | 'solid'>;
+
+/** The entries that a replica has accepted, by height. The replica may have committed some of them since. */
+class AcceptedEntries extends Map<number, { entry: Entry; view: number; prepared: boolean }> {
+  /** Applies a message that the replica sent, or that it received in view `view`. */
+  note(flight: Flight, entry: Entry | undefined, view: number, sent: boolean): void {
+    const held = this.get(flight.height);
+    if (flight.kind === 'NEW-VIEW' && flight.view >= view) {
+      for (const height of this.keys()) if (height > flight.height) this.delete(height);
+      if (held?.entry !== entry) this.delete(flight.height);
+      return;
+    }
+    const isOwnVote = sent && flight.kind === 'VOTE';
+    const isFirstProposal = flight.kind === 'PROPOSE' && flight.view === view && held?.view !== view;
+    if (entry && (isOwnVote || isFirstProposal))
+      this.set(entry.height, { entry, view: flight.view, prepared: held?.entry === entry && held.prepared });
+    // A replica sends a commit vote for what it has prepared, and the vote covers all earlier entries.
+    for (const [height, slot] of isOwnVote ? this : []) if (height <= (flight.sure?.height ?? 0)) slot.prepared = true;
+  }
+}
 
 export class Replica {
   dead = false;
