@@ -7,6 +7,9 @@ export const STORE = 998;
 export const CLIENTS = 999;
 export const FIRST_CLIENT = 1000;
 
+/** The consensus core counts time in ticks of this length, so a timeout fires up to one tick early or late. */
+export const TICK_MS = 10;
+
 export interface Place {
   height: number;
   block: string;

@@ -1,8 +1,6 @@
 // A run as one row of moments: a message leaves, a message arrives, something becomes so.
-import { CLIENTS, FIRST_CLIENT, STORE } from '../data';
+import { CLIENTS, FIRST_CLIENT, STORE, TICK_MS } from '../data';
 import type { Breach, Fact, FactOf, Lesson, Message, Party, Run } from '../data';
-import { animatedHeartbeats, slowDownSilences } from './timeouts';
-import type { Timeouts } from './timeouts';
 import { isReplica } from './words';
 
 const KINDS: Record<string, string> = {
@@ -46,6 +44,17 @@ export type Moment = {
 
 const QUIET = new Set<string>(['wrote', 'entered', 'state', 'patience', 'batch', 'clock', 'misses', 'lock']);
 export const isQuiet = (fact: Fact): boolean => QUIET.has(fact.what);
+
+const ANIMATED_ROUNDS = 2;
+
+/** Returns the heartbeats that cross the stage: the last rounds before the first fault, and the first after it. */
+function animatedHeartbeats(run: Run): Message[] {
+  const fault = run.facts.find((fact) => ['crash', 'pause', 'link'].includes(fact.what));
+  const at = fault?.t ?? Infinity;
+  const before = run.heartbeats.filter(({ t, r }) => (r ?? t) < at).slice(-ANIMATED_ROUNDS * (run.n - 1));
+  const after = fault?.what === 'link' ? run.heartbeats.filter(({ t }) => t >= at).slice(0, run.n - 1) : [];
+  return [...before, ...after].map((each) => ({ ...each, kind: 'HEARTBEAT', view: 0, height: 0, block: '', says: '' }));
+}
 
 function flightsOf(run: Run): Flight[] {
   const party = (id: Party): Party => (id >= FIRST_CLIENT && id < FIRST_CLIENT + run.callers ? CLIENTS : id);
@@ -111,7 +120,23 @@ function factsOf(run: Run): Fact[] {
   return [...wakes, ...run.facts];
 }
 
-export function momentsOf(run: Run, lesson: Lesson | null, until: number, timeouts: Timeouts): Moment[] {
+/** Makes idle time last on the screen, so that the viewer can watch the timers count down. */
+function slowDownSilences(moments: readonly Moment[]): void {
+  // A silence lasts from one message to the next message or timeout. The facts in between share its time evenly.
+  let start = 0;
+  for (const [index, moment] of moments.entries()) {
+    const fires = moment.type === 'fact' && moment.fact.what === 'timeout';
+    if (moment.type === 'fact' && !fires) continue;
+    const stretch = moments.slice(start, index + 1);
+    const silence = moment.t - (stretch[0]?.t ?? moment.t);
+    start = index;
+    if (silence <= 3 * TICK_MS) continue;
+    const rate = ((fires ? 1000 : 300) * Math.log1p(silence / TICK_MS)) / silence;
+    for (const [i, each] of stretch.slice(1).entries()) each.delay = rate * Math.max(0, each.t - (stretch[i]?.t ?? 0));
+  }
+}
+
+export function momentsOf(run: Run, lesson: Lesson | null, until: number, firedTimeouts: readonly Fact[]): Moment[] {
   const all = flightsOf(run);
   const flights = (lesson?.stage === 'store' ? flightsToStore(run, all) : all).filter(
     (flight) => !lesson?.hide.includes(flight.plain) && (flight.r === null || flight.r < run.end),
@@ -120,7 +145,7 @@ export function momentsOf(run: Run, lesson: Lesson | null, until: number, timeou
     each.r !== null && isReplica(each.from) && isReplica(each.to) ? [each.r - each.t] : [],
   );
   const usual = run.delay || (times.sort((a, b) => a - b)[times.length >> 1] ?? 0.2);
-  const ordered: [number, number, Moment][] = [...factsOf(run), ...timeouts.fired].map((fact) => [
+  const ordered: [number, number, Moment][] = [...factsOf(run), ...firedTimeouts].map((fact) => [
     fact.t,
     1,
     { t: fact.t, at: -1, type: 'fact', fact },

@@ -53,7 +53,7 @@ export class Show {
       run,
       changed && lesson ? { ...lesson, hide: [] } : lesson,
       (!changed && lesson?.until) || Infinity,
-      this.timeouts,
+      this.timeouts.fired,
     );
     // The simulator reports clock readings until the run ends. Playback ends at the last event that can be seen, so
     // that the viewer's next action follows that event.

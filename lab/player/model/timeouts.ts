@@ -1,40 +1,12 @@
 // The primary's heartbeats, and the timeout that they restart at each backup replica (protocol rule T4).
+import { TICK_MS } from '../data';
 import type { Fact, Lesson, Message, Party, Run } from '../data';
-import type { Moment } from './moments';
 import type { Replica, World } from './world';
 
-/** The consensus core counts time in ticks of this length, so a timeout fires up to one tick early or late. */
-const TICK_MS = 10;
-const ANIMATED_ROUNDS = 2;
 /** A client that waits longer than this has noticed an outage. */
 const LONG_WAIT_MS = 1000;
 
 export const drawsTimeouts = (lesson: Lesson | null): boolean => lesson?.show.includes('timeouts') ?? false;
-
-/** Returns the heartbeats that cross the stage: the last rounds before the first fault, and the first after it. */
-export function animatedHeartbeats(run: Run): Message[] {
-  const fault = run.facts.find((fact) => ['crash', 'pause', 'link'].includes(fact.what));
-  const at = fault?.t ?? Infinity;
-  const before = run.heartbeats.filter(({ t, r }) => (r ?? t) < at).slice(-ANIMATED_ROUNDS * (run.n - 1));
-  const after = fault?.what === 'link' ? run.heartbeats.filter(({ t }) => t >= at).slice(0, run.n - 1) : [];
-  return [...before, ...after].map((each) => ({ ...each, kind: 'HEARTBEAT', view: 0, height: 0, block: '', says: '' }));
-}
-
-/** Makes idle time last on the screen, so that the viewer can watch the timers count down. */
-export function slowDownSilences(moments: readonly Moment[]): void {
-  // A silence lasts from one message to the next message or timeout. The facts in between share its time evenly.
-  let start = 0;
-  for (const [index, moment] of moments.entries()) {
-    const fires = moment.type === 'fact' && moment.fact.what === 'timeout';
-    if (moment.type === 'fact' && !fires) continue;
-    const stretch = moments.slice(start, index + 1);
-    const silence = moment.t - (stretch[0]?.t ?? moment.t);
-    start = index;
-    if (silence <= 3 * TICK_MS) continue;
-    const rate = ((fires ? 1000 : 300) * Math.log1p(silence / TICK_MS)) / silence;
-    for (const [i, each] of stretch.slice(1).entries()) each.delay = rate * Math.max(0, each.t - (stretch[i]?.t ?? 0));
-  }
-}
 
 export interface Countdown {
   limit: number;
