@@ -78,6 +78,8 @@ function flightsOf(run: Run): Flight[] {
   });
 }
 
+export const usesTokens = (run: Run): boolean => run.facts.some((fact) => fact.what === 'asks' && fact.token > 0);
+
 function wishInWords(errand: FactOf<'asks'>): string {
   if (errand.verb === 'put')
     return `${errand.key} = ${errand.value}${errand.token ? ` · token ${String(errand.token)}` : ''}`;
@@ -86,7 +88,7 @@ function wishInWords(errand: FactOf<'asks'>): string {
 
 /** Where the replicas are drawn as one store: of each errand its first message, and the answer that ended it. */
 function flightsToStore(run: Run, flights: Flight[]): Flight[] {
-  const tokens = run.facts.some((fact) => fact.what === 'asks' && fact.token > 0);
+  const tokens = usesTokens(run);
   return run.facts.flatMap((fact): Flight[] => {
     if (fact.what === 'asks' && fact.verb !== 'sleep') {
       const first = flights.find((each) => each.from === fact.who && each.t >= fact.t);

@@ -2,6 +2,7 @@
 import type { Party } from '../data';
 import type { Entry } from '../model/entries';
 import { beliefOf } from '../model/knowledge';
+import { usesTokens } from '../model/moments';
 import { homeOf } from '../model/readings';
 import type { Show } from '../model/show';
 import { drawsTimeouts } from '../model/timeouts';
@@ -11,7 +12,6 @@ import { ascending, brief, clockFace, duration, nameOf, numberOf, voterOf } from
 import { classes, h } from './dom';
 import type { Child } from './dom';
 import { icon } from './icons';
-import { usesTokens } from './store';
 import { timer } from './timeouts';
 
 export interface Card {
@@ -205,7 +205,7 @@ export function personCard(show: Show, world: World, id: Party, person: Person, 
   const wronged = eyes === null && world.breach?.deed?.who === id;
   const style = classes('person', done && 'done', person.frozen && 'frozen', wronged && 'broke');
   if (show.lesson?.stage === 'store') {
-    const belief = beliefOf(person, usesTokens(show));
+    const belief = beliefOf(person, usesTokens(show.run));
     const isFalse =
       eyes === null && belief.startsWith('The lock is mine') && !person.frozen && world.lock?.holder !== id;
     return {

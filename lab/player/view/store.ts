@@ -1,14 +1,12 @@
 // The card that stands for all replicas in a lesson with `stage = "store"`: the value, the lock and its lease.
 import type { FactOf } from '../data';
+import { usesTokens } from '../model/moments';
 import type { Show } from '../model/show';
 import type { World } from '../model/world';
 import { brief, duration, nameOf } from '../model/words';
 import type { Card } from './cards';
 import { classes, h } from './dom';
 import type { Child } from './dom';
-
-export const usesTokens = (show: Show): boolean =>
-  show.run.facts.some((fact) => fact.what === 'asks' && fact.token > 0);
 
 /** Returns the request with which the current holder asked for the lock. */
 function holderRequest({ run, lock }: World): FactOf<'asks'> | undefined {
@@ -36,7 +34,7 @@ export function storeCard(show: Show, world: World): Card {
         line('lock holder', h('dd', { class: 'holder' }, request ? nameOf(run, request.who) : 'none')),
         line('lease', remaining),
         h('div', { class: 'lease' }, bar),
-        usesTokens(show) && line('newest token', h('dd', {}, lock?.token ? String(lock.token) : '–')),
+        usesTokens(run) && line('newest token', h('dd', {}, lock?.token ? String(lock.token) : '–')),
       ),
     ],
     tick: (t) => {
