@@ -3,7 +3,7 @@
 
     script/structure.py rooms       includes follow the layers in the table ROOMS
     script/structure.py libraries   no file includes a header that the table FORBIDDEN denies to its directory
-    script/structure.py circles     there are no include cycles between directories, direct or indirect
+    script/structure.py circles     there are no include cycles between directories or import cycles between .ts files
     script/structure.py folders     no directory has more than 30 .h files or more than 30 .cpp files
     script/structure.py names       every path that a source file or script mentions exists
     script/structure.py switches    consensus/rules.cpp lists exactly the rule switches that the sources use
@@ -148,6 +148,27 @@ def anchors(name: str) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
+def circles(known: dict[str, set[str]]) -> Iterator[str]:
+    """Yields, for each node of a dependency graph, the shortest cycle through it that is not in ACCEPTED_CIRCLES."""
+    for start in sorted(known):
+        way = {start: start}  # maps each node to the one from which it was reached
+        found = [start]
+        for node in found:
+            for other in sorted(known.get(node, set()) - set(way)):
+                way[other] = node
+                found.append(other)
+            if start in known.get(node, set()) and node != start:
+                path = [node]
+                while path[-1] != start:
+                    path.append(way[path[-1]])
+                path.reverse()
+                first = path.index(min(path))  # rotate, so that each cycle is reported only once
+                circle = " -> ".join([*path[first:], *path[:first], path[first]])
+                if circle not in ACCEPTED_CIRCLES:
+                    yield circle
+                    break
+
+
 class Structure:
     def __init__(self) -> None:
         self.files = tree()
@@ -165,6 +186,15 @@ class Structure:
             with open(name, encoding="utf-8") as file:
                 for header in directive.findall(file.read()):
                     yield name, header
+
+    def imports(self) -> Iterator[tuple[str, str]]:
+        """Yields (file, imported file) for every relative import or re-export in TypeScript, even of types only."""
+        specifier = re.compile(r"""\b(?:from|import)[\s(]*['"](\.\.?/[^'"]+?)(?:\.[jt]s)?['"]""")
+        for name in self.files:
+            if name.endswith(".ts"):
+                with open(name, encoding="utf-8") as file:
+                    for module in specifier.findall(file.read()):
+                        yield name, os.path.normpath(os.path.join(os.path.dirname(name), module + ".ts"))
 
     def room_of(self, folder: str) -> str:
         """Returns the innermost layer that contains a directory, or an empty string if none does (as for tests)."""
@@ -210,23 +240,9 @@ class Structure:
             folder, other = os.path.dirname(name), os.path.dirname(header)
             if folder != other and other.split("/")[0] in self.tops:
                 known[folder].add(other)
-        for start in sorted(known):
-            way = {start: start}  # maps each directory to the one from which it was reached
-            found = [start]
-            for folder in found:
-                for other in sorted(known[folder] - set(way)):
-                    way[other] = folder
-                    found.append(other)
-                if start in known[folder] and folder != start:
-                    path = [folder]
-                    while path[-1] != start:
-                        path.append(way[path[-1]])
-                    path.reverse()
-                    first = path.index(min(path))  # rotate, so that each cycle is reported only once
-                    circle = " -> ".join([*path[first:], *path[:first], path[first]])
-                    if circle not in ACCEPTED_CIRCLES:
-                        yield circle
-                        break
+        for name, module in self.imports():
+            known[name].add(module)
+        return circles(known)
 
     def check_folders(self) -> Iterator[str]:
         kinds = collections.Counter((os.path.dirname(name), os.path.splitext(name)[1]) for name in self.sources)
