@@ -14,7 +14,7 @@ SessionWatches::SessionWatches(const SessionOptions& options, ClusterView& clust
       cluster_(cluster),
       writes_(writes),
       reads_(reads),
-      book_(cluster.quorum, {limits::watch_ahead_bytes_max, options_.retry_ms}) {}
+      book_(cluster.quorum, {limits::watch_ahead_bytes_max, options_.retry_ms, options_.has_rule("R7")}) {}
 
 void SessionWatches::watch(WatchId id, WatchOptions watched, OnWatch told) {
     std::string wrong;

@@ -213,7 +213,7 @@ void WatchTable::move_to(Watch& watch, const ChangeId& confirmed) {
     }
 }
 
-// Advances to the w-th furthest position up to which replicas report no further change. One of them is honest.
+// Advances to the w-th furthest position up to which replicas report no further change. One of them is honest (R7).
 void WatchTable::settle_position(Watch& watch) {
     std::vector<ChangeId> clear;
     clear.reserve(quorum_.n);
@@ -221,9 +221,9 @@ void WatchTable::settle_position(Watch& watch) {
         const Stream& stream = watch.streams[replica];
         clear.push_back(stream.ahead.empty() ? reach(stream, replica) : before(stream.ahead.front().now.id));
     }
-    std::nth_element(clear.begin(), clear.begin() + static_cast<std::ptrdiff_t>(quorum_.w - 1), clear.end(),
-                     std::greater<>());
-    move_to(watch, clear[quorum_.w - 1]);
+    const auto confirmed = clear.begin() + static_cast<std::ptrdiff_t>(bounds_.confirms_progress ? quorum_.w - 1 : 0);
+    std::nth_element(clear.begin(), confirmed, clear.end(), std::greater<>());
+    move_to(watch, *confirmed);
 }
 
 const Change* WatchTable::agreed_next(const Watch& watch) const {

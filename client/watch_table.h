@@ -29,6 +29,7 @@ namespace loyal::client {
 struct WatchBounds {
     std::size_t ahead_bytes = limits::watch_ahead_bytes_max;
     std::uint64_t retry_ms = 100;
+    bool confirms_progress = true;  // False only in tests that disable protocol rule R7.
 };
 
 class WatchTable {

@@ -57,7 +57,7 @@ class LieToClients final : public FaultModel {
     // Checkpoints and snapshots carry their own proof, so the best attack is to omit them.
     void distort(wire::CheckpointAnswer& message) const { message.proof.reset(), message.snapshot.reset(); }
     void distort(wire::WatchEvents& message) const;
-    // Claims that nothing changed for many revisions, which misleads a client that trusts a single replica.
+    // Claims that nothing changed for many revisions, which misleads a client that trusts a single replica (R7).
     void distort(wire::WatchProgress& message) const { message.upto.revision = message.upto.revision.plus(1'000); }
     void distort(wire::WatchEnd& message) const { message.oldest = message.oldest.plus(1'000); }
     void distort(wire::StateAnswer& message) const { message.chunk.available = false; }

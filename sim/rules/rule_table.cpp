@@ -38,6 +38,7 @@ void add_safety_rules(std::vector<RuleEntry>& table) {
     add("C4", RuleSearch{"ordinary"});
     add("C6", RuleSearch{"ordinary"});
     add("R6", RuleSearch{"steady", Faults::byzantine});  // In the other mixes, a client makes too few reads.
+    add("R7", RuleSearch{"ordinary", Faults::byzantine});
     add("horizon", RuleSearch{"hostile-client"});
 
     // Lost disks and state transfer.
