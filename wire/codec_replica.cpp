@@ -1,4 +1,6 @@
 // Encodes and decodes the messages that a replica sends to a client.
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -23,6 +25,10 @@ constexpr std::size_t status_bytes_max = 256U << 10U;
 // outcomes. They cover the numeric fields (at most 11 bytes each), a digest, tags and lengths.
 constexpr std::size_t outcome_overhead_bytes = 192;
 constexpr std::size_t reply_overhead_bytes = 128;
+
+constexpr std::size_t large_result_bytes = 2048;
+constexpr std::uint32_t read_reply_tag = v1::ReplicaFrame::kReadReplyFieldNumber << 3U | 2U;
+constexpr std::uint32_t result_tag = v1::ReadReply::kResultFieldNumber << 3U | 2U;
 
 // A Protobuf arena whose first block is on the stack, because a reply can consist of hundreds of small messages.
 class FrameArena {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena writes before it reads
@@ -66,14 +72,39 @@ void fill(v1::ReplicaFrame& out, const Refusal& message) {
     refusal.set_why(message.why.substr(0, why_bytes_max));
 }
 
-void fill(v1::ReplicaFrame& out, const ReadReply& message) {
-    v1::ReadReply& reply = *out.mutable_read_reply();
+void fill_all_but_result(v1::ReadReply& reply, const ReadReply& message) {
     put_numbers(reply, message);
     assign(reply.mutable_digest(), message.digest.bytes);
     reply.set_has_result(message.result.has_value());
+}
+
+void fill(v1::ReplicaFrame& out, const ReadReply& message) {
+    fill_all_but_result(*out.mutable_read_reply(), message);
     if (message.result) {
-        assign(reply.mutable_result(), *message.result);
+        assign(out.mutable_read_reply()->mutable_result(), *message.result);
     }
+}
+
+void append_field_head(Bytes& out, std::uint32_t tag, std::size_t size) {
+    using google::protobuf::io::CodedOutputStream;
+    std::array<std::uint8_t, 10> head{};
+    std::uint8_t* end = CodedOutputStream::WriteVarint32ToArray(static_cast<std::uint32_t>(size),
+                                                                CodedOutputStream::WriteTagToArray(tag, head.data()));
+    out.insert(out.end(), head.data(), end);
+}
+
+// Appends the result as the last field, so that it is copied once instead of twice into a zeroed buffer.
+Bytes encode_with_large_result(const ReadReply& message) {
+    v1::ReadReply reply;
+    fill_all_but_result(reply, message);
+    Bytes head = serialize(reply);
+    append_field_head(head, result_tag, message.result->size());
+    Bytes frame;
+    frame.reserve(10 + head.size() + message.result->size());
+    append_field_head(frame, read_reply_tag, head.size() + message.result->size());
+    frame.insert(frame.end(), head.begin(), head.end());
+    frame.insert(frame.end(), message.result->begin(), message.result->end());
+    return frame;
 }
 
 void fill(v1::ReplicaFrame& out, const StatusReply& message) {
@@ -278,6 +309,10 @@ std::vector<Bytes> reply_frames(const Reply& message, std::size_t bytes_max) {
 }  // namespace
 
 Bytes encode(const ReplicaMessage& message) {
+    if (const auto* read = std::get_if<ReadReply>(&message);
+        read != nullptr && read->result && read->result->size() >= large_result_bytes) {
+        return encode_with_large_result(*read);
+    }
     FrameArena arena;
     v1::ReplicaFrame& frame = arena.frame();
     std::visit([&frame](const auto& each) { fill(frame, each); }, message);

@@ -80,6 +80,21 @@ RC_GTEST_PROP(CodecReplica, a_reply_is_cut_into_frames_that_all_fit, ()) {
     RC_ASSERT(seen.size() == reply.outcomes.size());
 }
 
+TEST(CodecReplica, a_large_read_result_is_encoded_as_protobuf_expects) {
+    for (const std::size_t size : {2'047U, 2'048U, 16'383U, 16'384U, 2'097'152U}) {
+        ReadReply reply;
+        reply.nonce = size;
+        reply.digest = crypto::digest_of("read", view_of("x"));
+        reply.result = Bytes(size, 7);
+        reply.result->back() = 8;
+        const auto decoded = decode_replica(encode(ReplicaMessage(reply)));
+        ASSERT_TRUE(decoded);
+        EXPECT_EQ(std::get<ReadReply>(*decoded).nonce, size);
+        EXPECT_EQ(std::get<ReadReply>(*decoded).digest, reply.digest);
+        EXPECT_TRUE(std::get<ReadReply>(*decoded).result == reply.result);
+    }
+}
+
 TEST(CodecReplica, a_read_result_too_long_for_a_frame_goes_as_its_digest) {
     ReadReply reply;
     reply.digest = crypto::digest_of("read", view_of("x"));
