@@ -23,7 +23,9 @@ using consensus::ReplicaId;
 
 namespace {
 
-constexpr std::uint64_t tick_ms = 10;
+// A client that only waits for the outcomes of writes sleeps longer. Its ticks would otherwise wake it as often as the
+// replies do. The long tick must be shorter than the first resend wait, which is 100 ms by default.
+constexpr std::uint64_t tick_ms = 10, long_tick_ms = 50;
 
 SessionOptions session_options(const ClientOptions& options) {
     SessionOptions session;
@@ -309,14 +311,20 @@ void Client::State::send_outgoing() {
 }
 
 void Client::State::arm_tick() {
-    if (ticking || (!session.busy() && asks.empty())) {
+    if (!session.busy() && asks.empty()) {
         return;
     }
-    ticking = true;
-    tick_timer.expires_after(std::chrono::milliseconds(tick_ms));
+    const std::uint64_t now = now_ms();
+    const auto may_sleep = [this](std::uint64_t until_ms) { return asks.empty() && session.may_skip_ticks(until_ms); };
+    if (next_tick_ms && (*next_tick_ms <= now + tick_ms || may_sleep(*next_tick_ms))) {
+        return;
+    }
+    const std::uint64_t wait_ms = may_sleep(now + long_tick_ms) ? long_tick_ms : tick_ms;
+    next_tick_ms = now + wait_ms;
+    tick_timer.expires_after(std::chrono::milliseconds(wait_ms));
     tick_timer.async_wait([this](const boost::system::error_code& error) {
-        ticking = false;
         if (!error) {
+            next_tick_ms.reset();
             on_tick();
         }
     });

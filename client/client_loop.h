@@ -189,7 +189,7 @@ struct Client::State final : LinkObserver {
     boost::asio::io_context io{1};
     boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{io.get_executor()};
     boost::asio::steady_timer tick_timer{io};
-    bool ticking = false;
+    std::optional<std::uint64_t> next_tick_ms;  // Set while `tick_timer` runs.
     bool closing = false;
     struct HeldWrite {
         kvstore::Operation operation;

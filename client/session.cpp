@@ -249,6 +249,12 @@ bool Session::busy() const {
     return writes_.busy() || reads_.busy() || outbox_.has_answers() || watches_.book().size() > 0;
 }
 
+// The timers of reads are short, and a session with distant replicas sends probes while it is busy.
+bool Session::may_skip_ticks(std::uint64_t until_ms) const {
+    return !reads_.busy() && !outbox_.has_answers() && watches_.book().size() == 0 &&
+           !cluster_.distances.has_distant_replica() && writes_.only_waits(until_ms);
+}
+
 void Session::close(const std::string& why) {
     closed_ = true;
     writes_.close(why);

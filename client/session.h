@@ -61,7 +61,7 @@ class Session {
     void connected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void disconnected(consensus::ReplicaId replica, std::uint64_t now_ms);
     void receive(consensus::ReplicaId from, const wire::ReplicaMessage& message, std::uint64_t now_ms);
-    // Handles timeouts and retries. Call it at least every 10 ms while busy() is true.
+    // Handles timeouts and retries. Call it at least every 10 ms while busy() is true and may_skip_ticks() is not.
     void tick(std::uint64_t now_ms);
     // Notifies the session that connection attempts to all disconnected replicas have failed. If that leaves fewer than
     // f+1 replicas connected, the session fails its unsent requests as "not applied". Requests submitted after the time
@@ -83,6 +83,8 @@ class Session {
     }
     // Returns true if any operation or watch is pending, in which case the owner must keep calling tick().
     [[nodiscard]] bool busy() const;
+    // Returns true if tick() has nothing to do up to the time `until_ms`. Any other call can change that.
+    [[nodiscard]] bool may_skip_ticks(std::uint64_t until_ms) const;
     // Fails all pending operations and watches, and runs their callbacks. No request may be submitted afterwards.
     void close(const std::string& why);
 

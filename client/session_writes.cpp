@@ -396,6 +396,19 @@ void SessionWrites::tick() {
     resend_due();
 }
 
+bool SessionWrites::only_waits(std::uint64_t until_ms) const {
+    const auto has_time = [until_ms](const SentOperation& operation) {
+        const Patience& patience = operation.asked.patience;
+        return !operation.open || (patience.deadline_ms > until_ms && !patience.stop.stop_possible());
+    };
+    const auto waits = [&](const SentEnvelope& envelope) {
+        return !envelope.sign_again && envelope.next_resend_ms > until_ms &&
+               std::ranges::all_of(envelope.operations, has_time);
+    };
+    return waiting_.empty() &&
+           std::ranges::all_of(streams_, [&](const Stream& stream) { return std::ranges::all_of(stream.sent, waits); });
+}
+
 // Removes envelopes whose operations are all settled, and stuck streams that have no envelopes left.
 void SessionWrites::forget_settled() {
     for (auto stream = streams_.begin(); stream != streams_.end();) {

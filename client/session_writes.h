@@ -74,6 +74,8 @@ class SessionWrites {
     [[nodiscard]] std::size_t waiting() const { return waiting_.size(); }
     [[nodiscard]] std::uint64_t resends() const { return resends_; }
     [[nodiscard]] bool busy() const { return !waiting_.empty() || in_flight() > 0; }
+    // Returns true if all writes have been sent, and none can be resent, time out or be canceled up to `until_ms`.
+    [[nodiscard]] bool only_waits(std::uint64_t until_ms) const;
     // Returns true if enough bytes are in flight to delay other requests.
     [[nodiscard]] bool is_loaded() const { return flying().bytes > ByteWindow::bytes_min / 2; }
 

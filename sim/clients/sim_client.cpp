@@ -163,7 +163,10 @@ void SimClient::tick() {
     for (const auto& watch : watches_) {
         watch->tick();
     }
-    session_->tick(context_.scheduler.now_ms());
+    if (const std::uint64_t now_ms = context_.scheduler.now_ms();
+        !session_->busy() || !session_->may_skip_ticks(now_ms)) {
+        session_->tick(now_ms);
+    }
     issue();
     pump();
 }

@@ -45,6 +45,40 @@ TEST_F(SessionWrite, the_envelope_is_signed_and_says_until_when_it_may_execute) 
     EXPECT_EQ(envelope.ack_low, Seq(1));
 }
 
+TEST_F(SessionWrite, ticks_may_be_skipped_exactly_until_the_first_resend) {
+    (void)launched();
+    EXPECT_TRUE(cluster.session.may_skip_ticks(cluster.now_ms + 50));
+    while (cluster.session.may_skip_ticks(cluster.now_ms + 10)) {
+        cluster.advance(10);
+        ASSERT_TRUE(cluster.take().empty());
+    }
+    cluster.advance(10);
+    EXPECT_FALSE(cluster.take_envelopes().empty());
+}
+
+TEST_F(SessionWrite, no_tick_may_be_skipped_with_a_read_a_lost_primary_or_a_call_that_can_end) {
+    const std::stop_source source;
+    const std::vector<std::function<void(ScriptedCluster&)>> events{
+        [](ScriptedCluster& each) { (void)each.read(key_range("k")); },
+        [](ScriptedCluster& each) { each.disconnect(0); },
+        [](ScriptedCluster& each) {
+            each.session.write(put("a"), each.now_ms, [](const auto&) {}, {.timeout_ms = 30});
+        },
+        [&](ScriptedCluster& each) {
+            each.session.write(put("a"), each.now_ms, [](const auto&) {}, {.stop = source.get_token()});
+        }};
+    for (const auto& event : events) {
+        ScriptedCluster each;
+        each.connect_all();
+        (void)each.write(put("k"));
+        each.session.launch();
+        ASSERT_TRUE(each.session.may_skip_ticks(each.now_ms + 50));
+        event(each);
+        each.session.launch();
+        EXPECT_FALSE(each.session.may_skip_ticks(each.now_ms + 50));
+    }
+}
+
 TEST_F(SessionWrite, one_liar_cannot_make_it_believe_anything) {
     const consensus::Envelope envelope = launched();
     kvstore::Outcome lie = ScriptedCluster::outcome(Seq(1), Status::mismatch);
