@@ -100,6 +100,7 @@ class Replica final : private NodePort, private WatchScheduler {
     // worker threads. Handling a short message inline is faster than waking a worker.
     struct Batch {
         bool open = false;
+        bool has_only_reads = true;  // The core then has nothing to do at the end of the batch.
         // Number of event loop handlers that may still run before the current batch of inputs must end.
         std::size_t turns_left = 0;
         // Number of signed messages that the event loop may still verify itself in the current batch of inputs.
@@ -200,7 +201,7 @@ class Replica final : private NodePort, private WatchScheduler {
     void on_tick();
     // Opens a batch of inputs, unless one is already open. Call it before giving the node any input. The batch ends
     // when no more input is ready.
-    void begin_input();
+    void begin_input(bool is_read = false);
     void run_loop();
     bool run_loop_once();  // Returns false if the loop has stopped.
     void end_batch();

@@ -195,7 +195,8 @@ void Replica::on_verified(VerifyResult result) {
         return;  // the client's connection closed meanwhile
     }
     result.charge = nullptr;  // An injected delay must not count against the sender.
-    begin_input();
+    const auto* request = std::get_if<wire::ClientMessage>(&result.outcome);
+    begin_input(request != nullptr && std::holds_alternative<wire::Read>(*request));
     transport_.receive(std::move(result));
 }
 
@@ -432,13 +433,15 @@ void Replica::on_tick() {
     flush();
 }
 
-void Replica::begin_input() {
+void Replica::begin_input(bool is_read) {
+    batch_.has_only_reads = batch_.has_only_reads && is_read;
     if (std::exchange(batch_.open, true)) {
         return;
     }
     batch_.turns_left = std::min(2 * (peers_up_.size() + clients_.connections() + other_sources), turns_max);
     node_.clock(clock_.now_ms());
     if (ticker_.is_resting()) {
+        batch_.has_only_reads = false;
         ticker_.run_due();  // what comes now comes after them
     }
 }
@@ -468,13 +471,15 @@ void Replica::run_loop() {
 }
 
 void Replica::end_batch() {
-    batch_ = {};
+    const bool has_only_reads = std::exchange(batch_, {}).has_only_reads;
     if (stopping_) {
         return;
     }
-    ending_batch_ = true;
-    node_.end_of_batch();
-    ending_batch_ = false;
+    if (!has_only_reads) {
+        ending_batch_ = true;
+        node_.end_of_batch();
+        ending_batch_ = false;
+    }
     flush();
     write_here();  // If it blocks, another thread runs the loop meanwhile.
     if (!stopping_) {
@@ -515,7 +520,8 @@ void Replica::take_executed() {
     if (results.empty() || stopping_) {
         return;
     }
-    begin_input();
+    begin_input(
+        std::ranges::all_of(results, [](const auto& result) { return std::holds_alternative<ReadDone>(result); }));
     for (ExecutorResult& result : results) {
         on_executor_result(std::move(result));
     }
