@@ -8,6 +8,7 @@
 #include <cstring>
 #include <future>
 #include <memory>
+#include <utility>
 
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
@@ -146,30 +147,45 @@ bool changed_keys(const kvstore::TxnPart& part) {
     return deleted != nullptr ? deleted->keys > 0 : std::holds_alternative<kvstore::PutDone>(part);
 }
 
-// Repeats unanswered reads at the transaction's revision. The TxnPath is derived here, because a cluster with an older
-// feature version rejects a transaction that requests it. A script has no nested transactions.
-Answer<kvstore::TxnResult> complete_reads(client::Client& client, const kvstore::Txn& txn, kvstore::TxnResult result,
-                                          kvstore::Revision revision) {
-    if (!result.parts || std::none_of(result.parts->begin(), result.parts->end(), is_unanswered)) {
+// Repeats unanswered reads at the transaction's revision, and rebuilds results that a retry has lost. Without a TxnPath
+// from the replicas, one is derived from the results. A script has no nested transactions.
+Answer<kvstore::TxnResult> complete_results(client::Client& client, const kvstore::Txn& txn, kvstore::TxnResult result,
+                                            kvstore::Revision revision) {
+    if (result.parts ? std::none_of(result.parts->begin(), result.parts->end(), is_unanswered) : !result.path) {
         return result;
     }
-    result.path = kvstore::TxnPath{std::any_of(result.parts->begin(), result.parts->end(), changed_keys), {}};
+    if (!result.path) {
+        result.path = kvstore::TxnPath{std::any_of(result.parts->begin(), result.parts->end(), changed_keys), {}};
+    }
     const auto promise = std::make_shared<std::promise<client::Answer<client::WholeTxn>>>();
     auto future = promise->get_future();
-    client::make_whole(client, txn, {std::move(result), revision},
+    client::make_whole(client, txn, {result, revision},
                        [promise](client::Answer<client::WholeTxn> whole) { promise->set_value(std::move(whole)); });
-    client::WholeTxn whole = TRY(future.get().map_error(failure_of_write));
-    return std::move(whole.result);
+    client::Answer<client::WholeTxn> whole = future.get();
+    if (!whole && !result.parts) {
+        return result;  // The outcome is known, even if this client may not read the keys.
+    }
+    return TRY(std::move(whole).map_error(failure_of_write)).result;
+}
+
+bool is_refused_by_replicas(const client::WriteResult& written) {
+    return written.certainty == client::Certainty::not_applied && !written.replicas.empty() &&
+           written.outcome.status == kvstore::Status::invalid;
 }
 
 Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
-    const kvstore::Txn txn = TRY(read_txn(options));
+    kvstore::Txn txn = TRY(read_txn(options));
     Connection connection = TRY(connect(globals, {.shared = true}));
-    const client::WriteResult written =
-        connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
-    const bool refused_there = written.certainty == client::Certainty::not_applied && !written.replicas.empty() &&
-                               written.outcome.status == kvstore::Status::invalid;
-    if (refused_there) {
+    const auto write = [&] {
+        return connection.client->write_sync(txn, write_options(globals, connection.cluster, txn));
+    };
+    // An old feature version rejects the request for the path. A cluster with state format 3 rarely has one.
+    txn.want_path = connection.cluster.membership().state_formats().newest() == consensus::StateFormat::tree;
+    client::WriteResult written = write();
+    if (is_refused_by_replicas(written) && std::exchange(txn.want_path, false)) {
+        written = write();
+    }
+    if (is_refused_by_replicas(written)) {
         return refuse_input(
             "duplicate key: a branch may not put the same key twice, or both put and delete it; the transaction was "
             "not applied");
@@ -179,7 +195,7 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     if (!result) {
         return refuse_malformed_answer();
     }
-    result = TRY(complete_reads(*connection.client, txn, std::move(*result), written.outcome.revision));
+    result = TRY(complete_results(*connection.client, txn, std::move(*result), written.outcome.revision));
     if (globals.format == OutputFormat::json) {
         Json document = {{"succeeded", result->succeeded}};
         document.update(write_json(written));
