@@ -20,6 +20,7 @@
 #include "cli/data/txn_script.h"
 #include "cli/records/line_reader.h"
 #include "client/recipes/whole_txn.h"
+#include "kvstore/operation/branches.h"
 
 namespace loyal::cli {
 
@@ -66,6 +67,11 @@ Answer<kvstore::Txn> read_script(int descriptor, bool interactive, TextForm form
         return refuse_input(
             "the transaction has no requests; after the comparisons, add an empty line and at least one put, get or "
             "del");
+    }
+    if (!kvstore::is_consistent(script.txn())) {
+        return refuse_input(
+            "duplicate key: a branch may not put the same key twice, or both put and delete it; the transaction was "
+            "not applied");
     }
     return std::move(script.txn());
 }
@@ -184,11 +190,6 @@ Answer<Exit> run_txn(const Globals& globals, const TxnOptions& options) {
     client::WriteResult written = write();
     if (is_refused_by_replicas(written) && std::exchange(txn.want_path, false)) {
         written = write();
-    }
-    if (is_refused_by_replicas(written)) {
-        return refuse_input(
-            "duplicate key: a branch may not put the same key twice, or both put and delete it; the transaction was "
-            "not applied");
     }
     TRY(judge(written));
     Result<kvstore::TxnResult> result = kvstore::decode_txn_result(written.outcome.result);
