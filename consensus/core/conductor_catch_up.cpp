@@ -284,7 +284,8 @@ bool Core::Conductor::take_committed() {
 
 void Core::Conductor::take_tail(ReplicaId from, const Blocks& message) {
     for (const BlockPtr& block : message.blocks) {
-        if (catch_up_.take_wanted(from, *block)) {
+        // The block may have been committed, and even evicted, since it was requested.
+        if (catch_up_.take_wanted(from, *block) && block->header.height > chain_.committed().height) {
             chain_.add(block);
         }
     }

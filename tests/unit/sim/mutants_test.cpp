@@ -84,6 +84,9 @@ INSTANTIATE_TEST_SUITE_P(WideGap, FoundSeeds,
 INSTANTIATE_TEST_SUITE_P(UnwrittenCertificate, FoundSeeds,
                          ::testing::Values(FoundSeed{750'000'003, MixKind::steady},
                                            FoundSeed{750'000'143, MixKind::steady}));
+// N10: blocks that were requested by ID came back into memory after they had been committed and evicted.
+INSTANTIATE_TEST_SUITE_P(CommittedMeanwhile, FoundSeeds,
+                         ::testing::Values(FoundSeed{771'000'252, MixKind::ordinary, false}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
