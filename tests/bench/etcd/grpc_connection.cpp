@@ -273,12 +273,12 @@ void GrpcConnection::receive() {
         if (left.size() < frame_header_bytes + length) {
             break;
         }
+        received_ += static_cast<std::uint8_t>(left[3]) == data ? length : 0;
         on_frame({static_cast<std::uint8_t>(left[3]), static_cast<std::uint8_t>(left[4]),
                   number_in(left.substr(5, 4)) & 0x7FFFFFFFU, left.substr(frame_header_bytes, length)});
         left.remove_prefix(frame_header_bytes + length);
     }
     in_.erase(0, in_.size() - left.size());
-    received_ += static_cast<std::size_t>(size);
     if (received_ > window_part) {
         std::string more;
         add_number(more, window_part, 4);

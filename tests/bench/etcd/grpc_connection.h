@@ -80,7 +80,7 @@ class GrpcConnection {
     std::deque<std::uint32_t> held_back_;  // streams whose body waits for the other side to take more
     std::uint32_t next_stream_ = 1;
     std::int64_t window_, stream_window_;
-    std::size_t received_ = 0;  // since the other side was last allowed to send more
+    std::size_t received_ = 0;  // bytes in DATA frames that no WINDOW_UPDATE has returned yet
     std::string known_path_;    // which it remembers with the headers that are always the same
 };
 
