@@ -2,7 +2,7 @@
 // injects a fault (fault.h) or is one of these queries, which return JSON:
 //
 //     net show          the faults on the replica's connections, with message counters
-//     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (docs/experiments/faults.md)
+//     trace since=US    the messages seen since US microseconds of CLOCK_MONOTONIC (faults/README.md)
 //     evidence          the evidence that the replica holds against other replicas
 //     defragment ID     starts the defragmentation with this number, or continues to wait for it
 //     step-clock        steps the replica's clock to its system clock, if a quorum of system clocks agrees
