@@ -162,8 +162,9 @@ void Replica::charge_client(const consensus::ClientId& client, std::size_t opera
 void Replica::charge_clients(const kvstore::ExecutedBlock& block) {
     for (const kvstore::Replies& replies : block.replies) {
         const CpuTime cost = envelope_cost + work_unit_cost * static_cast<std::int64_t>(replies.work_units);
-        const bool was_pending = !replies.outcomes.empty() &&
-                                 pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq);
+        const bool was_pending =
+            !replies.outcomes.empty() &&
+            pending_writes_.executed(replies.client, replies.session, replies.outcomes.back().seq, replies.envelope);
         charge_client(replies.client, replies.outcomes.size(), cost);
         if (replies.scans && is_first_execution(replies, block.height)) {
             PendingWrites::rest_after(*scheduler_.payer(principal_of(replies.client)).account, cost);

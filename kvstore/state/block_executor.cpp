@@ -116,6 +116,7 @@ Outcome BlockExecutor::outcome_of(Seq seq, Status status, Bytes result) const {
 
 Result<Replies> BlockExecutor::execute(const consensus::Envelope& envelope) {
     Replies replies{envelope.client, envelope.session, {}};
+    replies.envelope = envelope.digest;
     if (const auto ready = ready_in(envelope);
         ready && block_.header.execution_rules >= consensus::execution_rules_members) {
         governor_.take_ready(envelope, *ready);

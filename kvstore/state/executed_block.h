@@ -25,6 +25,7 @@ struct Replies {
     bool asked_again = false;
     std::uint64_t work_units = 0;  // The work that the operations took. Each replica charges it to the client.
     bool scans = false;            // See EnvelopeCost.
+    crypto::Digest envelope{};     // The digest of the executed envelope.
 };
 // Counters for the reads from the state while a block is executed. They are independent of the block's work budget, so
 // that tests can use them to check that the budget really limits the work.

@@ -40,8 +40,10 @@ class PendingWrites {
     static constexpr CpuTime pending_scans_max = std::chrono::milliseconds(50);
 
     [[nodiscard]] bool empty() const { return entries_.empty(); }
+    // An overtaken envelope may have left the pool, so another copy of it must be added like a new one.
     [[nodiscard]] bool contains(const consensus::Envelope& envelope) const {
-        return entries_.contains(key_of(envelope));
+        const auto entry = entries_.find(key_of(envelope));
+        return entry != entries_.end() && !entry->second.is_overtaken;
     }
     // Adds an envelope that its client has sent. An envelope that `scans` can cost all that a party may use of a block,
     // whatever its size. Returns false instead if the party has enough of those pending, or must rest after
@@ -52,6 +54,9 @@ class PendingWrites {
         const bool rests = account.has_rivals && now < account.scans_rest_until;
         if (scans && (rests || account.pending_scans >= pending_scans_max)) {
             return false;
+        }
+        if (const auto old = entries_.find(key_of(envelope)); old != entries_.end() && old->second.is_overtaken) {
+            remove(old);
         }
         const CpuTime of_scans =
             scans ? std::max(scan_operation_cost * envelope.count, account.costliest_write) : CpuTime();
@@ -77,14 +82,19 @@ class PendingWrites {
             rest_after(account, time * (cycle - 1) / long_work_rests, now);
         }
     }
-    // Removes the session's envelopes up to operation `last`. Returns true if there were any.
-    bool executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last) {
+    // Removes the executed envelope, and returns true if it was pending. The session's other envelopes up to operation
+    // `last` go too, unless they scan: a repeated scan is executed again, whatever has been executed before it.
+    bool executed(const consensus::ClientId& client, consensus::SessionId session, consensus::Seq last,
+                  const crypto::Digest& digest) {
         const Operation first{client, session, consensus::Seq(0)}, end{client, session, last};
-        const std::size_t before = entries_.size();
+        bool was_pending = false;
         for (auto entry = entries_.lower_bound({first, {}}); entry != entries_.end() && entry->first.first <= end;) {
-            entry = remove(entry);
+            const bool is_executed = entry->first.second == digest;
+            was_pending = was_pending || is_executed;
+            entry->second.is_overtaken = true;
+            entry = is_executed || entry->second.of_scans == CpuTime() ? remove(entry) : std::next(entry);
         }
-        return entries_.size() < before;
+        return was_pending;
     }
     void expire(Clock::time_point now) {
         for (auto entry = entries_.begin(); entry != entries_.end();) {
@@ -99,6 +109,7 @@ class PendingWrites {
         Clock::time_point until;
         ChargePtr charge;
         CpuTime of_scans{};
+        bool is_overtaken = false;  // True if another envelope with the same or a later operation was executed.
     };
     using Entries = std::map<Key, Entry>;
 

@@ -173,7 +173,12 @@ consensus::Envelope envelope_number(std::uint64_t seq) {
     consensus::Envelope envelope;
     envelope.seq0 = consensus::Seq(seq);
     envelope.count = 1;
+    envelope.digest = crypto::digest_of("test", view_of(std::to_string(seq)));
     return envelope;
+}
+
+bool execute(PendingWrites& pending, std::uint64_t seq) {
+    return pending.executed({}, {}, consensus::Seq(seq), envelope_number(seq).digest);
 }
 
 TEST(PendingWritesTest, the_bytes_of_a_write_count_only_beside_a_rival) {
@@ -192,7 +197,7 @@ TEST(PendingWritesTest, an_envelope_counts_until_it_is_executed_or_a_second_has_
         EXPECT_TRUE(pending.add(envelope_number(seq), payer, CpuTime(), false, start));
     }
     EXPECT_EQ(payer.account->own.inputs, 3U);
-    pending.executed({}, {}, consensus::Seq(2));
+    execute(pending, 2);
     pending.expire(start + 999ms);
     EXPECT_EQ(payer.account->own.inputs, 1U) << "an acknowledged operation has no outcome";
     pending.expire(start + 1s);
@@ -211,7 +216,7 @@ TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_a
         const std::uint64_t taken = next - first;
         EXPECT_TRUE(pending.add(envelope_number(next++), payer, CpuTime(), false)) << "a plain write is not refused";
         for (; first < next; ++first) {
-            pending.executed({}, {}, consensus::Seq(first));
+            execute(pending, first);
         }
         return taken;
     };
@@ -221,6 +226,21 @@ TEST(PendingWritesTest, a_party_has_as_many_scans_pending_as_their_recent_cost_a
     EXPECT_EQ(payer.account->pending_scans, CpuTime());
 }
 
+TEST(PendingWritesTest, another_envelope_does_not_release_a_repeated_scan) {
+    const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
+    PendingWrites pending;
+    ASSERT_TRUE(pending.add(envelope_number(1), payer, CpuTime(), true));
+    EXPECT_FALSE(execute(pending, 2));
+    EXPECT_FALSE(pending.executed({}, {}, consensus::Seq(1), envelope_number(3).digest));
+    EXPECT_GT(payer.account->pending_scans, CpuTime());
+    EXPECT_FALSE(pending.contains(envelope_number(1))) << "a copy must pass the checks again";
+    ASSERT_TRUE(pending.add(envelope_number(1), payer, CpuTime(), true));
+    EXPECT_TRUE(pending.contains(envelope_number(1)));
+    EXPECT_EQ(payer.account->own.inputs, 1U);
+    EXPECT_TRUE(execute(pending, 1));
+    EXPECT_TRUE(pending.empty());
+}
+
 TEST(PendingWritesTest, a_party_with_rivals_rests_after_long_scans) {
     const Payer payer{key_in("d", 1), std::make_shared<Account>(std::make_shared<Usage>())};
     Account& account = *payer.account;
@@ -228,7 +248,7 @@ TEST(PendingWritesTest, a_party_with_rivals_rests_after_long_scans) {
     const auto takes = [&](bool scans, std::chrono::milliseconds after) {
         PendingWrites pending;
         const bool is_taken = pending.add(envelope_number(1), payer, CpuTime(), scans, start + after);
-        pending.executed({}, {}, consensus::Seq(1));
+        execute(pending, 1);
         return is_taken;
     };
     PendingWrites::rest_after(account, 100ms, start);
