@@ -29,6 +29,11 @@ class ReadSources {
         }
     }
     [[nodiscard]] ReadDelays& delays() { return delays_; }
+    // A replica whose vote is overdue counts as slow until it responds to any read. Its mean delay alone would let a
+    // silent replica hold up a read now and then.
+    void overdue(ReplicaSet replicas) { silent_ |= replicas; }
+    void heard_from(consensus::ReplicaId replica) { silent_ &= ~bit_of(replica); }
+    [[nodiscard]] ReplicaSet slow() const { return delays_.slow() | silent_; }
     // Returns one of the nearest `candidates` that are not avoided, and if possible not slow: the first when counting
     // from replica `turn` mod `n`. If all are avoided, returns the one whose penalty ends first. Returns nullopt if
     // there are no candidates.
@@ -43,7 +48,7 @@ class ReadSources {
         for (std::size_t i = 0; i < n; ++i) {
             const consensus::ReplicaId replica(static_cast<std::uint16_t>((turn + i) % n));
             const std::pair rank(std::max(sources_.at(replica.value).avoided_until_ms, now_ms),
-                                 delays_.is_slow(replica));
+                                 (slow() & bit_of(replica)) != 0);
             if ((candidates & bit_of(replica)) != 0 && rank < best_rank) {
                 best = replica;
                 best_rank = rank;
@@ -125,6 +130,7 @@ class ReadSources {
     };
     std::array<Source, limits::replicas_max> sources_{};
     ReadDelays delays_;
+    ReplicaSet silent_ = 0;
 };
 
 }  // namespace loyal::client

@@ -75,9 +75,11 @@ std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
 
 // Returns how long the quorum that is asked first may take before the remaining replicas are asked too.
 std::uint64_t SessionReads::rest_wait_ms(const PendingRead& read) const {
-    if (read.large) {
-        return wait_ms(read) / 2;
-    }
+    return read.large ? wait_ms(read) / 2 : short_wait_ms();
+}
+
+// Returns the time after which a vote is overdue.
+std::uint64_t SessionReads::short_wait_ms() const {
     const ReplicaDistances& distances = cluster_.distances;
     const std::uint64_t least_ms = std::max<std::uint64_t>(options_.retry_ms / rest_parts, 1);
     const std::uint64_t usual_ms =
@@ -121,7 +123,7 @@ void SessionReads::ask(PendingRead& read, ReplicaId replica) {
     }
     wire::Read request = request_of(read);
     request.want_result =
-        read.number != 1 || round.rest_asked || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
+        read.number != 1 || round.rest_asked_ms || count_of(round.asked_in_full & ~bit) <= round.spare_copies;
     if (request.want_result) {
         request.result_bytes_max = options_.read_small_bytes;
         round.asked_in_full |= bit;
@@ -167,7 +169,6 @@ void SessionReads::begin_round(PendingRead& read) {
     round.asked_first = round.asked;
     wait(read, wait_ms(read));
     if (sparing) {
-        round.unrated = round.asked;
         round.rest_at_ms = cluster_.now_ms() + std::max<std::uint64_t>(rest_wait_ms(read), 1);
     }
 }
@@ -175,6 +176,7 @@ void SessionReads::begin_round(PendingRead& read) {
 // A replica could otherwise keep its place in the nearest quorum by responding only to probes.
 void SessionReads::rest_is_due(PendingRead& read) {
     const ReplicaSet missing = read.round.asked & ~read.round.finished;
+    sources_.overdue(missing);
     if (cluster_.distances.has_distant_replica() && !read.large && count_of(missing) <= cluster_.quorum.f &&
         !read.replies.agreement(cluster_.quorum, false)) {
         sources_.avoid(missing, cluster_.now_ms() + ReadSources::differed_ms);
@@ -189,7 +191,7 @@ bool SessionReads::ask_rest(PendingRead& read) {
     if (read.stale_from || rest == 0) {
         return false;
     }
-    read.round.rest_asked = true;
+    read.round.rest_asked_ms = cluster_.now_ms();
     if (read.share.lane != ReadLane::point) {
         cluster_.distances.refresh(cluster_.now_ms());  // Only the responses to single-key reads are measured.
     }
@@ -203,6 +205,7 @@ bool SessionReads::ask_rest(PendingRead& read) {
 // ---- Events
 
 void SessionReads::connected(ReplicaId replica) {
+    sources_.heard_from(replica);
     for (auto& [id, read] : reads_) {
         const bool wanted = !read.stale_from || *read.stale_from == replica;
         if (read.is_direct() && wanted && (read.round.asked & bit_of(replica)) == 0) {
@@ -224,6 +227,7 @@ void SessionReads::disconnected(ReplicaId replica) {
         }
         const bool was_awaited = (round.asked & ~round.voted & bit) != 0;
         if (was_awaited) {
+            rate_round(read);  // Disconnecting must not erase the delay.
             round.asked &= ~bit;
             round.asked_first &= ~bit;
             round.asked_in_full &= ~bit;
@@ -242,7 +246,8 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
     Round& round = read.round;
     const bool is_source = round.source && round.source->replica == from && round.source->nonce == reply.nonce;
     if (is_valid && reply.result && reply.result->size() > options_.read_small_bytes) {
-        read.large = true;
+        read.large = read.large || ((round.asked_in_full | round.sources) & bit_of(from)) != 0;
+        read.oversized |= reply.nonce == round.nonce ? bit_of(from) & ~round.sources : 0;
         const bool is_first = std::none_of(round.deliveries.begin(), round.deliveries.end(),
                                            [&](const Delivery& each) { return each.replica == from; });
         if ((round.sources & bit_of(from)) != 0 && is_first) {
@@ -265,6 +270,7 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
 // Every request of a read was sent after the read began, so the response to any of them is a valid vote (R4).
 void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
     window_.replied(reply.nonce, from);
+    sources_.heard_from(from);
     PendingRead* read = find(reply.nonce);
     if (read == nullptr || (read->pin && reply.nonce == read->id)) {
         return;
@@ -297,6 +303,7 @@ void SessionReads::on_reply(ReplicaId from, const wire::ReadReply& reply) {
 
 void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
     window_.replied(refusal.nonce, from);
+    sources_.heard_from(from);
     PendingRead* read = find(refusal.nonce);
     if (read == nullptr || !read->is_direct()) {
         return;
@@ -330,26 +337,30 @@ void SessionReads::on_refusal(ReplicaId from, const wire::Refusal& refusal) {
 
 // ---- Decisions
 
-// Records how long each replica of the first quorum has held up the round, which is over now. That is the time from the
-// (f+1)-th vote, which Byzantine replicas cannot bring forward beyond all correct ones, to its own vote or to the end
-// of the round. The time that its distance explains, with an eighth more for jitter, does not count.
-void SessionReads::rate_quorum(PendingRead& read) {
-    const ReplicaSet quorum = std::exchange(read.round.unrated, 0);
-    if (quorum == 0) {
+// Records how long each replica has held up the round, which is over now. That is the time from the (f+1)-th vote,
+// which Byzantine replicas cannot bring forward beyond all correct ones, to its own vote or to the end of the round.
+// The time that its distance explains, with an eighth more for jitter, does not count.
+void SessionReads::rate_round(PendingRead& read) {
+    Round& round = read.round;
+    if (round.asked == 0 || read.stale_from || std::exchange(round.is_rated, true)) {
         return;
     }
     ReadDelays::PerReplica voted_ms{}, late_ms{};
     const std::uint16_t n = static_cast<std::uint16_t>(cluster_.quorum.n);
     for (ReplicaId replica; replica.value < n; replica = replica.next()) {
-        voted_ms.at(replica.value) = read.replies.voted_ms(replica).value_or(cluster_.now_ms());
+        const auto at_ms = (round.voted & bit_of(replica)) != 0 ? read.replies.voted_ms(replica) : std::nullopt;
+        voted_ms.at(replica.value) = at_ms.value_or(cluster_.now_ms());
     }
     ReadDelays::PerReplica sorted_ms = voted_ms;
     std::sort(sorted_ms.begin(), sorted_ms.begin() + n);
     for (ReplicaId replica; replica.value < n; replica = replica.next()) {
+        const std::uint64_t asked_ms = (round.asked_first & bit_of(replica)) != 0
+                                           ? round.began_ms
+                                           : round.rest_asked_ms.value_or(cluster_.now_ms());
         const std::uint64_t usual_ms = cluster_.distances.response_ms(replica);
         const std::uint64_t due_ms =
-            std::max(sorted_ms.at(cluster_.quorum.w - 1), read.round.began_ms + usual_ms + (usual_ms + 7) / 8);
-        if ((quorum & bit_of(replica)) != 0 && voted_ms.at(replica.value) > due_ms) {
+            std::max(sorted_ms.at(cluster_.quorum.w - 1), asked_ms + usual_ms + (usual_ms + 7) / 8);
+        if ((round.asked & bit_of(replica)) != 0 && voted_ms.at(replica.value) > due_ms) {
             late_ms.at(replica.value) = voted_ms.at(replica.value) - due_ms;
         }
     }
@@ -364,25 +375,40 @@ void SessionReads::judge(PendingRead& read) {
     const auto agreed = read.replies.agreement(cluster_.quorum, read.stale_from.has_value());
     if (!agreed) {
         read.disagreed = read.disagreed || count_of(read.replies.voters()) >= cluster_.quorum.q;
-        if (read.is_direct() && read.round.asked != 0 && (read.round.asked & ~read.round.finished) == 0) {
-            all_responded(read);
+        if (read.is_direct() && read.round.asked != 0) {
+            seek_agreement(read);
         }
         return;
     }
     read.disagreed = false;
-    rate_quorum(read);
-    if (const auto bytes = read.replies.size_of(agreed->content)) {
+    const auto bytes = read.replies.size_of(agreed->content);
+    if (const auto& source = read.round.source; bytes || !source || source->state != SourceRequest::State::awaited) {
+        rate_round(read);
+    }
+    if (bytes) {
         accept(read, *agreed, *bytes);
     } else if (read.is_direct()) {
         get_result(read, *agreed);
     }
 }
 
-// Every replica that was asked has responded or rejected the read, and there is no agreement.
-void SessionReads::all_responded(PendingRead& read) {
+// Continues a round whose votes do not suffice so far.
+void SessionReads::seek_agreement(PendingRead& read) {
     Round& round = read.round;
+    // Correct replicas cannot disagree about a fixed revision, so a pinned read waits for the missing ones.
+    const bool disagrees = count_of(round.voted) >= cluster_.quorum.q && !read.pin;
+    if (read.stale_from || (!disagrees && (round.asked & ~round.finished) != 0)) {
+        return;
+    }
+    (void)ask_rest(read);
+    if ((round.asked & ~round.finished) != 0) {
+        if (disagrees) {
+            limit_wait_after_disagreement(read);
+        }
+        return;
+    }
     // If fewer than a quorum were connected, wait: others may connect before the wait times out.
-    if (read.stale_from || ask_rest(read) || count_of(round.asked) < cluster_.quorum.q) {
+    if (count_of(round.asked) < cluster_.quorum.q) {
         return;
     }
     if (count_of(round.voted) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
@@ -390,6 +416,21 @@ void SessionReads::all_responded(PendingRead& read) {
     }
     // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause.
     round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + wait_ms(read) / round_retries);
+}
+
+// One more vote often decides the read, and still counts in the next round. Repeating a small read is cheaper than
+// waiting for a slow replica, but using consensus is not. The source of a large result gets its full time.
+void SessionReads::limit_wait_after_disagreement(PendingRead& read) {
+    Round& round = read.round;
+    const bool are_slow = (round.asked & ~round.finished & ~sources_.slow()) == 0;
+    const bool may_be_large = read.large || round.withheld != 0;
+    if (may_be_large && (!are_slow || (round.source && round.source->state == SourceRequest::State::awaited))) {
+        return;
+    }
+    if (are_slow && !may_be_large && read.number == 1) {
+        return next_round(read);
+    }
+    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + short_wait_ms());
 }
 
 // The votes agree on a digest, but no replica has sent the result with that digest.
@@ -485,6 +526,7 @@ void SessionReads::timed_out(PendingRead& read) {
         return;
     }
     if (count_of(round.voted) >= cluster_.quorum.q) {
+        sources_.overdue(round.asked & ~round.finished);
         return next_round(read);
     }
     if (needs_consensus(read)) {
@@ -540,7 +582,7 @@ bool SessionReads::is_overdue(const PendingRead& read) const {
 
 // Retries once with a minimum height or at a fixed revision, and then sends the read through consensus (R4).
 void SessionReads::next_round(PendingRead& read) {
-    rate_quorum(read);
+    rate_round(read);
     if (read.number != 1) {
         return order(read);
     }

@@ -217,6 +217,7 @@ void SessionReads::enter_epoch() {
         discard_replies(read);
         read.disagreed = false;
         read.suspect.reset();
+        read.oversized = 0;
         const std::uint64_t nonce = read.round.nonce;
         read.round = {};
         read.round.nonce = nonce;
@@ -345,12 +346,13 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
         result.hlc = read.pin->hlc;
     }
     const bool is_small = bytes <= options_.read_small_bytes;
-    ReplicaSet withholders = is_small ? read.round.withheld & agreed.replicas : 0;
+    // These replicas made the result seem larger than it is.
+    ReplicaSet misleading = is_small ? (read.round.withheld & agreed.replicas) | read.oversized : 0;
     if (read.suspect && bytes <= read.suspect->allowance) {
-        withholders |= bit_of(read.suspect->replica);
+        misleading |= bit_of(read.suspect->replica);
     }
-    if (withholders != 0) {
-        sources_.avoid(withholders, cluster_.now_ms() + ReadSources::failed_ms);
+    if (misleading != 0) {
+        sources_.avoid(misleading, cluster_.now_ms() + ReadSources::failed_ms);
     }
     for (const Delivery& each : read.round.deliveries) {
         if (each.content != agreed.content) {

@@ -89,11 +89,11 @@ class SessionReads {
         unsigned timeouts = 0;
         // A read may at first go to only a quorum of replicas. This is the time at which it is also sent to the rest.
         std::uint64_t rest_at_ms = 0;
-        bool rest_asked = false;
+        std::optional<std::uint64_t> rest_asked_ms;
+        bool is_rated = false;         // True once the delays of the replicas have been recorded.
         std::size_t spare_copies = 0;  // How many replicas besides the first are asked for a small result.
         ReplicaSet asked = 0;
         ReplicaSet asked_first = 0;  // The replicas that were asked when the round began.
-        ReplicaSet unrated = 0;      // The quorum that was asked first, until its delays have been recorded.
         ReplicaSet asked_in_full = 0;
         ReplicaSet finished = 0;  // The replicas that have responded to or rejected this round's request.
         ReplicaSet voted = 0;     // The replicas that have responded to it.
@@ -136,6 +136,7 @@ class SessionReads {
         std::optional<Pin> pin;
         // A source that sent only a digest. The size of the result will show whether it had a reason.
         std::optional<SourceRequest> suspect;
+        ReplicaSet oversized = 0;  // The replicas that sent a large result without being a source.
         ReadReplies replies;
         bool disagreed = false;  // True if a quorum has responded without agreeing.
         std::string refusal;
@@ -169,6 +170,7 @@ class SessionReads {
     // ---- session_read_rounds.cpp
     [[nodiscard]] std::uint64_t first_wait_ms() const;
     [[nodiscard]] std::uint64_t rest_wait_ms(const PendingRead& read) const;
+    [[nodiscard]] std::uint64_t short_wait_ms() const;
     void rest_is_due(PendingRead& read);
     [[nodiscard]] std::uint64_t wait_ms(const PendingRead& read) const;
     void wait(PendingRead& read, std::uint64_t ms);
@@ -178,9 +180,10 @@ class SessionReads {
     [[nodiscard]] bool ask_rest(PendingRead& read);
     void begin_round(PendingRead& read);
     void note_source(PendingRead& read, consensus::ReplicaId from, const wire::ReadReply& reply, bool is_valid);
-    void rate_quorum(PendingRead& read);
+    void rate_round(PendingRead& read);
+    void limit_wait_after_disagreement(PendingRead& read);
     void judge(PendingRead& read);
-    void all_responded(PendingRead& read);
+    void seek_agreement(PendingRead& read);
     void get_result(PendingRead& read, const Agreement& agreed);
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
     void timed_out(PendingRead& read);

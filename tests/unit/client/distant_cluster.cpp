@@ -160,8 +160,13 @@ void DistantCluster::on_read(std::size_t replica, const wire::Read& request) {
     counts.result_bytes += bytes;
     const std::uint64_t left_ms = bytes == 0 ? scripted.now_ms : occupy(downlink_free_us_, bytes);
     at(left_ms + read_delay_ms + late_ms(replica) + round_trips_ms.at(replica) / 2, [this, replica, request] {
-        const std::string value(result_bytes, 'v');
-        scripted.answer_read(replica, request, ScriptedCluster::value_result("k", value), 10, 10);
+        Response response{std::string(result_bytes, 'v')};
+        alter(replica, request, response);
+        wire::Read served = request;
+        served.want_result = served.want_result || response.ignores_limit;
+        served.result_bytes_max = response.ignores_limit ? 0 : served.result_bytes_max;
+        scripted.answer_read(replica, served, ScriptedCluster::value_result("k", response.value), response.executed,
+                             response.lock);
     });
 }
 

@@ -38,6 +38,13 @@ class DistantCluster {
     // How much later than that a replica responds to a read. Probes are not delayed.
     std::function<std::uint64_t(std::size_t replica)> late_ms = [](std::size_t) { return 0; };
     std::size_t result_bytes = 10;
+    struct Response {
+        std::string value;
+        std::uint64_t executed = 10, lock = 10;
+        bool ignores_limit = false;  // If true, the replica sends its result whatever the request allows.
+    };
+    // Changes the response that a replica is about to send to a read.
+    std::function<void(std::size_t replica, const wire::Read&, Response&)> alter = [](auto&&...) {};
 
     // ---- What happened
     struct Counts {

@@ -423,6 +423,93 @@ TEST(SlowReplica, gets_its_share_again_and_jitter_keeps_the_shares_equal) {
     }
 }
 
+// Returns the rate of reads with the fault, in percent of the rate while replica 0 is switched off.
+std::size_t percent_of_absence(std::size_t callers, const std::function<void(DistantCluster&)>& load,
+                               const std::function<void(DistantCluster&)>& fault) {
+    const auto completed = [&](const std::function<void(DistantCluster&)>& change) {
+        DistantCluster cluster(all_at(2));
+        load(cluster);
+        change(cluster);
+        cluster.read_loops(callers);
+        measure_after(cluster, 1'000, 3'000);
+        EXPECT_EQ(cluster.counts.failed, 0U);
+        return cluster.counts.completed;
+    };
+    return 100 * completed(fault) / completed([](DistantCluster& cluster) { cluster.scripted.disconnect(0); });
+}
+
+TEST(SlowReplica, does_not_hold_up_the_reads_whose_votes_disagree) {
+    // A write overtakes every seventh read, so that only replica 3 has executed it in the first round.
+    const auto writes = [](DistantCluster& cluster) {
+        cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
+            if (replica == 3 && request.nonce % 7 == 0 && request.min_executed.value == 0) {
+                response = {"newer", 11, 11};
+            }
+        };
+    };
+    for (const std::uint64_t late_ms : {290U, 60'000U}) {
+        const auto late = [late_ms](DistantCluster& cluster) {
+            cluster.late_ms = [late_ms](std::size_t replica) { return replica == 0 ? late_ms : 0; };
+        };
+        EXPECT_GE(percent_of_absence(4, writes, late), 70U) << late_ms;
+    }
+}
+
+TEST(SlowReplica, is_not_asked_while_it_is_silent_however_much_the_others_jitter) {
+    DistantCluster cluster(all_at(2));
+    std::minstd_rand random(static_cast<std::uint32_t>(cluster.scripted.now_ms));
+    cluster.late_ms = [&](std::size_t) { return random() % 8; };
+    cluster.ignores_reads = 0;
+    cluster.read_loops(8);
+    measure_after(cluster, 500, 2'000);
+    EXPECT_EQ(cluster.counts.reads[0], 0U);
+    EXPECT_GT(cluster.counts.completed, 1'000U);
+}
+
+TEST(SlowReplica, cannot_escape_its_rating_by_making_the_client_ask_all_replicas) {
+    const auto large = [](DistantCluster& cluster) { cluster.result_bytes = 40'000; };
+    // It lies promptly in one read of 65, after which the next 64 go to all replicas. In those, it is a slow source.
+    const auto lies_or_delays = [](DistantCluster& cluster) {
+        const auto is_lying = std::make_shared<bool>(false);
+        cluster.late_ms = [is_lying, asked = 0U](std::size_t replica) mutable {
+            *is_lying = replica == 0 ? ++asked > 64 && asked % 65 == 0 : *is_lying;
+            return replica == 0 && !*is_lying ? 95U : 0U;
+        };
+        cluster.alter = [is_lying](std::size_t replica, const wire::Read&, DistantCluster::Response& response) {
+            if (replica == 0 && *is_lying) {
+                response = {"wrong", 10, 1'000};
+            }
+        };
+    };
+    EXPECT_GE(percent_of_absence(1, large, lies_or_delays), 70U);
+}
+
+TEST(LyingReplica, is_avoided_after_a_large_result_that_the_client_did_not_permit) {
+    DistantCluster cluster(all_at(2));
+    cluster.result_bytes = 4'096;
+    cluster.alter = [](std::size_t replica, const wire::Read& request, DistantCluster::Response& response) {
+        if (replica == 0 && request.want_result && request.result_bytes_max == SessionOptions().read_small_bytes) {
+            response = {std::string(40'000, 'x'), 10, 0, true};
+        }
+    };
+    cluster.read_loops(64);
+    measure_after(cluster, 200, 100);
+    EXPECT_EQ(cluster.counts.reads[0], 0U);
+    EXPECT_EQ(mean_latency_ms(cluster), 2U);
+}
+
+TEST(DistantReads, digests_that_disagree_do_not_end_the_wait_for_a_large_result) {
+    DistantCluster cluster(all_at(2));
+    cluster.bytes_per_ms = 10'000;
+    cluster.result_bytes = 1'000'000;
+    cluster.alter = [](std::size_t replica, const wire::Read&, DistantCluster::Response& response) {
+        response.value.front() = static_cast<char>('0' + replica);
+    };
+    cluster.read_loops(1);
+    cluster.run(90);
+    EXPECT_EQ(cluster.counts.result_bytes, 1'000'000U) << "the result is requested once";
+}
+
 TEST(DistantReads, the_window_grows_with_the_distance) {
     DistantCluster cluster(all_at(300));
     cluster.read_loops(1'000);
