@@ -94,14 +94,16 @@ Result<ClientMessage> state_proof_ask_from(const v1::StateProofAsk& in) {
 }  // namespace
 
 Bytes encode(const ClientMessage& message) {
-    v1::ClientFrame frame;
+    FrameArena<v1::ClientFrame> arena;
+    v1::ClientFrame& frame = arena.frame();
     std::visit([&frame](const auto& each) { fill(frame, each); }, message);
     return serialize(frame);
 }
 
 Result<ClientMessage> decode_client(ByteView bytes) {
     TRY(check_field_count(bytes, "client frame"));
-    v1::ClientFrame frame;
+    FrameArena<v1::ClientFrame> arena;
+    v1::ClientFrame& frame = arena.frame();
     TRY(parse(frame, bytes, "client frame"));
     if (frame.has_submit() && !begins_as_submit(bytes)) {
         return malformed("client frame", "contains more than one message");

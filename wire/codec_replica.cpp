@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstddef>
 #include <numeric>
 
 #include "wire/codec.h"
@@ -29,17 +28,6 @@ constexpr std::size_t reply_overhead_bytes = 128;
 constexpr std::size_t large_result_bytes = 2048;
 constexpr std::uint32_t read_reply_tag = v1::ReplicaFrame::kReadReplyFieldNumber << 3U | 2U;
 constexpr std::uint32_t result_tag = v1::ReadReply::kResultFieldNumber << 3U | 2U;
-
-// A Protobuf arena whose first block is on the stack, because a reply can consist of hundreds of small messages.
-class FrameArena {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena writes before it reads
- public:
-    // Arena::CreateMessage is missing from recent Protobuf, and Arena::Create ignores the arena for fields in old ones.
-    v1::ReplicaFrame& frame() { return *v1::ReplicaFrame::default_instance().New(&arena_); }
-
- private:
-    alignas(std::max_align_t) std::array<char, 8192> first_;
-    google::protobuf::Arena arena_{first_.data(), first_.size()};
-};
 
 // ---- Encoding
 
@@ -313,7 +301,7 @@ Bytes encode(const ReplicaMessage& message) {
         read != nullptr && read->result && read->result->size() >= large_result_bytes) {
         return encode_with_large_result(*read);
     }
-    FrameArena arena;
+    FrameArena<v1::ReplicaFrame> arena;
     v1::ReplicaFrame& frame = arena.frame();
     std::visit([&frame](const auto& each) { fill(frame, each); }, message);
     return serialize(frame);
@@ -344,7 +332,7 @@ Result<ReplicaMessage> decode_replica(ByteView bytes) {
     if (!watch_events_bounded(bytes)) {
         return malformed("replica frame", "malformed, or too many changes");
     }
-    FrameArena arena;
+    FrameArena<v1::ReplicaFrame> arena;
     v1::ReplicaFrame& frame = arena.frame();
     TRY(parse(frame, bytes, "replica frame"));
     switch (frame.message_case()) {

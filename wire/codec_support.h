@@ -2,6 +2,8 @@
 // include it.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <memory>
 #include <string>
 
@@ -31,6 +33,18 @@ inline void assign(std::string* out, ByteView bytes) {
     const ByteView bytes = view_of(text);
     return std::make_shared<const Bytes>(bytes.begin(), bytes.end());
 }
+
+// A Protobuf arena whose first block is on the stack. It saves several allocations per frame, and hundreds for a reply.
+template <class Frame>
+class FrameArena {  // NOLINT(cppcoreguidelines-pro-type-member-init): the arena writes before it reads
+ public:
+    // Arena::CreateMessage is missing from recent Protobuf, and Arena::Create ignores the arena for fields in old ones.
+    Frame& frame() { return *Frame::default_instance().New(&arena_); }
+
+ private:
+    alignas(std::max_align_t) std::array<char, 8192> first_;
+    google::protobuf::Arena arena_{first_.data(), first_.size()};
+};
 
 template <class Message>
 [[nodiscard]] Bytes serialize(const Message& message) {
