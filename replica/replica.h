@@ -185,15 +185,15 @@ class Replica final : private NodePort, private WatchScheduler {
     void charge_clients(const kvstore::ExecutedBlock& block);
     void in_turn_of(consensus::ReplicaId peer, Scheduler::Job job);
     void take_executed();
-    void on_verified(VerifyResult result);
-    void deliver(VerifyResult result);
-    void on_peer_result(consensus::ReplicaId from, VerifyResult result);
-    void on_client_result(const consensus::ClientId& client, VerifyResult result);
-    void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request);
-    void on_executor_result(ExecutorResult result);
-    void on_read(LinkId link, const consensus::ClientId& client, wire::Read request);
+    void on_verified(VerifyResult&& result);
+    void deliver(VerifyResult&& result);
+    void on_peer_result(consensus::ReplicaId from, VerifyResult&& result);
+    void on_client_result(const consensus::ClientId& client, VerifyResult&& result);
+    void on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage&& request);
+    void on_executor_result(ExecutorResult&& result);
+    void on_read(LinkId link, const consensus::ClientId& client, wire::Read&& request);
     void on_admit_done(AdmitDone done);
-    void on_read_done(ReadDone done);
+    void on_read_done(ReadDone&& done);
     void on_served(ServedRange range);
     void on_keeper_event(KeeperEvent event);
 

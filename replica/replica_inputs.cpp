@@ -190,7 +190,7 @@ void Replica::in_turn_of(consensus::ReplicaId peer, Scheduler::Job job) {
     scheduler_.post_result(scheduler_.payer(consensus::Principal::member(peer)), std::move(job));
 }
 
-void Replica::on_verified(VerifyResult result) {
+void Replica::on_verified(VerifyResult&& result) {
     if (std::holds_alternative<ClientFrame>(result.author) && clients_.find(result.link) == nullptr) {
         return;  // the client's connection closed meanwhile
     }
@@ -200,7 +200,7 @@ void Replica::on_verified(VerifyResult result) {
     transport_.receive(std::move(result));
 }
 
-void Replica::deliver(VerifyResult result) {
+void Replica::deliver(VerifyResult&& result) {
     if (const auto* peer = std::get_if<PeerFrame>(&result.author)) {
         const consensus::ReplicaId from = peer->from;
         on_peer_result(from, std::move(result));
@@ -210,7 +210,7 @@ void Replica::deliver(VerifyResult result) {
     }
 }
 
-void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
+void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult&& result) {
     if (auto* message = std::get_if<PeerVerified>(&result.outcome)) {
         if (const auto* vote = std::get_if<consensus::Vote>(&**message)) {
             const std::uint64_t ahead = 2 * membership_.window;  // of what is executed here, at most
@@ -227,7 +227,7 @@ void Replica::on_peer_result(consensus::ReplicaId from, VerifyResult result) {
     }
 }
 
-void Replica::on_client_result(const consensus::ClientId& client, VerifyResult result) {
+void Replica::on_client_result(const consensus::ClientId& client, VerifyResult&& result) {
     // An operator must be able to ask why the log or the executor has fallen behind, although that pauses the clients.
     const auto* message = std::get_if<wire::ClientMessage>(&result.outcome);
     if (Link* link = message != nullptr && is_from_operator(*message) ? nullptr : clients_.find(result.link)) {
@@ -248,7 +248,7 @@ void Replica::on_client_result(const consensus::ClientId& client, VerifyResult r
     }
 }
 
-void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage request) {
+void Replica::on_client_request(LinkId link, const consensus::ClientId& client, wire::ClientMessage&& request) {
     if (node_.standing().is_guest() && !is_from_operator(request)) {
         return;
     }
@@ -277,7 +277,7 @@ void Replica::on_client_request(LinkId link, const consensus::ClientId& client, 
     }
 }
 
-void Replica::on_read(LinkId link, const consensus::ClientId& client, wire::Read request) {
+void Replica::on_read(LinkId link, const consensus::ClientId& client, wire::Read&& request) {
     const CpuTime cost = usual_cost_of(request);
     const std::size_t waiting = node_.waiting_reads();
     node_.client_read(link, client, std::move(request));
@@ -286,7 +286,7 @@ void Replica::on_read(LinkId link, const consensus::ClientId& client, wire::Read
     }
 }
 
-void Replica::on_executor_result(ExecutorResult result) {
+void Replica::on_executor_result(ExecutorResult&& result) {
     if (const auto* block = std::get_if<kvstore::ExecutedBlock>(&result)) {
         stage_times_.executed(block->height);
         if (experiments_) {
@@ -350,7 +350,7 @@ void Replica::on_admit_done(AdmitDone done) {
     node_.admitted(done.link, std::move(done.envelope), checked);
 }
 
-void Replica::on_read_done(ReadDone done) {
+void Replica::on_read_done(ReadDone&& done) {
     if (done.answer && workers_.executor) {
         workers_.executor->answer_taken(done.answer->result.size());
     }

@@ -25,7 +25,7 @@ class Transport {
 class SocketTransport final : public Transport {
  public:
     // All references must outlive this object. receive() passes each result to `deliver`.
-    SocketTransport(PeerTransport& peers, ClientLinks& clients, std::function<void(VerifyResult)> deliver)
+    SocketTransport(PeerTransport& peers, ClientLinks& clients, std::function<void(VerifyResult&&)> deliver)
         : peers_(peers), clients_(clients), deliver_(std::move(deliver)) {}
 
     void send(consensus::ReplicaId to, const OutgoingFrame& frame) override { send_frame(to, frame.bytes()); }
@@ -45,7 +45,7 @@ class SocketTransport final : public Transport {
  private:
     PeerTransport& peers_;
     ClientLinks& clients_;
-    std::function<void(VerifyResult)> deliver_;
+    std::function<void(VerifyResult&&)> deliver_;
 };
 
 }  // namespace loyal::replica

@@ -237,7 +237,7 @@ Operation to_operation(Query query) {
     return std::visit([](auto&& each) -> Operation { return std::forward<decltype(each)>(each); }, std::move(query));
 }
 
-Query to_query(const Operation& operation) {
+Query to_query(Operation operation) {
     LOYAL_ASSERT(is_query(operation), "only a read-only operation can be converted to a query");
     if (const auto* lease = std::get_if<LeaseQuery>(&operation)) {
         return *lease;
@@ -254,7 +254,7 @@ Query to_query(const Operation& operation) {
     if (const auto* usage = std::get_if<UsageQuery>(&operation)) {
         return *usage;
     }
-    return std::get<Range>(operation);
+    return std::get<Range>(std::move(operation));
 }
 
 bool covers(ByteView begin, const std::optional<Bytes>& end, ByteView key) {

@@ -299,7 +299,7 @@ using Query = std::variant<Range, LeaseQuery, LockQuery, ClientQuery, MembersQue
 [[nodiscard]] bool is_query(const Operation& operation);
 [[nodiscard]] Operation to_operation(Query query);
 // Converts a read-only operation to a Query. Asserts is_query(operation).
-[[nodiscard]] Query to_query(const Operation& operation);
+[[nodiscard]] Query to_query(Operation operation);
 
 [[nodiscard]] Bytes encode_operation(const Operation& operation);
 [[nodiscard]] Bytes encode_operations(const std::vector<Operation>& operations);

@@ -397,11 +397,11 @@ Result<std::vector<EncodedOperation>> decode_operations(ByteView bytes, std::siz
 
 Result<Query> decode_query(ByteView bytes) {
     CanonicalReader in(bytes);
-    const Operation operation = read_operation(in);
+    Operation operation = read_operation(in);
     if (!in.finish() || !is_query(operation)) {
         return fail(Errc::invalid_argument, "malformed query");
     }
-    return to_query(operation);
+    return to_query(std::move(operation));
 }
 
 }  // namespace loyal::kvstore

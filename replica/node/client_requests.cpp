@@ -84,7 +84,9 @@ ClientRequests::ClientRequests(const NodeState& standing, const consensus::Core&
               [this](const consensus::Principal& of) { port_.throttled(of, consensus::Resource::replies); }),
       reads_(
           pending_reads_max(standing.options), read_wait_ticks(standing.options),
-          [this](LinkId link, wire::Read request, consensus::Height lock) { read_now(link, std::move(request), lock); },
+          [this](LinkId link, wire::Read&& request, consensus::Height lock) {
+              read_now(link, std::move(request), lock);
+          },
           [this](LinkId link, const wire::Read& request, const std::string& why) {
               refuse_read(link, request, why.c_str());
           },
@@ -300,7 +302,7 @@ bool ClientRequests::is_of_epoch(const wire::Read& request) const {
     return request.stale || (same && !standing_.is_over() && !standing_.calls_the_roll) || standing_.rule_off("G12");
 }
 
-void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read request) {
+void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::Read&& request) {
     if (routes_.client_of(link) != client || (fault_ && !fault_->from_client(client, request))) {
         return;  // The connection has closed, or the fault model dropped the request.
     }
@@ -317,7 +319,7 @@ void ClientRequests::read(LinkId link, const consensus::ClientId& client, wire::
     }
 }
 
-void ClientRequests::read_now(LinkId link, wire::Read request, consensus::Height lock) {
+void ClientRequests::read_now(LinkId link, wire::Read&& request, consensus::Height lock) {
     if (core_.serving()) {
         port_.read(link, std::move(request), lock);
     } else {

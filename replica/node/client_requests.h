@@ -81,7 +81,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     }
 
     // ---- Handling of clients' requests for reads, receipts, proofs and watches
-    void read(LinkId link, const consensus::ClientId& client, wire::Read request);
+    void read(LinkId link, const consensus::ClientId& client, wire::Read&& request);
     void read_done(LinkId link, const wire::Read& request, consensus::Height lock, Result<kvstore::ReadAnswer> answer);
     void receipt(LinkId link, const consensus::ClientId& client, const wire::ReceiptAsk& ask);
     void state_proof(LinkId link, std::uint64_t nonce, Result<wire::StateProofAnswer> answer);
@@ -140,7 +140,7 @@ class ClientRequests final : private ReadView, private WatchPort {
     void welcome(LinkId link, const consensus::ClientId& client);
     void refuse(LinkId link, const consensus::Envelope& envelope, wire::RefusalCode code, std::string why);
     void refuse_read(LinkId link, const wire::Read& request, const char* why);
-    void read_now(LinkId link, wire::Read request, consensus::Height lock);
+    void read_now(LinkId link, wire::Read&& request, consensus::Height lock);
     void reply(const kvstore::Replies& replies);
     [[nodiscard]] bool wants_relayed(const consensus::Envelope& envelope) const;
     [[nodiscard]] bool is_of_epoch(const wire::Read& request) const;

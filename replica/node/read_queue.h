@@ -45,7 +45,7 @@ class ReadQueue {
     };
     // Callback for a read that is ready to be executed. Its parameter `lock` is the height of the block that the read
     // had to wait for, which the reply reports to the client.
-    using Ready = std::function<void(std::uint64_t link, wire::Read request, consensus::Height lock)>;
+    using Ready = std::function<void(std::uint64_t link, wire::Read&& request, consensus::Height lock)>;
     // Callback for a read that is refused because it waited too long or the queue is full. `why` is the error message.
     using Busy = std::function<void(std::uint64_t link, const wire::Read& request, const std::string& why)>;
     // Callback for a principal whose read was refused or evicted because the queue is full.

@@ -395,7 +395,7 @@ bool Executor::is_short(const ReadTask& task) const {
     return range != nullptr && is_lookup(*range);
 }
 
-void Executor::finish(ExecutorResult result) {
+void Executor::finish(ExecutorResult&& result) {
     if (here_) {
         results_.put(std::move(result));
     } else {

@@ -192,7 +192,7 @@ class Executor final : private ExecutionPort {
     void handle(ReadTask& task);
     void handle(ChangesTask& task);
     void handle(WrittenTask&) {}
-    void finish(ExecutorResult result);
+    void finish(ExecutorResult&& result);
     [[nodiscard]] bool is_short(const ExecuteTask& task) const;
     [[nodiscard]] bool is_short(const AdmitTask& task) const;
     [[nodiscard]] bool is_short(const ScreenTask&) const { return false; }

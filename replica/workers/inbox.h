@@ -2,6 +2,7 @@
 // and the loop is woken only once for results that arrive together.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <mutex>
@@ -46,7 +47,9 @@ class Inbox {
     }
     [[nodiscard]] std::vector<T> take() {
         const std::lock_guard lock(mutex_);
-        return std::exchange(values_, {});
+        std::vector<T> taken = std::exchange(values_, {});
+        values_.reserve(std::min(taken.size(), reserved_max));  // Growing it again would move every value once more.
+        return taken;
     }
     [[nodiscard]] bool empty() {
         const std::lock_guard lock(mutex_);
@@ -54,6 +57,8 @@ class Inbox {
     }
 
  private:
+    static constexpr std::size_t reserved_max = 64;
+
     Doorbell& bell_;
     std::mutex mutex_;
     std::vector<T> values_;

@@ -8,6 +8,7 @@
 #include "replica/workers/spare_memory.h"
 #include "wire/codec.h"
 #include "wire/fragments.h"
+#include "wire/message_costs.h"
 
 namespace loyal::replica {
 namespace {
@@ -197,7 +198,7 @@ void VerifyPool::hand_over(VerifyResult result) {
 }
 
 VerifyResult VerifyPool::verify(VerifyTask task) const {
-    if (std::holds_alternative<ClientFrame>(task.author)) {
+    if (std::holds_alternative<ClientFrame>(task.author) && wire::begins_as_submit(task.frame)) {
         task.begun = std::chrono::steady_clock::now();
     }
     Result<VerifyOutcome> outcome = check(task);
