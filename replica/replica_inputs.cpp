@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds slow_look_every{45};  // Period of the slow 
 constexpr std::size_t other_sources = 2;  // Input sources besides connections: the workers and the timer.
 constexpr std::size_t turns_max = 128;    // Limits a batch, because the core acts only at its end.
 // A longer message can hold many signatures, and goes to a worker unless it is known to have only one envelope.
-constexpr std::size_t check_here_bytes_max = 1024, one_envelope_bytes_max = 8192;
+constexpr std::size_t check_here_bytes_max = 1024, one_envelope_bytes_max = std::size_t{32} << 10U;
 // Every valid WATCH and UNWATCH is shorter than this, so they are all decoded inline, and keep their order.
 constexpr std::size_t decode_here_bytes_max = std::size_t{16} << 10U;
 // A longer result of a read is hashed and sent in a turn of its client.
