@@ -460,16 +460,23 @@ const char* Pacemaker::slow_leader(const ViewFacts& facts, std::uint64_t tick) {
     return nullptr;
 }
 
-// Starts the progress timer (T1). The primary gives itself the maximum extension from the start, because it gets no
-// signal while its own large block is still being sent. That does not hurt liveness: the correct backup replicas alone
-// are enough for a view change.
 void Pacemaker::start_progress(View view, std::uint64_t tick) {
+    progress_deadline_ = progress_began_ = tick;
+    progress_patience_ = 0;
+    extend_progress(view);
+}
+
+// Moves the deadline of the running progress timer out to the current timeout (T1). The primary gives itself the
+// maximum extension from the start, because it gets no signal while its own large block is still being sent. That does
+// not hurt liveness: the correct backup replicas alone are enough for a view change.
+void Pacemaker::extend_progress(View view) {
     const std::uint64_t patience = committed_in_view_ ? progress_ticks(view) : first_progress_ticks(view);
     const bool leads = setup_.leads(view) && !setup_.crash_mode && setup_.rules.has("T1-leader");
-    progress_patience_ = setup_.rules.has("L2-transfer") ? patience : progress_ticks(view);
-    progress_began_ = tick;
-    progress_latest_ = tick + fairness_progress * progress_patience_;
-    progress_deadline_ = leads ? progress_latest_ : tick + patience;
+    progress_patience_ =
+        std::max(progress_patience_, setup_.rules.has("L2-transfer") ? patience : progress_ticks(view));
+    progress_latest_ = progress_began_ + fairness_progress * progress_patience_;
+    progress_deadline_ =
+        std::max(progress_deadline_.value_or(0), leads ? progress_latest_ : progress_began_ + patience);
 }
 
 const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
@@ -486,8 +493,8 @@ const char* Pacemaker::no_progress(const ViewFacts& facts, std::uint64_t tick) {
     if (facts.executing) {
         start_progress(facts.view, tick);
     }
-    // A disk may have stalled since the timer started (T8).
-    progress_deadline_ = std::max(*progress_deadline_, progress_began_ + setup_.ticks_of(least_progress_ms()));
+    // Since the timer started, this replica may have learned the distances (W1), or a disk may have stalled (T8).
+    extend_progress(facts.view);
     // The primary cannot measure its own connections, so it assumes the lowest rate.
     const std::uint64_t bytes =
         std::min(std::max(facts.block_bytes, received_bytes_) + facts.relayed_bytes, in_transit_bytes_max);

@@ -182,6 +182,7 @@ class Pacemaker {
     [[nodiscard]] bool is_overdue(std::uint64_t waited, std::uint64_t limit, std::uint64_t for_transfer);
     [[nodiscard]] bool leaves_out(const ViewFacts& facts, std::uint64_t tick);
     void start_progress(View view, std::uint64_t tick);
+    void extend_progress(View view);
     [[nodiscard]] bool silent_leader(View view, std::uint64_t tick) const;
     [[nodiscard]] std::uint64_t ticks_waited(std::uint64_t since, std::uint64_t tick) const;
     [[nodiscard]] bool has_backlog(const ViewFacts& facts, std::uint64_t tick) const;

@@ -53,6 +53,7 @@ struct FoundSeed {
     std::uint64_t seed = 0;
     MixKind mix = MixKind::ordinary;
     bool basic = true;
+    const char* geography = Mix::geography_none;
 };
 void PrintTo(const FoundSeed& found, std::ostream* out) {
     *out << found.seed;
@@ -67,6 +68,7 @@ TEST_P(FoundSeeds, pass) {
     options.mix.kind = GetParam().mix;
     options.seeds = 1;
     options.mix.basic = GetParam().basic;
+    options.mix.geography = GetParam().geography;
     // The format changes the schedule, so this includes the one in which the seed was found.
     for (const auto format : {consensus::StateFormat::linked_tables, consensus::StateFormat::tree}) {
         options.mix.state_format = format;
@@ -87,6 +89,10 @@ INSTANTIATE_TEST_SUITE_P(UnwrittenCertificate, FoundSeeds,
 // N10: blocks that were requested by ID came back into memory after they had been committed and evicted.
 INSTANTIATE_TEST_SUITE_P(CommittedMeanwhile, FoundSeeds,
                          ::testing::Values(FoundSeed{771'000'252, MixKind::ordinary, false}));
+// T1: a progress timer that started before the first round trip was measured kept the timeout of a LAN.
+INSTANTIATE_TEST_SUITE_P(EarlyTimer, FoundSeeds,
+                         ::testing::Values(FoundSeed{772'002'315, MixKind::ordinary, false, Mix::geography_some},
+                                           FoundSeed{772'023'166, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));

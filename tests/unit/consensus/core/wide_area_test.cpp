@@ -77,6 +77,19 @@ TEST(WideArea, no_primary_times_out_at_300_ms) {
         {"W1"});
 }
 
+TEST(WideArea, a_running_progress_timer_follows_the_first_round_trips) {
+    TimedCluster timed(Shape{});
+    timed.network = [](const Packet&) { return std::optional(150UL); };
+    for (const std::size_t backup : {1UL, 2UL, 3UL}) {
+        timed.cluster.submit(backup, "early");
+    }
+    timed.run(300);
+    timed.place([](std::size_t, std::size_t) { return 150; });
+    timed.run(2'000);
+    EXPECT_EQ(timed.highest_view(), View(0));
+    EXPECT_EQ(timed.executed_envelopes(1), 1U);
+}
+
 // The round trip jumps beyond the progress timeout before any estimate shows it. The grants for a replica's first
 // pre-vote then arrive just after it has timed out on the next block.
 TEST(WideArea, crash_mode_keeps_a_working_primary_when_the_delay_jumps) {
