@@ -156,8 +156,11 @@ void Proposals::hold(const BlockPtr& block, Height floor, std::uint64_t wall_ms,
     std::uint64_t arrived_ms = wall_ms;
     if (const auto found = expected_.find(header.height); found != expected_.end()) {
         const auto& [id, announced_ms] = found->second;
-        arrived_ms =
-            id == block->id && wall_ms - announced_ms <= setup_.options.progress_max_ms ? announced_ms : wall_ms;
+        // The progress timer also waits for the transfer of this block and of the data ahead of it (T1).
+        const std::uint64_t lasts_ms =
+            setup_.options.progress_max_ms +
+            2 * limits::body_bytes_max / distances_.expected_bytes_per_ms(setup_.leader_of(header.view));
+        arrived_ms = id == block->id && wall_ms - announced_ms <= lasts_ms ? announced_ms : wall_ms;
     }
     if (setup_.rules.has("H2")) {
         if (physical > wall_ms + precision) {

@@ -93,6 +93,10 @@ INSTANTIATE_TEST_SUITE_P(CommittedMeanwhile, FoundSeeds,
 INSTANTIATE_TEST_SUITE_P(EarlyTimer, FoundSeeds,
                          ::testing::Values(FoundSeed{772'002'315, MixKind::ordinary, false, Mix::geography_some},
                                            FoundSeed{772'023'166, MixKind::ordinary, false, Mix::geography_some}));
+// H2: the announcement of a large block expired while the progress timer was still waiting for the block.
+INSTANTIATE_TEST_SUITE_P(ExpiredAnnouncement, FoundSeeds,
+                         ::testing::Values(FoundSeed{772'029'828, MixKind::ordinary, false, Mix::geography_some},
+                                           FoundSeed{772'043'286, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));

@@ -261,6 +261,43 @@ TEST(WideArea, an_announcement_covers_only_the_block_that_it_names) {
     EXPECT_FALSE(accepts_late_block({}, [](Heartbeat& beat) { beat.proposed.bytes[0] ^= 1U; }));
 }
 
+// The primary announces a block of 1 MB and a small one behind it. Both reach replica 1 after `delay_ms`. Returns the
+// height up to which it accepts them.
+Height accepted_after(std::uint64_t delay_ms, std::uint64_t bytes_per_ms_of_others) {
+    TestCluster cluster(Shape{});
+    for (ReplicaId peer(1); peer.value < 4; peer = peer.next()) {
+        cluster.input(0, RoundTrip{peer, 80'000});
+        cluster.input(1, Transfer{peer, bytes_per_ms_of_others * 1'000, 1'000'000, false});
+    }
+    cluster.submit(0, std::string(1'000'000, 'x'), 1, 1);
+    cluster.set_clock(0, cluster.wall_ms + 100);
+    for (int i = 0; i < 10; ++i) {
+        cluster.tick(0);
+    }
+    cluster.submit(0, "small", 2, 1);
+    std::vector<Propose> proposals;
+    for (Packet& packet : std::exchange(cluster.bag, {})) {
+        if (is<Heartbeat>(packet) && packet.to.value == 1) {
+            cluster.inject(0, 1, packet.message);
+        } else if (is<Propose>(packet) && packet.to.value == 1) {
+            proposals.push_back(std::get<Propose>(packet.message));
+        }
+    }
+    EXPECT_EQ(proposals.size(), 2U);
+    cluster.set_clock(1, cluster.wall_ms + delay_ms);
+    for (const Propose& proposal : proposals) {
+        cluster.inject(0, 1, proposal);
+    }
+    return cluster.status(1).prep.height;
+}
+
+TEST(WideArea, an_announcement_lasts_longer_only_by_the_expected_transfer_time) {
+    const std::uint64_t longest_ms = Options().progress_max_ms;
+    EXPECT_EQ(accepted_after(longest_ms + 25'000, 1'250), Height(2));
+    EXPECT_EQ(accepted_after(longest_ms + 35'000, 1'250), Height(0));
+    EXPECT_EQ(accepted_after(longest_ms + 2'000, 1'000'000), Height(0));
+}
+
 // The primary's block of 1 MB arrives at 400 kB/s. Returns how long the primary lasts, up to the 2.5 s that this takes.
 std::uint64_t lasts_while_sending_ms(std::uint64_t bytes_per_ms_of_others) {
     TimedCluster timed(Shape{});
