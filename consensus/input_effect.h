@@ -47,6 +47,7 @@ struct Transfer {
     // True if the message is a proposal, or may be one. Otherwise it is a response to a request for blocks or state, a
     // relayed request or a padded probe.
     bool is_proposal = true;
+    bool is_relay = false;  // True if the message is known to be a relayed request.
 };
 // Reports a measured round trip to a peer.
 struct RoundTrip {

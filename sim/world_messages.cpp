@@ -186,9 +186,10 @@ Payload World::payload_of(const std::shared_ptr<const Sent>& sent, Host& to) {
         payload.unique = frame;
     }
     if (payload.bytes > Bandwidth::fragment_bytes) {
-        payload.progress = [sent, &to, is_proposal = kind == Kind::proposal](std::size_t bytes, TimeUs elapsed_us) {
+        payload.progress = [sent, &to, kind](std::size_t bytes, TimeUs elapsed_us) {
             if (const auto index = sender_at(*sent, to)) {
-                to.process.receive(consensus::Transfer{*index, bytes, elapsed_us, is_proposal});
+                to.process.receive(
+                    consensus::Transfer{*index, bytes, elapsed_us, kind == Kind::proposal, kind == Kind::relay});
             }
         };
     }

@@ -85,11 +85,13 @@ void CatchUp::receives_proposal(ReplicaId primary, std::uint64_t bytes) {
     }
 }
 
-void CatchUp::receives_response(ReplicaId from, std::uint64_t bytes) {
+void CatchUp::receives_response(ReplicaId from, std::uint64_t bytes, bool may_be_relay) {
     if (!setup_.rules.has("N10-arrives")) {
         return;
     }
-    peers_[from.value].chunk_ms = now_ms_;
+    if (!may_be_relay) {
+        peers_[from.value].chunk_ms = now_ms_;
+    }
     ranges_.receives(from, bytes, now_ms_);
     for (Rotation* rotation : {&new_view_rotation_, &body_rotation_, &repair_rotation_}) {
         if (rotation->asked == from) {
@@ -263,15 +265,15 @@ bool CatchUp::is_due(const Rotation& rotation, std::uint64_t interval_ms, std::u
 }
 
 // Returns true if large messages are arriving from w of the peers that were sent a FETCH. One of them is correct,
-// so a further request would probably only put another copy on the same downlink. Returns false for a primary, which
-// also receives relays, and in crash mode, where the messages may be the proposals of the awaited view.
-bool CatchUp::is_being_served(const Position& position) const {
+// so a further request would probably only put another copy on the same downlink. Relays do not count, because a client
+// can cause them. Returns false in crash mode, where the messages may be the proposals of the awaited view.
+bool CatchUp::is_being_served() const {
     const std::uint64_t gap_ms = setup_.options.heartbeat_ms + first_chunk_bytes / distances_.lowest_bytes_per_ms();
     const auto members = std::span(peers_).first(setup_.quorum.n);
     const auto sending = std::ranges::count_if(members, [&](const Reports& peer) {
         return peer.is_asked && peer.chunk_ms && now_ms_ - *peer.chunk_ms < gap_ms;
     });
-    return !setup_.crash_mode && !setup_.leads(position.entered) && std::cmp_greater_equal(sending, setup_.quorum.w);
+    return !setup_.crash_mode && std::cmp_greater_equal(sending, setup_.quorum.w);
 }
 
 FetchRequest CatchUp::ask(Rotation& rotation, ReplicaId peer, Fetch what) const {
@@ -296,7 +298,7 @@ std::vector<FetchRequest> CatchUp::questions(const Position& position) {
             questions.push_back(ask(new_view_rotation_, *peer, {Fetch::What::new_view, Height(), {}}));
         }
     }
-    if (!position.missing.empty() && takes_more(position) && !is_being_served(position) &&
+    if (!position.missing.empty() && takes_more(position) && !is_being_served() &&
         is_due(body_rotation_, patience_ms(position), earned_ms_max)) {
         if (const auto peer = next_body_source()) {
             questions.push_back(ask(body_rotation_, *peer, want_bodies(position.missing)));

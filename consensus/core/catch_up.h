@@ -52,7 +52,8 @@ class CatchUp {
     // Records that `bytes` more of a large proposal from `primary` have arrived, or with 0 that one was announced.
     void receives_proposal(ReplicaId primary, std::uint64_t bytes);
     // Records that `bytes` more of another large message have arrived, which may be the response to a FETCH.
-    void receives_response(ReplicaId from, std::uint64_t bytes);
+    // One that `may_be_relay` does not show that the peer is serving this replica.
+    void receives_response(ReplicaId from, std::uint64_t bytes, bool may_be_relay = false);
     [[nodiscard]] std::size_t peers_beyond(Height committed) const;
 
     // ---- Sending requests
@@ -116,7 +117,7 @@ class CatchUp {
         Heartbeat latest;
         Heartbeat waiting;                      // The latest report at the time `aged_ms_`.
         Heartbeat aged;                         // The report that was waiting before that.
-        std::optional<std::uint64_t> chunk_ms;  // When a chunk of a large message last arrived.
+        std::optional<std::uint64_t> chunk_ms;  // When a chunk of a large message other than a relay last arrived.
         bool is_asked = false;                  // True if the peer got a request since blocks became missing.
     };
     // The last request of a kind that goes to one peer at a time, in round-robin order. Each kind has its own order, so
@@ -139,7 +140,7 @@ class CatchUp {
     template <class Ahead>
     [[nodiscard]] std::optional<ReplicaId> next_peer(Rotation& rotation, const Ahead& ahead) const;
     [[nodiscard]] bool is_due(const Rotation& rotation, std::uint64_t interval_ms, std::uint64_t earned_ms_max) const;
-    [[nodiscard]] bool is_being_served(const Position& position) const;
+    [[nodiscard]] bool is_being_served() const;
     [[nodiscard]] FetchRequest ask(Rotation& rotation, ReplicaId peer, Fetch what) const;
     [[nodiscard]] std::optional<ReplicaId> next_body_source();
     [[nodiscard]] Fetch want_bodies(const std::vector<BlockRef>& missing);

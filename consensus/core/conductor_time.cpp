@@ -259,7 +259,9 @@ void Core::Conductor::on_transfer(const Transfer& transfer) {
     if (transfer.is_proposal && voter_.in_view() && from == voter_.leader() && !setup_.is_guest()) {
         catch_up_.receives_proposal(from, transfer.bytes);
     } else {
-        catch_up_.receives_response(from, transfer.bytes);
+        // Release 0.2.0 sends no fragments, so its relays are reported as possible proposals.
+        const bool may_be_relay = transfer.is_relay || (transfer.is_proposal && setup_.leads(voter_.entered()));
+        catch_up_.receives_response(from, transfer.bytes, may_be_relay);
     }
     if (voter_.in_view() && from == voter_.leader() && setup_.rules.has("T1-transfer")) {
         pacemaker_.receives(tick_, transfer.is_proposal ? transfer.bytes : 0);

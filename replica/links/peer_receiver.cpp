@@ -11,6 +11,7 @@ namespace {
 
 constexpr auto unfragmented_meter = static_cast<std::size_t>(wire::SendClass::control);
 constexpr auto proposal_meter = static_cast<std::size_t>(wire::SendClass::proposal);
+constexpr auto relay_meter = static_cast<std::size_t>(wire::SendClass::relay);
 // Subtracted from the size of an incomplete frame, so that an incomplete fragment never counts as a large message.
 constexpr std::size_t fragment_overhead_bytes =
     wire::frame_prefix_bytes + wire::fragment_header_bytes + crypto::LinkCipher::overhead_bytes;
@@ -107,6 +108,7 @@ std::optional<Arrival> PeerReceiver::next_report() {
         if (auto arrival = std::exchange(meters_[index].unreported, std::nullopt)) {
             // The content of an unfragmented frame is unknown until it is complete and decrypted.
             arrival->is_proposal = index == proposal_meter || index == unfragmented_meter;
+            arrival->is_relay = index == relay_meter;
             last_reported_ = index;
             return arrival;
         }

@@ -21,6 +21,7 @@ struct Arrival {
     std::uint64_t bytes = 0;
     std::uint64_t elapsed_us = 0;
     bool is_proposal = false;
+    bool is_relay = false;
 };
 
 class PeerReceiver {

@@ -268,7 +268,7 @@ void PeerTransport::frame_arrived(Link& link, Bytes&& frame) {
 
 void PeerTransport::frame_grows(Link& link, const Arrival& arrival) {
     if (const ReplicaId id = ids_.at(link.peer_key()); takes_input(id, link) && events_.grows) {
-        events_.grows({id, arrival.bytes, arrival.elapsed_us, arrival.is_proposal});
+        events_.grows({id, arrival.bytes, arrival.elapsed_us, arrival.is_proposal, arrival.is_relay});
     }
 }
 

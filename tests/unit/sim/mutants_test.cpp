@@ -97,6 +97,9 @@ INSTANTIATE_TEST_SUITE_P(EarlyTimer, FoundSeeds,
 INSTANTIATE_TEST_SUITE_P(ExpiredAnnouncement, FoundSeeds,
                          ::testing::Values(FoundSeed{772'029'828, MixKind::ordinary, false, Mix::geography_some},
                                            FoundSeed{772'043'286, MixKind::ordinary, false, Mix::geography_some}));
+// N10: a new primary requested its large base again, although two peers were already sending it.
+INSTANTIATE_TEST_SUITE_P(PrimaryFetchesBase, FoundSeeds,
+                         ::testing::Values(FoundSeed{772'019'622, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));

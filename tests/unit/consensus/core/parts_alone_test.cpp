@@ -442,11 +442,11 @@ TEST_F(CatchUpAlone, padding_does_not_outlast_the_timeout_of_the_view) {
 
 TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_sending_blocks) {
     std::uint64_t tick = 100;
-    const auto requests = [&](View view, const std::vector<std::uint16_t>& senders) {
+    const auto requests = [&](View view, const std::vector<std::uint16_t>& senders, bool are_relays = false) {
         std::size_t count = 0;
         for (const std::uint64_t end = tick + 40; tick < end; ++tick) {
             for (const std::uint16_t sender : senders) {
-                catch_up.receives_response(ReplicaId(sender), 16'384);
+                catch_up.receives_response(ReplicaId(sender), 16'384, are_relays);
             }
             CatchUp::Position position = at(5, 5, tick);
             position.entered = view;
@@ -459,7 +459,8 @@ TEST_F(CatchUpAlone, a_block_is_not_requested_by_id_again_while_w_peers_are_send
     EXPECT_GT(requests(View(1), {2}), 1U) << "one peer may be sending padding";
     EXPECT_EQ(requests(View(1), {2, 3}), 0U);
     EXPECT_GT(requests(View(1), {}), 1U);
-    EXPECT_GT(requests(View(4), {2, 3}), 1U) << "a primary may be receiving relays";
+    EXPECT_GT(requests(View(4), {2, 3}, true), 1U) << "a client must not keep a primary from fetching its base";
+    EXPECT_EQ(requests(View(4), {2, 3}), 0U);
 }
 
 TEST_F(CatchUpAlone, endless_proposals_do_not_postpone_committed_blocks_for_long) {

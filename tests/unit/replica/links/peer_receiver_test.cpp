@@ -138,6 +138,17 @@ TEST_F(PeerReceiverTest, reports_the_first_fragment_and_then_times_only_the_mess
     EXPECT_FALSE(read(fragments, 2'000'000)) << "a message that arrives in one read";
 }
 
+TEST_F(PeerReceiverTest, distinguishes_relays_from_responses) {
+    for (const Tag tag : {Tag::relay, Tag::blocks}) {
+        const auto fragments = fragments_of(sample_frame(tag, 20'000));
+        for (const Bytes& fragment : fragments) {
+            const auto arrival = read({fragment});
+            ASSERT_TRUE(arrival);
+            EXPECT_EQ(arrival->is_relay, tag == Tag::relay);
+        }
+    }
+}
+
 TEST_F(PeerReceiverTest, interleaved_messages_are_reported_separately_and_completely) {
     const auto proposal = fragments_of(sample_frame(Tag::proposal, 9 * wire::fragment_bytes));
     const auto probe = fragments_of(sample_frame(Tag::clock_probe, 9 * wire::fragment_bytes));
