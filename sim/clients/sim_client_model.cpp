@@ -91,7 +91,9 @@ void SimClient::issue_any(Call call) {
     call.key = "m";
     const OperationSource::Present present{context_.world.chain().model().revision(),
                                            SimClock::epoch_ms + context_.scheduler.now_ms()};
-    OperationSource source(random_, call.key, present, false, context_.scenario.has_long_keys());
+    // A few long keys can exceed a pool that the scenario has made small, which would reject their envelope forever.
+    const bool takes_any_envelope = context_.scenario.core.pool_bytes_of_client >= limits::envelope_bytes_max;
+    OperationSource source(random_, call.key, present, false, context_.scenario.has_long_keys() && takes_any_envelope);
     const bool administers = index_ == 0 && random_.below(100) < context_.scenario.workload.mix.administration;
     kvstore::Operation operation = administers         ? source.administration(context_.scenario.seed)
                                    : random_.one_in(3) ? kvstore::to_operation(source.query())

@@ -110,5 +110,8 @@ INSTANTIATE_TEST_SUITE_P(EarlyEquivocation, FoundSeeds, ::testing::Values(FoundS
 // The simulator's own: a crash that began just before the end of the faults.
 INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'677}));
 
+// The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
+INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
+
 }  // namespace
 }  // namespace loyal::sim
