@@ -365,7 +365,7 @@ class World final : private ClientWorld {
     TrafficChecker traffic_;
     Endurance endurance_;
     struct LoneClock {
-        const Host* host = nullptr;
+        Host* host = nullptr;
         // Height of the committed chain when the host was restarted without the wall-clock time that it had saved on
         // disk.
         consensus::Height since;

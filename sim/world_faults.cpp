@@ -257,23 +257,26 @@ void World::begin_anew(TimeUs later) {
 void World::forget_clock(Host& victim) {
     constexpr std::uint64_t learned_after_blocks = 6;
     const auto precision_us = static_cast<std::int64_t>(scenario_.core.precision_ms * ms);
-    const auto all_within = [&](std::int64_t tolerance_us) {
-        return std::all_of(hosts_.begin(), hosts_.end(), [&](Host& host) {
-            const auto off_us =
-                static_cast<std::int64_t>(host.process.wall_us()) - static_cast<std::int64_t>(victim.process.wall_us());
-            return host.up() && std::abs(off_us) <= tolerance_us;
-        });
+    const auto agree = [](Host& a, Host& b, std::int64_t tolerance_us) {
+        const auto off_us =
+            static_cast<std::int64_t>(a.process.wall_us()) - static_cast<std::int64_t>(b.process.wall_us());
+        return a.up() && std::abs(off_us) <= tolerance_us;
     };
     // A clock that has learned from a block is behind by the time that the block took to commit.
     const auto commit_us =
         static_cast<std::int64_t>(scenario_.geography ? 2 * scenario_.geography->longest_round_trip_ms() * ms : 0);
-    if (all_within(3 * precision_us)) {
+    // The reset clock follows the primary's clock, which may have been learned in the same way and be behind the others
+    // too.
+    const auto is_followed = [&](Host& host) {
+        return &host != lone_clock_->host && agree(host, *lone_clock_->host, 3 * precision_us + commit_us);
+    };
+    if (std::ranges::all_of(hosts_, [&](Host& host) { return agree(host, victim, 3 * precision_us); })) {
         lone_clock_ = {&victim, chain_.height()};
         victim.process.crash();
         victim.process.forget_clock();
         victim.start();
     } else if (lone_clock_ && lone_clock_->blocks >= learned_after_blocks &&
-               !all_within(3 * precision_us + commit_us)) {
+               std::ranges::none_of(hosts_, is_followed)) {
         only_slow_ = only_slow_ || !failure_;
         violation(
             fmt::format("CLOCK: the clock of replica {} still disagrees with the others {} blocks after it was reset",

@@ -113,5 +113,8 @@ INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'67
 // The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
 INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
 
+// The simulator's own: a clock was learned from a primary that had learned its own, so two lags added up (H4).
+INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{772'025'323, MixKind::ordinary, false}));
+
 }  // namespace
 }  // namespace loyal::sim
