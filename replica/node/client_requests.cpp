@@ -240,6 +240,9 @@ std::optional<crypto::Verified<consensus::Envelope>> ClientRequests::admitted(
             send(link, envelope->client, make_reply(reply_context(), result.replies, true));
         }
     } else if (result.verdict != kvstore::Admission::admit) {
+        if (result.verdict == kvstore::Admission::expired) {
+            welcome(link, envelope->client);  // The client needs the cluster's time, which a rejection lacks (C4).
+        }
         refuse(link, *envelope, refusal_of(result.verdict), refusal_text_of(result.verdict));
     } else if (!takes(result)) {
         refuse(link, *envelope, *writes_refused_, takes_deletes_ ? only_deletes_now : no_writes_now);

@@ -116,5 +116,8 @@ INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'
 // The simulator's own: a clock was learned from a primary that had learned its own, so two lags added up (H4).
 INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{772'025'323, MixKind::ordinary, false}));
 
+// C4: after the clocks had stepped forward, a client that only wrote never learned the new time.
+INSTANTIATE_TEST_SUITE_P(ClockStep, FoundSeeds, ::testing::Values(FoundSeed{772'029'589, MixKind::ordinary, false}));
+
 }  // namespace
 }  // namespace loyal::sim

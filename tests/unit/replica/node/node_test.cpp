@@ -211,6 +211,18 @@ TEST(NodeTest, what_is_not_admitted_is_refused_by_name) {
     EXPECT_EQ(world.nodes[0]->counters().envelopes_refused, cases.size());
 }
 
+TEST(NodeTest, the_rejection_of_an_expired_envelope_comes_with_a_welcome) {
+    World world(4);
+    connect(world, 0, 10);
+    submit(world, 0, 10, 1);
+    const std::size_t before = world.ports[0].told_to<wire::Welcome>(10).size();
+    kvstore::AdmissionResult result;
+    result.verdict = kvstore::Admission::expired;
+    world.nodes[0]->admitted(10, std::move(world.ports[0].admits.front().envelope), result);
+    EXPECT_EQ(world.ports[0].told_to<wire::Welcome>(10).size(), before + 1);
+    EXPECT_EQ(world.ports[0].told_to<wire::Refusal>(10).at(0).code, wire::RefusalCode::expired);
+}
+
 TEST(NodeTest, a_full_disk_refuses_new_writes_until_there_is_room_again) {
     World world(4);
     connect(world, 0, 10);
