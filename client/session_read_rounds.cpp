@@ -414,8 +414,10 @@ void SessionReads::seek_agreement(PendingRead& read) {
     if (count_of(round.voted) >= cluster_.quorum.q || count_of(round.rejected) >= cluster_.quorum.w) {
         return next_round(read);
     }
-    // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause.
-    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + wait_ms(read) / round_retries);
+    // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause. No result is in
+    // transit, so the pause does not depend on the result's size.
+    const std::uint64_t pause_ms = (first_wait_ms() << std::min(round.timeouts, wait_doublings_max)) / round_retries;
+    round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + pause_ms);
 }
 
 // One more vote often decides the read, and still counts in the next round. Repeating a small read is cheaper than

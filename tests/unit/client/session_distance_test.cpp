@@ -527,5 +527,24 @@ TEST(DistantReads, a_large_result_crosses_a_slow_line_once) {
     EXPECT_EQ(cluster.counts.result_bytes, 5'000'000U);
 }
 
+TEST(DistantReads, the_pause_after_busy_replicas_does_not_include_a_transfer) {
+    DistantCluster distant(all_at(80));
+    ScriptedCluster& cluster = distant.scripted;
+    cluster.read(key_range("k"));
+    auto requests = cluster.take_reads();
+    std::erase_if(requests, [](const auto& each) { return each.second.nonce >= ReplicaDistances::first_probe_nonce; });
+    ASSERT_EQ(requests.size(), 4U);
+    // The source's result is large, and the votes of a quorum are missing.
+    const Bytes large = ScriptedCluster::value_result("k", std::string(40'000, 'v'));
+    cluster.answer_read(requests[0].first, requests[0].second, large, 10, 10);
+    for (std::size_t i = 1; i < requests.size(); ++i) {
+        cluster.refuse_read(requests[i].first, requests[i].second, wire::RefusalCode::busy);
+    }
+    cluster.advance(200);
+    const auto again = cluster.take_reads();
+    EXPECT_EQ(std::ranges::count(again, requests[0].second.nonce, [](const auto& each) { return each.second.nonce; }),
+              3);
+}
+
 }  // namespace
 }  // namespace loyal::client

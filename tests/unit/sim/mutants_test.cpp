@@ -119,5 +119,9 @@ INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{7
 // C4: after the clocks had stepped forward, a client that only wrote never learned the new time.
 INSTANTIATE_TEST_SUITE_P(ClockStep, FoundSeeds, ::testing::Values(FoundSeed{772'029'589, MixKind::ordinary, false}));
 
+// R4: the pause after rejections by busy replicas included the time to transfer the largest result.
+INSTANTIATE_TEST_SUITE_P(BusyPause, FoundSeeds,
+                         ::testing::Values(FoundSeed{772'022'482, MixKind::ordinary, false, Mix::geography_some}));
+
 }  // namespace
 }  // namespace loyal::sim
