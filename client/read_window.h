@@ -43,6 +43,8 @@ class ReadWindow {
     [[nodiscard]] bool has_spare_bytes() const { return bytes_ + read_allowance_max <= options_.read_bytes_max; }
     // Returns the sum of the allowances of the reads that are known to be large.
     [[nodiscard]] std::size_t large_bytes() const { return large_bytes_; }
+    // Returns the number of reads in flight that have the maximum allowance because their size is unknown.
+    [[nodiscard]] std::size_t unknown_sizes() const { return (bytes_ - large_bytes_) / read_allowance_max; }
     // Records that a large result arrived after `took_ms`, with `bytes_ahead` allowed up to and including it.
     void delivered(std::size_t bytes_ahead, std::uint64_t took_ms);
     void take(const ReadShare& share);

@@ -22,6 +22,8 @@ constexpr unsigned timeouts_if_disconnected = 2, timeouts_if_silent = 3;
 // Spare copies of a result save a round trip if the first copy is outdated. They are worth their CPU time only for a
 // result of up to 1/32 of read_small_bytes.
 constexpr std::size_t spare_copy_parts = 32;
+// The size limit of the first size check, and the factor by which each further one raises it.
+constexpr std::size_t size_check_bytes_least = 64U << 10U, size_check_factor = 4;
 
 // Earlier releases deny a read with a rejection that has no heights. This converts it to a response that counts when a
 // quorum sends the same (case 1 in read_quorum.h), but never lowers idx (case 2).
@@ -255,7 +257,15 @@ void SessionReads::note_source(PendingRead& read, ReplicaId from, const wire::Re
             round.deliveries.push_back({from, reply.digest, cluster_.now_ms() - asked_ms});
         }
     }
-    if (!is_source || round.source->state != SourceRequest::State::awaited) {
+    if (!round.source || round.source->state != SourceRequest::State::awaited) {
+        return;
+    }
+    // The keys may have changed since the votes, so any result counts, but only f+1 of them show that it is small.
+    if (SizeCheck& check = round.source->check; reply.nonce == check.nonce && is_valid && reply.result) {
+        check.fits |= reply.result->size() <= check.bytes ? bit_of(from) : 0;
+        round.wait_ends_ms = count_of(check.fits) >= cluster_.quorum.w ? cluster_.now_ms() : round.wait_ends_ms;
+    }
+    if (!is_source) {
         return;
     }
     sources_.replied(from, read.share.lane, round.sequence, cluster_.now_ms());
@@ -501,6 +511,39 @@ bool SessionReads::replace_source(PendingRead& read, const Agreement& agreed) {
     read.round.rest_at_ms = 0;
     wait(read, wait_ms(read));
     return true;
+}
+
+// A distant source with the maximum allowance gets the time that the largest result takes on a slow line. To keep a
+// silent source from using all that time, this asks other replicas for the result, but only if it is so small that it
+// should have arrived by now (R5).
+void SessionReads::check_size(PendingRead& read) {
+    auto& source = read.round.source;
+    const ReplicaDistances& distances = cluster_.distances;
+    if (!source || source->state != SourceRequest::State::awaited || source->allowance != read_allowance_max ||
+        read.stale_from || !distances.is_wide_area()) {
+        return;
+    }
+    const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);
+    // Each of the other results of unknown size may be ahead of this one, and just as large.
+    const std::size_t on_line = read.bytes_ahead + bytes * std::max<std::size_t>(window_.unknown_sizes(), 1);
+    const std::uint64_t due_ms = source->asked_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
+    if (cluster_.now_ms() < due_ms || bytes * cluster_.quorum.q > source->allowance) {
+        return;
+    }
+    source->check = {new_nonce(read), bytes};
+    wire::Read request = request_of(read);
+    request.nonce = source->check.nonce;
+    request.result_bytes_max = static_cast<std::uint32_t>(bytes);
+    // If the source is faulty, f+1 of the other replicas in a quorum are correct.
+    for (ReplicaSet asked = bit_of(source->replica); count_of(asked) < cluster_.quorum.q;) {
+        const auto next =
+            sources_.choose(cluster_.connected() & ~asked, read.id, cluster_.quorum.n, distances, cluster_.now_ms());
+        if (!next) {
+            break;
+        }
+        asked |= bit_of(*next);
+        outbox_.send(*next, request);
+    }
 }
 
 void SessionReads::timed_out(PendingRead& read) {

@@ -237,6 +237,8 @@ void SessionReads::tick() {
             rest_is_due(read);
         } else if ((read.is_direct() && read.round.wait_ends_ms <= cluster_.now_ms()) || is_overdue(read)) {
             over.push_back(id);
+        } else if (read.is_direct() && read.round.awaits_source) {
+            check_size(read);
         }
     }
     for (const std::uint64_t id : late) {
@@ -350,6 +352,10 @@ void SessionReads::accept(PendingRead& read, const Agreement& agreed, std::size_
     ReplicaSet misleading = is_small ? (read.round.withheld & agreed.replicas) | read.oversized : 0;
     if (read.suspect && bytes <= read.suspect->allowance) {
         misleading |= bit_of(read.suspect->replica);
+    }
+    if (const auto& source = read.round.source;
+        source && source->state == SourceRequest::State::awaited && bytes <= source->check.bytes) {
+        misleading |= bit_of(source->replica);
     }
     if (misleading != 0) {
         sources_.avoid(misleading, cluster_.now_ms() + ReadSources::failed_ms);

@@ -64,6 +64,12 @@ class SessionReads {
     [[nodiscard]] bool is_loaded() const { return reads_.size() > 16 || window_.large_bytes() != 0; }
 
  private:
+    // A request to other replicas than the source, for a result of at most `bytes`. See check_size().
+    struct SizeCheck {
+        std::uint64_t nonce = 0;
+        std::size_t bytes = 0;
+        ReplicaSet fits = 0;  // The replicas that have sent such a result.
+    };
     // The request that permits one replica to send a large result.
     struct SourceRequest {
         consensus::ReplicaId replica;
@@ -72,6 +78,7 @@ class SessionReads {
         std::size_t allowance = 0;
         enum class State : std::uint8_t { awaited, delivered, withheld, failed };
         State state = State::awaited;
+        SizeCheck check = {};  // The latest one.
     };
     // A large result that a source sent. Its duration counts only if that result is accepted.
     struct Delivery {
@@ -186,6 +193,7 @@ class SessionReads {
     void seek_agreement(PendingRead& read);
     void get_result(PendingRead& read, const Agreement& agreed);
     [[nodiscard]] bool replace_source(PendingRead& read, const Agreement& agreed);
+    void check_size(PendingRead& read);
     void timed_out(PendingRead& read);
     [[nodiscard]] bool needs_consensus(const PendingRead& read) const;
     [[nodiscard]] ReplicaSet serving(const PendingRead& read) const;

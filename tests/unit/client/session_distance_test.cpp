@@ -527,6 +527,56 @@ TEST(DistantReads, a_large_result_crosses_a_slow_line_once) {
     EXPECT_EQ(cluster.counts.result_bytes, 5'000'000U);
 }
 
+TEST(DistantReads, results_that_wait_behind_each_other_are_not_requested_again) {
+    DistantCluster cluster(all_at(80));
+    cluster.bytes_per_ms = ten_mbit;
+    cluster.result_bytes = 1'000'000;
+    cluster.read_loops(4);
+    cluster.run(4'000);
+    EXPECT_LE(cluster.counts.result_bytes, (cluster.counts.completed + 4) * 1'000'000);
+}
+
+TEST(DistantReads, one_small_result_does_not_end_the_wait_for_a_source) {
+    std::size_t lies = 0;
+    for (const std::size_t liar : {0U, 2U, 3U}) {  // Replica 1 is the source.
+        DistantCluster cluster(all_at(80));
+        cluster.bytes_per_ms = ten_mbit;
+        cluster.result_bytes = 3'000'000;
+        cluster.alter = [&](std::size_t replica, const wire::Read& read, DistantCluster::Response& response) {
+            if (replica == liar && read.nonce > 1) {
+                response.value = "small";
+                ++lies;
+            }
+        };
+        cluster.read_loops(1);
+        cluster.run(2'200);
+        EXPECT_EQ(cluster.counts.result_bytes, 3'000'000U) << liar;
+    }
+    EXPECT_GT(lies, 0U);
+}
+
+TEST(DistantReads, a_silent_source_gets_time_for_the_size_of_the_result_and_not_for_the_largest_size) {
+    for (const std::size_t bytes : {40'000U, 200'000U}) {
+        for (const bool is_written : {false, true}) {
+            DistantCluster cluster(all_at(80));
+            cluster.result_bytes = bytes;
+            cluster.ignores_reads = 1;  // The source of the first read.
+            cluster.alter = [&](std::size_t, const wire::Read& read, DistantCluster::Response& response) {
+                response.value.front() = is_written && read.nonce > 1 ? 'n' : 'o';
+            };
+            cluster.read_loops(1);
+            cluster.run(500);
+            ASSERT_EQ(cluster.counts.completed, 0U);
+            cluster.run(is_written ? 2'000 : 1'000);
+            if (is_written) {
+                EXPECT_GT(cluster.counts.sent_bytes, 0U) << "consensus chooses a revision for " << bytes;
+            } else {
+                EXPECT_GT(cluster.counts.completed, 0U) << bytes;
+            }
+        }
+    }
+}
+
 TEST(DistantReads, the_pause_after_busy_replicas_does_not_include_a_transfer) {
     DistantCluster distant(all_at(80));
     ScriptedCluster& cluster = distant.scripted;
