@@ -207,7 +207,8 @@ void Replica::admit(LinkId link, crypto::Verified<consensus::Envelope> envelope)
         return;
     }
     const std::size_t operations = envelope->count, bytes = envelope->bytes.size();
-    if (ExecutorTask task = AdmitTask{link, std::move(envelope)}; !execute_here(task)) {
+    // One tick repeats the checks of many pooled envelopes, outside the turn of any party.
+    if (ExecutorTask task = AdmitTask{link, std::move(envelope)}; link == from_pool || !execute_here(task)) {
         const std::optional<Payer> client = clients_.client_of(link) != nullptr ? payer_of(link) : std::nullopt;
         const CpuTime write = client ? estimated_write(*client->account, operations, bytes) : CpuTime();
         std::get<AdmitTask>(task).charge = charge(link, bytes, std::max<CpuTime>(lookup_cost, write));
