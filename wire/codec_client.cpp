@@ -12,6 +12,8 @@ namespace {
 
 using namespace detail;
 
+constexpr std::size_t arena_frame_bytes_max = 4096;
+
 void fill(v1::ClientFrame& out, const Submit& message) {
     assign(out.mutable_submit(), message.envelope.bytes);
 }
@@ -102,8 +104,10 @@ Bytes encode(const ClientMessage& message) {
 
 Result<ClientMessage> decode_client(ByteView bytes) {
     TRY(check_field_count(bytes, "client frame"));
+    // In an arena, recent Protobuf releases keep a string for every repetition of a field.
     FrameArena<v1::ClientFrame> arena;
-    v1::ClientFrame& frame = arena.frame();
+    v1::ClientFrame long_frame;
+    v1::ClientFrame& frame = bytes.size() <= arena_frame_bytes_max ? arena.frame() : long_frame;
     TRY(parse(frame, bytes, "client frame"));
     if (frame.has_submit() && !begins_as_submit(bytes)) {
         return malformed("client frame", "contains more than one message");
