@@ -525,7 +525,8 @@ void SessionReads::check_size(PendingRead& read) {
     }
     const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);
     // Each of the other results of unknown size may be ahead of this one, and just as large.
-    const std::size_t on_line = read.bytes_ahead + bytes * std::max<std::size_t>(window_.unknown_sizes(), 1);
+    const std::size_t results = window_.unknown_sizes() + (read.share.lane == ReadLane::large ? 1 : 0);
+    const std::size_t on_line = read.bytes_ahead + bytes * results;
     const std::uint64_t due_ms = source->asked_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
     if (cluster_.now_ms() < due_ms || bytes * cluster_.quorum.q > source->allowance) {
         return;

@@ -124,7 +124,8 @@ INSTANTIATE_TEST_SUITE_P(BusyPause, FoundSeeds,
                          ::testing::Values(FoundSeed{772'022'482, MixKind::ordinary, false, Mix::geography_some}));
 
 // R5: a silent source of a short result got the time to transfer the largest result.
-INSTANTIATE_TEST_SUITE_P(SilentSource, FoundSeeds, ::testing::Values(FoundSeed{772'020'221, MixKind::ordinary, false, Mix::geography_some}));
+INSTANTIATE_TEST_SUITE_P(SilentSource, FoundSeeds,
+                         ::testing::Values(FoundSeed{772'020'221, MixKind::ordinary, false, Mix::geography_some}));
 
 }  // namespace
 }  // namespace loyal::sim
