@@ -196,6 +196,7 @@ class Initializer {
             return fail_errno("cannot open directory", path, errno);
         }
         if (::flock(lock_.get(), LOCK_EX | LOCK_NB) != 0) {
+            undo_.keep();  // The other process is using the directory, even if this one created it.
             return fail(Errc::conflict, "another process is setting up " + path.string() + " right now");
         }
         std::error_code error;
