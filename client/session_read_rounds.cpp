@@ -526,7 +526,8 @@ void SessionReads::check_size(PendingRead& read) {
     const std::size_t bytes = std::max(size_check_bytes_least, size_check_factor * source->check.bytes);
     // Each of the other results of unknown size may be ahead of this one, and just as large.
     const std::size_t results = window_.unknown_sizes() + (read.share.lane == ReadLane::large ? 1 : 0);
-    const std::size_t on_line = read.bytes_ahead + bytes * results;
+    source->results_on_line = std::max(source->results_on_line, results);
+    const std::size_t on_line = read.bytes_ahead + bytes * source->results_on_line;
     const std::uint64_t due_ms = source->asked_ms + first_wait_ms() + distances.transfer_ms(source->replica, on_line);
     if (cluster_.now_ms() < due_ms || bytes * cluster_.quorum.q > source->allowance) {
         return;

@@ -78,7 +78,8 @@ class SessionReads {
         std::size_t allowance = 0;
         enum class State : std::uint8_t { awaited, delivered, withheld, failed };
         State state = State::awaited;
-        SizeCheck check = {};  // The latest one.
+        SizeCheck check = {};             // The latest one.
+        std::size_t results_on_line = 0;  // The most results of unknown size that were in flight together with it.
     };
     // A large result that a source sent. Its duration counts only if that result is accepted.
     struct Delivery {
