@@ -25,7 +25,7 @@ constexpr std::uint64_t status_timeout_ms = 1'000;
     throw std::runtime_error(what + ": " + error.message);
 }
 
-config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options) {
+config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options, system_test::ReservedPorts& ports) {
     config::InitOptions init;
     init.replicas = options.replicas;
     init.fault_model = options.fault_model;
@@ -37,6 +37,12 @@ config::Cluster make_cluster(const fs::path& folder, const FleetOptions& options
         cannot("a cluster cannot be made", made.error());
     }
     config::Cluster cluster = std::move(made->cluster);
+    if (!ports.reserve(config::render_cluster(cluster))) {
+        for (const auto& entry : fs::directory_iterator(folder)) {
+            fs::remove_all(entry);
+        }
+        return make_cluster(folder, options, ports);
+    }
     cluster.checkpoint_interval = options.checkpoint_interval;
     cluster.history_revisions = options.history_revisions;
     cluster.log_quota_bytes = options.log_quota_bytes;
@@ -64,7 +70,7 @@ std::string tail_of(const std::string& text, std::size_t lines) {
 }  // namespace
 
 Fleet::Fleet(const fs::path& folder, FleetOptions options)
-    : cluster_(make_cluster(folder, options)),
+    : cluster_(make_cluster(folder, options, reserved_ports_)),
       options_(std::move(options)),
       loyald_(system_test::program_folder() / "loyald") {
     for (std::uint16_t id = 0; options_.data && id < size(); ++id) {

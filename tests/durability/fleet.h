@@ -19,6 +19,7 @@
 #include "client/client.h"
 #include "config/cluster.h"
 #include "tests/system/process.h"
+#include "tests/system/reserved_ports.h"
 
 namespace loyal::durability {
 
@@ -80,6 +81,7 @@ class Fleet {
     [[nodiscard]] Result<std::string> control(std::uint16_t id, const std::string& line);
 
  private:
+    system_test::ReservedPorts reserved_ports_;
     config::Cluster cluster_;
     FleetOptions options_;
     std::filesystem::path loyald_;

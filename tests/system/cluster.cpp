@@ -1,11 +1,8 @@
 #include "tests/system/cluster.h"
 
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <fstream>
 #include <iterator>
 #include <stdexcept>
@@ -17,33 +14,6 @@
 namespace loyal::system_test {
 
 namespace fs = std::filesystem;
-
-namespace {
-
-// Keeps a concurrent test from picking the ports in `cluster_file` while their replica is down. A socket that is bound
-// with SO_REUSEADDR and does not listen makes a port look taken, but still lets a server listen on it. Returns no
-// sockets if another process has taken a port since `cluster init` chose it. The option is set only after the bind,
-// because the bind would otherwise succeed beside another test's reservation.
-std::vector<int> reserve_ports(const std::string& cluster_file) {
-    const std::string field = "_port = ";
-    std::vector<int> sockets;
-    for (std::size_t at = cluster_file.find(field); at != std::string::npos; at = cluster_file.find(field, at + 1)) {
-        sockaddr_in address{};
-        address.sin_family = AF_INET;
-        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(cluster_file.substr(at + field.size(), 5))));
-        const int holder = sockets.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-        if (::bind(holder, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 && errno == EADDRINUSE) {
-            std::ranges::for_each(sockets, ::close);
-            return {};
-        }
-        const int yes = 1;
-        ::setsockopt(holder, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-    }
-    return sockets;
-}
-
-}  // namespace
 
 std::string read_text(const fs::path& path) {
     std::ifstream file(path, std::ios::binary);
@@ -60,13 +30,15 @@ ClusterOfProcesses::ClusterOfProcesses(const std::vector<std::string>& init) {
     folder_ = scratch_ / "cluster";
     std::vector<std::string> words = {"cluster", "init", folder_.string(), "--base-port", "0"};
     words.insert(words.end(), init.begin(), init.end());
-    for (int attempt = 0; reserved_ports_.empty(); ++attempt) {
+    for (int attempt = 0;; ++attempt) {
         fs::remove_all(folder_);
         const Ran ran = loyal(words);
         if (ran.exit != 0 || attempt == 5) {
             throw std::runtime_error("cluster init: " + (ran.exit != 0 ? ran.error : "its ports are always taken"));
         }
-        reserved_ports_ = reserve_ports(read_text(folder_ / "cluster.toml"));
+        if (reserved_ports_.reserve(read_text(folder_ / "cluster.toml"))) {
+            return;
+        }
     }
 }
 
@@ -74,9 +46,6 @@ ClusterOfProcesses::~ClusterOfProcesses() {
     (void)loyal({"cluster", "down", "--timeout", "5s"});
     if (::testing::Test::HasFailure()) {
         std::fprintf(stderr, "%s", all_logs().c_str());
-    }
-    for (const int holder : reserved_ports_) {
-        ::close(holder);
     }
     std::error_code ignored;
     fs::remove_all(scratch_, ignored);

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/system/process.h"
+#include "tests/system/reserved_ports.h"
 
 namespace loyal::system_test {
 
@@ -57,7 +58,7 @@ class ClusterOfProcesses {
  private:
     std::filesystem::path scratch_;
     std::filesystem::path folder_;
-    std::vector<int> reserved_ports_;  // Sockets that keep concurrent tests off the cluster's ports.
+    ReservedPorts reserved_ports_;
 };
 
 [[nodiscard]] std::string read_text(const std::filesystem::path& path);
