@@ -93,7 +93,14 @@ tl::unexpected<Error> LmdbStore::Environment::error(int rc, const std::string& w
 }
 
 tl::unexpected<Error> LmdbStore::Environment::sync_error(int rc) const {
+    sync_failure = rc;
     return fail(Errc::io, "cannot sync " + path + ": " + mdb_strerror(rc));
+}
+
+Result<void> LmdbStore::Environment::sync() {
+    const std::lock_guard lock(sync_mutex);
+    const int rc = sync_failure != MDB_SUCCESS ? sync_failure.load() : mdb_env_sync(env, 1);
+    return rc == MDB_SUCCESS ? Result<void>() : sync_error(rc);
 }
 
 // A failed write of the meta page also counts as a failed sync; it shows in LMDB refusing to begin another transaction.

@@ -4,6 +4,7 @@
 
 #include <lmdb.h>
 
+#include <atomic>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -24,6 +25,8 @@ struct LmdbStore::Environment {
     bool lazy = false;
     std::size_t page_bytes = 0;
     std::mutex mutex;
+    std::mutex sync_mutex;
+    mutable std::atomic<int> sync_failure{MDB_SUCCESS};
     std::vector<MDB_txn*> idle_readers;  // reset, to be renewed: a fifth of the price of a new one
     std::uint64_t zeroed_end = 0;        // the data file is written up to here; of the writing thread
     ReaderTable reader_table;
@@ -41,6 +44,9 @@ struct LmdbStore::Environment {
     [[nodiscard]] tl::unexpected<Error> error(int rc, const std::string& what) const;
     // A failed sync is never retried, whatever its cause, because the contents of the disk are unknown.
     [[nodiscard]] tl::unexpected<Error> sync_error(int rc) const;
+    // Syncs the data file, unless a sync has failed before. The kernel reports a lost write to only one thread, and
+    // another one must not call its own data durable while the process is still exiting.
+    [[nodiscard]] Result<void> sync();
     // Classifies a failed commit. `syncs_failed` is the value of failed_syncs() before the commit.
     [[nodiscard]] tl::unexpected<Error> commit_error(int rc, std::uint64_t syncs_failed, const std::string& what) const;
 

@@ -223,10 +223,7 @@ Result<std::unique_ptr<WriteTxn>> LmdbStore::begin_write() {
 }
 
 Result<void> LmdbStore::sync() {
-    if (const int rc = mdb_env_sync(environment_->env, 1); rc != MDB_SUCCESS) {
-        return environment_->sync_error(rc);
-    }
-    return {};
+    return environment_->sync();
 }
 
 Result<std::uint64_t> LmdbStore::give_back_room() {

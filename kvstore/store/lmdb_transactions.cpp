@@ -221,9 +221,7 @@ class LmdbWriteTxn final : public WriteTxn {
             environment_.map->look_again();
         }
         if (environment_.lazy && durability == Durability::synced) {
-            if (const int rc = mdb_env_sync(environment_.env, 1); rc != MDB_SUCCESS) {
-                return environment_.sync_error(rc);
-            }
+            return environment_.sync();
         }
         return {};
     }

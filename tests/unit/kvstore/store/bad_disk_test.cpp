@@ -163,6 +163,15 @@ TEST(BadDisk, a_failed_sync_is_never_a_full_disk) {
     EXPECT_EQ(large.error().code, Errc::disk_full) << large.error().message;
 }
 
+TEST(BadDisk, no_sync_succeeds_after_one_has_failed) {
+    const TemporaryFolder folder;
+    const auto store = open(folder.path(), true);
+    must(put(*store, "k", 100));
+    sync_instead = fail_with_eio;  // It fails only once.
+    ASSERT_FALSE(store->sync());
+    EXPECT_FALSE(store->sync());
+}
+
 // LMDB calls it an input/output error, and by then others may have freed some room.
 TEST(BadDisk, a_write_that_is_cut_short_is_a_full_disk) {
     const TemporaryFolder folder;
