@@ -17,7 +17,7 @@ namespace {
 
 // Limits for tasks that run inline on the event loop; such a task costs about as much as a few signature checks.
 constexpr std::size_t short_task_bytes = 8U << 10U, short_block_keys = 4, short_answer_bytes = 32U << 10U;
-constexpr std::size_t short_admission_bytes = 32U << 10U;  // Decoding so many bytes takes 1 ms at worst.
+constexpr std::size_t short_admission_bytes = 32U << 10U;  // An admission check only decodes the envelope.
 // A short block can still read large values, which shows only in the work units that it has used.
 constexpr std::uint64_t short_block_work_units = 128;
 // Largest overlay that may be frozen (sorted) inline.
