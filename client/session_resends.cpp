@@ -101,14 +101,16 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
 
 // ---- Timers
 
-// Returns the time from the last sending to the next. It doubles with each resend.
+// Returns the time from the last sending to the next. It doubles with each resend. An early resend, such as one after a
+// lost connection, does not show that the wait was too short, so it adds only the time that has passed.
 std::uint64_t SessionWrites::resend_wait_ms(const SentEnvelope& envelope) const {
     const std::uint64_t wait_ms = timing_.wait_ms(envelope);
     if (envelope.resends == 0) {
         return std::min(wait_ms, first_wait_max_ms(envelope, timing_));
     }
     const std::uint64_t most_ms = std::max(resend_max_ms, is_costly(envelope) ? 4 * wait_ms : wait_ms);
-    return std::min(wait_ms << std::min(envelope.resends, 10U), most_ms);
+    const std::uint64_t passed_ms = envelope.waiting_since_ms - envelope.first_sent_ms;
+    return std::min({wait_ms << std::min(envelope.resends, 10U), wait_ms + passed_ms, most_ms});
 }
 
 void SessionWrites::schedule(SentEnvelope& envelope) {

@@ -100,6 +100,9 @@ INSTANTIATE_TEST_SUITE_P(ExpiredAnnouncement, FoundSeeds,
 // N10: a new primary requested its large base again, although two peers were already sending it.
 INSTANTIATE_TEST_SUITE_P(PrimaryFetchesBase, FoundSeeds,
                          ::testing::Values(FoundSeed{772'019'622, MixKind::ordinary, false, Mix::geography_some}));
+// W3: lost connections caused two resends at once, and each doubled the wait for the next.
+INSTANTIATE_TEST_SUITE_P(EarlyResends, FoundSeeds,
+                         ::testing::Values(FoundSeed{773'005'574, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));
