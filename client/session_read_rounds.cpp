@@ -25,6 +25,10 @@ constexpr std::size_t spare_copy_parts = 32;
 // The size limit of the first size check, and the factor by which each further one raises it.
 constexpr std::size_t size_check_bytes_least = 64U << 10U, size_check_factor = 4;
 
+std::uint64_t backed_off(std::uint64_t wait_ms, unsigned timeouts) {
+    return wait_ms << std::min(timeouts, wait_doublings_max);
+}
+
 // Earlier releases deny a read with a rejection that has no heights. This converts it to a response that counts when a
 // quorum sends the same (case 1 in read_quorum.h), but never lowers idx (case 2).
 wire::ReadReply answer_of(const wire::Refusal& denial) {
@@ -61,7 +65,7 @@ std::uint64_t SessionReads::first_wait_ms() const {
 std::uint64_t SessionReads::wait_ms(const PendingRead& read) const {
     const ReplicaDistances& distances = cluster_.distances;
     const std::uint64_t least_ms = first_wait_ms() + (read.stale_from ? distances.distance_ms(*read.stale_from) : 0);
-    const std::uint64_t backoff_ms = least_ms << std::min(read.round.timeouts, wait_doublings_max);
+    const std::uint64_t backoff_ms = backed_off(least_ms, read.round.timeouts);
     if (!read.large) {
         return backoff_ms;
     }
@@ -426,7 +430,7 @@ void SessionReads::seek_agreement(PendingRead& read) {
     }
     // Replicas are busy. Ordering the read would add to their load, so repeat it after a pause. No result is in
     // transit, so the pause does not depend on the result's size.
-    const std::uint64_t pause_ms = (first_wait_ms() << std::min(round.timeouts, wait_doublings_max)) / round_retries;
+    const std::uint64_t pause_ms = backed_off(first_wait_ms(), round.timeouts) / round_retries;
     round.wait_ends_ms = std::min(round.wait_ends_ms, cluster_.now_ms() + pause_ms);
 }
 
