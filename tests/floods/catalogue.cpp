@@ -492,6 +492,13 @@ Variants variants(Of<wire::Submit> /*type*/) {
     // Each repetition of an executed envelope gets all its cached outcomes. The envelope is too large to be admitted on
     // the event loop.
     const Prepare retries = [](const Sender& s) { return retries_of(s, puts(most, 16)); };
+    // Each expired envelope gets a WELCOME with the cluster's time, besides its rejection.
+    const Prepare expired = [](const Sender& s) {
+        (void)newest_revision(s);  // An envelope expires by the time of the last executed block.
+        Sender early = s;
+        early.expiry = -std::chrono::hours(1);
+        return only(Submit{early.envelope(puts(1, 0))});
+    };
     return {"submit",
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, 0), 4000); },
             [](const Sender& s) { return envelopes<Submit>(s, puts(1, limits::value_bytes_max), 40); },
@@ -501,6 +508,7 @@ Variants variants(Of<wire::Submit> /*type*/) {
              {"rivals", [](const Sender& s) { return rivals(s, 0, 2000, 56); }},
              {"large_rivals", [](const Sender& s) { return rivals(s, 30'000, 400, 56); }},
              {"invalid", [](const Sender& s) { return only(Submit{forged(s.envelope(puts(1, 0)))}); }},
+             {"expired", expired},
              {"retries", retries},
              {"steps", [](const Sender& s) { return envelopes<Submit>(s, many_steps(), 10); }},
              {"retried_steps", [](const Sender& s) { return retries_of(s, many_steps()); }}}};
