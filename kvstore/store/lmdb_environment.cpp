@@ -103,11 +103,23 @@ Result<void> LmdbStore::Environment::sync() {
     return rc == MDB_SUCCESS ? Result<void>() : sync_error(rc);
 }
 
-// A failed write of the meta page also counts as a failed sync; it shows in LMDB refusing to begin another transaction.
-tl::unexpected<Error> LmdbStore::Environment::commit_error(int rc, std::uint64_t syncs_failed,
-                                                           const std::string& what) const {
-    MDB_txn* txn = nullptr;
-    const int next = failed_syncs() == syncs_failed ? mdb_txn_begin(env, nullptr, 0, &txn) : MDB_PANIC;
+Result<void> LmdbStore::Environment::commit(MDB_txn* txn, const std::string& what) {
+    std::unique_lock lock(sync_mutex);
+    if (sync_failure != MDB_SUCCESS) {
+        mdb_txn_abort(txn);
+        return sync_error(sync_failure);
+    }
+    const std::uint64_t syncs_failed = failed_syncs();
+    const int rc = mdb_txn_commit(txn);
+    if (rc == MDB_SUCCESS) {
+        return {};
+    }
+    if (failed_syncs() != syncs_failed) {
+        return sync_error(rc);
+    }
+    lock.unlock();  // The next writer may hold LMDB's lock already, and wait for this one.
+    // A failed write of the meta page also counts as a failed sync. LMDB then refuses to begin another transaction.
+    const int next = mdb_txn_begin(env, nullptr, 0, &txn);
     if (next == MDB_SUCCESS) {
         mdb_txn_abort(txn);
     }

@@ -47,8 +47,8 @@ struct LmdbStore::Environment {
     // Syncs the data file, unless a sync has failed before. The kernel reports a lost write to only one thread, and
     // another one must not call its own data durable while the process is still exiting.
     [[nodiscard]] Result<void> sync();
-    // Classifies a failed commit. `syncs_failed` is the value of failed_syncs() before the commit.
-    [[nodiscard]] tl::unexpected<Error> commit_error(int rc, std::uint64_t syncs_failed, const std::string& what) const;
+    // Ends the transaction. Even a lazy commit syncs its data pages, so it also fails after a failed sync.
+    [[nodiscard]] Result<void> commit(MDB_txn* txn, const std::string& what);
 
     [[nodiscard]] std::uint64_t used_bytes() const;
     // Returns the size of the pages that were freed and will be used again.

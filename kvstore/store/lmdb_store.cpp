@@ -14,7 +14,6 @@
 
 #include "base/disk_call.h"
 #include "base/files.h"
-#include "kvstore/store/disk_calls.h"
 #include "kvstore/store/lmdb_environment.h"
 #include "kvstore/store/lmdb_format.h"
 #include "kvstore/store/lmdb_transactions.h"
@@ -70,11 +69,7 @@ Result<void> open_tables(Environment& environment, const std::vector<std::string
         }
         environment.tables.push_back(table);
     }
-    const std::uint64_t syncs_failed = failed_syncs();
-    if (const int rc = mdb_txn_commit(txn); rc != MDB_SUCCESS) {
-        return environment.commit_error(rc, syncs_failed, "create the tables");
-    }
-    return {};
+    return environment.commit(txn, "create the tables");
 }
 
 // LMDB does not report the address of its map. Returns it, given the first key of a leaf page, whose header holds the

@@ -212,11 +212,8 @@ class LmdbWriteTxn final : public WriteTxn {
         assert_open();
         lookup_.drop_cursors();
         TRY(environment_.check_free_pages());  // which the transaction may have been the first to read
-        const std::uint64_t syncs_failed = failed_syncs();
         const CleanPageWrites cleaning(environment_.page_bytes);
-        if (const int rc = mdb_txn_commit(std::exchange(txn_, nullptr)); rc != MDB_SUCCESS) {
-            return environment_.commit_error(rc, syncs_failed, "commit");
-        }
+        TRY(environment_.commit(std::exchange(txn_, nullptr), "commit"));
         if (environment_.map) {
             environment_.map->look_again();
         }

@@ -144,32 +144,38 @@ TEST(BadDisk, a_failed_sync_is_never_a_full_disk) {
     if (!disk.mounted()) {
         GTEST_SKIP() << "needs root and the right to mount a tmpfs";
     }
-    const auto store = open(disk.path());
-    must(put(*store, "k", 100));
     for (const Sync failing : {fail_with_enospc, fail_with_eio}) {
+        const auto store = open(disk.path());
+        must(put(*store, "k", 100));
         sync_instead = failing;
         const auto written = put(*store, "k", 100);
         ASSERT_FALSE(written);
         EXPECT_EQ(written.error().code, Errc::io) << written.error().message;
     }
+    const auto store = open(disk.path());
+    must(put(*store, "k", 100));
     disk.fill();
+    // Without a sync that fails it is what it is.
+    const auto large = put(*store, "large", std::filesystem::space(disk.path()).capacity);
+    ASSERT_FALSE(large);
+    EXPECT_EQ(large.error().code, Errc::disk_full) << large.error().message;
     sync_instead = fail_with_eio;
     const auto written = put(*store, "k", 100);
     ASSERT_FALSE(written);
     EXPECT_EQ(written.error().code, Errc::io) << written.error().message;
-    // Without a sync that fails it is what it is.
-    const auto large = put(*store, "large", 3U << 20U);
-    ASSERT_FALSE(large);
-    EXPECT_EQ(large.error().code, Errc::disk_full) << large.error().message;
 }
 
-TEST(BadDisk, no_sync_succeeds_after_one_has_failed) {
-    const TemporaryFolder folder;
-    const auto store = open(folder.path(), true);
-    must(put(*store, "k", 100));
-    sync_instead = fail_with_eio;  // It fails only once.
-    ASSERT_FALSE(store->sync());
-    EXPECT_FALSE(store->sync());
+TEST(BadDisk, no_sync_or_commit_succeeds_after_a_sync_has_failed) {
+    for (const bool fails_in_commit : {false, true}) {
+        const TemporaryFolder folder;
+        const auto store = open(folder.path(), true);
+        must(put(*store, "k", 100));
+        sync_instead = fail_with_eio;  // It fails only once.
+        ASSERT_FALSE(fails_in_commit ? put(*store, "k", 100) : store->sync());
+        EXPECT_FALSE(store->sync());
+        EXPECT_FALSE(put(*store, "later", 100));
+        EXPECT_EQ(size_of(*store, "later"), std::nullopt);
+    }
 }
 
 // LMDB calls it an input/output error, and by then others may have freed some room.
