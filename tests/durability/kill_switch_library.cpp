@@ -24,7 +24,10 @@ using loyal::durability::FileCall;
 using loyal::durability::KillHow;
 using loyal::durability::KillSwitch;
 
-std::atomic<int> failed_file{-1};
+// No thread may sync a file after a failed sync. A failed write leaves the cached pages intact, so another thread may
+// still sync them while the process exits.
+std::atomic<int> failed_sync_file{-1};
+thread_local int failed_call_file = -1;
 
 KillSwitch* open_switch() {
     const char* path = std::getenv(loyal::durability::kill_switch_variable);
@@ -71,7 +74,7 @@ Verdict ask(FileCall call, int file) {
     }
     const std::uint64_t called = ++s->calls;
     const std::uint64_t of_its_kind = ++s->by_call[call];
-    if (call == FileCall::call_sync && file >= 0 && file == failed_file) {
+    if (call == FileCall::call_sync && file >= 0 && (file == failed_sync_file || file == failed_call_file)) {
         ++s->syncs_after_hit;
     }
     const std::uint64_t at = s->at;
@@ -100,7 +103,8 @@ Verdict ask(FileCall call, int file) {
             }
             return Verdict::torn;
         case KillHow::fail_io:
-            failed_file = file;
+            failed_call_file = file;
+            failed_sync_file = call == FileCall::call_sync ? file : -1;
             errno = EIO;
             return Verdict::fail;
         case KillHow::fail_space: errno = ENOSPC; return Verdict::fail;
