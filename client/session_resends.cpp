@@ -102,7 +102,7 @@ void SessionWrites::send_first(SentEnvelope& envelope) {
 // ---- Timers
 
 // Returns the time from the last sending to the next. It doubles with each resend. An early resend, such as one after a
-// lost connection, does not show that the wait was too short, so it adds only the time that has passed.
+// lost connection, does not show that the wait was too short, so the wait grows at most by the envelope's age.
 std::uint64_t SessionWrites::resend_wait_ms(const SentEnvelope& envelope) const {
     const std::uint64_t wait_ms = timing_.wait_ms(envelope);
     if (envelope.resends == 0) {
