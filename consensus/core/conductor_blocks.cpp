@@ -332,7 +332,7 @@ void Core::Conductor::learn_commit() {
         commit(BlockRef(voter_.decided().lock.block), std::nullopt);
     }
     for (const View view : voter_.views_to_commit_in()) {
-        auto found = voter_.learn_commit(view);
+        auto found = voter_.learn_commit(view, proposals_.chain_on(voter_.head()));
         if (found && found->block.height > chain_.committed().height) {
             if (!voter_.everybody_prepared(found->block)) {
                 unanimity_.missed();

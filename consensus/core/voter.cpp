@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -416,32 +417,38 @@ std::optional<BlockRef> Voter::learn_unanimous_commit() const {
     return block;
 }
 
-std::optional<Voter::Committed> Voter::learn_commit(View view) {
-    auto next = next_commit(view);
+std::optional<Voter::Committed> Voter::learn_commit(View view, const std::vector<BlockPtr>& proposals) {
+    auto next = next_commit(view, proposals);
     while (next && next->certificate && guard("commit-signatures", !prove(next->certificate->votes))) {
-        next = next_commit(view);
+        next = next_commit(view, proposals);
     }
     return next;
 }
 
 // Counts only the votes of a single view, because a block "committed" by votes of different views can be lost (pitfall
 // 4; Raft §5.4.2).
-std::optional<Voter::Committed> Voter::next_commit(View view) const {
+std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<BlockPtr>& proposals) const {
+    const BlockTree& tree = chain_.tree();
+    // A vote for a held proposal counts for the head, which is its ancestor. Only each voter's latest vote is kept, and
+    // this replica may have to commit and execute the head before it can accept that proposal.
+    const auto counted = [&](const Vote* vote) {
+        const auto is_named = [&](const BlockPtr& block) { return block->ref() == vote->com; };
+        return std::ranges::any_of(proposals, is_named) && tree.find(vote->com.id) == nullptr ? head() : vote->com;
+    };
     VoteRefs support = setup_.rules.has("N6") ? votes_.of(view) : votes_.of_all_views();
     const auto says_nothing_new = [&](const Vote* vote) {
-        return guard("commit-is-new", vote->com.height <= chain_.certified().height);
+        return guard("commit-is-new", counted(vote).height <= chain_.certified().height);
     };
     support.erase(std::remove_if(support.begin(), support.end(), says_nothing_new), support.end());
     if (support.size() < setup_.quorum.q) {
         return std::nullopt;
     }
     sort_by_head(support, &Vote::com);
-    const BlockTree& tree = chain_.tree();
     for (std::size_t i = setup_.quorum.q - 1; i < support.size(); ++i) {
-        const BlockRef& candidate = support[i]->com;
+        const BlockRef candidate = counted(support[i]);
         VoteRefs agreeing;
         std::copy_if(support.begin(), support.end(), std::back_inserter(agreeing),
-                     [&](const Vote* vote) { return tree.contains(vote->com, candidate) == Relation::yes; });
+                     [&](const Vote* vote) { return tree.contains(counted(vote), candidate) == Relation::yes; });
         const BlockTree::Node* node = tree.find(candidate.id);
         if (guard("commit-quorum", agreeing.size() < setup_.quorum.q) ||
             guard("commit-header-known", node == nullptr)) {
@@ -451,12 +458,22 @@ std::optional<Voter::Committed> Voter::next_commit(View view) const {
             return Committed{candidate, std::nullopt};
         }
         const auto nearest = agreeing.end() - static_cast<std::ptrdiff_t>(setup_.quorum.q);
-        Certificate certificate{CertKind::commit, view, node->header, tree.path(candidate, (*nearest)->com), {}};
+        Certificate certificate{CertKind::commit, view, node->header, tree.path(candidate, counted(*nearest)), {}};
+        const std::size_t held = (*nearest)->com.height.value - counted(*nearest).height.value;
+        for (const BlockPtr& block : std::span(proposals).first(held)) {
+            certificate.path.push_back(block->header);
+        }
         std::transform(nearest, agreeing.end(), std::back_inserter(certificate.votes),
                        [](const Vote* vote) { return *vote; });
         // If an equivocating voter's head is on a side branch, the votes do not share one path. They still prove the
         // commit to this replica, but do not form a valid certificate, so a later certificate has to prove it to peers.
         const bool provable = !guard("commit-provable", !setup_.verifier.check_own_certificate(certificate));
+        // A held proposal can be too far ahead for a certificate's path. A Byzantine voter could name such a one for
+        // every block, and without certificates no lagging replica could catch up.
+        const auto is_for_held = [&](const Vote* vote) { return counted(vote) != vote->com; };
+        if (guard("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held))) {
+            continue;
+        }
         return Committed{candidate, provable ? std::optional(std::move(certificate)) : std::nullopt};
     }
     return std::nullopt;

@@ -132,8 +132,8 @@ class Voter {
     // commit a block that does not have a commit certificate yet.
     [[nodiscard]] std::vector<View> views_to_commit_in() const;
     // Returns the highest block that a quorum has voted to commit in `view`. Returns nullopt if there is none, or if
-    // that block already has a commit certificate.
-    [[nodiscard]] std::optional<Committed> learn_commit(View view);
+    // that block already has a commit certificate. `proposals` are the held blocks that extend the head, in order.
+    [[nodiscard]] std::optional<Committed> learn_commit(View view, const std::vector<BlockPtr>& proposals);
     // Returns true if all n replicas have voted to prepare `block` in the current view.
     [[nodiscard]] bool everybody_prepared(const BlockRef& block) const;
     // Returns the highest uncommitted block that can be committed in one round because all replicas have voted to
@@ -184,7 +184,7 @@ class Voter {
         Certificate certificate;
     };
     [[nodiscard]] std::optional<NextLock> next_lock(const std::vector<BlockPtr>& proposals) const;
-    [[nodiscard]] std::optional<Committed> next_commit(View view) const;
+    [[nodiscard]] std::optional<Committed> next_commit(View view, const std::vector<BlockPtr>& proposals) const;
 
     const Setup& setup_;
     const Journal& journal_;

@@ -103,6 +103,9 @@ INSTANTIATE_TEST_SUITE_P(PrimaryFetchesBase, FoundSeeds,
 // W3: lost connections caused two resends at once, and each doubled the wait for the next.
 INSTANTIATE_TEST_SUITE_P(EarlyResends, FoundSeeds,
                          ::testing::Values(FoundSeed{773'005'574, MixKind::ordinary, false, Mix::geography_some}));
+// N6: a distant replica, whose vote was needed, fetched a commit certificate although it had the votes and the blocks.
+INSTANTIATE_TEST_SUITE_P(VotesForHeldProposal, FoundSeeds,
+                         ::testing::Values(FoundSeed{774'014'764, MixKind::ordinary, false, Mix::geography_some}));
 
 // P1, S6: of the two who answered an ordered read in full one was dead, and the other's transfer waited for it.
 INSTANTIATE_TEST_SUITE_P(DeadPeer, FoundSeeds, ::testing::Values(FoundSeed{2'027'867, MixKind::steady}));

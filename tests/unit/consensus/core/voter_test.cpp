@@ -195,16 +195,50 @@ TEST_F(VoterAlone, does_not_commit_the_last_block_of_an_epoch_fast) {
 TEST_F(VoterAlone, certifies_a_block_once) {
     const BlockRef block = accept_next();
     votes(others, block, block);
-    ASSERT_TRUE(voter->learn_commit(View(0)));
+    ASSERT_TRUE(voter->learn_commit(View(0), {}));
     chain.certify(block);
-    EXPECT_FALSE(voter->learn_commit(View(0)));
+    EXPECT_FALSE(voter->learn_commit(View(0), {}));
+}
+
+TEST_F(VoterAlone, commits_its_head_by_votes_for_held_proposals) {
+    const BlockRef head = accept_next();
+    const BlockPtr first = keys.block(0, View(0), head, Hlc(), "first");
+    const BlockPtr second = keys.block(0, View(0), first->ref(), Hlc(), "second");
+    const BlockRef rival = keys.block(0, View(0), head, Hlc(), "rival")->ref();
+    votes({0}, head, head);
+    votes({1}, first->ref(), first->ref());
+    votes({2}, rival, rival);
+    EXPECT_FALSE(voter->learn_commit(View(0), {first, second}));
+    votes({3}, second->ref(), second->ref());
+    EXPECT_FALSE(voter->learn_commit(View(0), {first}));
+    const auto committed = voter->learn_commit(View(0), {first, second});
+    ASSERT_TRUE(committed && committed->certificate);
+    EXPECT_EQ(committed->block, head);
+    EXPECT_EQ(committed->certificate->path, (std::vector{first->header, second->header}));
+    chain.certify(head);
+    EXPECT_FALSE(voter->learn_commit(View(0), {first, second}));
+}
+
+TEST_F(VoterAlone, prefers_a_lower_certificate_to_a_commit_by_a_vote_far_ahead) {
+    const BlockRef parent = accept_next(), head = accept_next();
+    std::vector<BlockPtr> held{keys.block(0, View(0), head, Hlc(), "held")};
+    while (held.size() <= setup.window) {
+        held.push_back(keys.block(0, View(0), held.back()->ref(), Hlc(), "held"));
+    }
+    votes({0, 1}, head, head);
+    votes({2}, held.back()->ref(), held.back()->ref());
+    EXPECT_FALSE(voter->learn_commit(View(0), held));
+    votes({3}, parent, parent);
+    const auto committed = voter->learn_commit(View(0), held);
+    ASSERT_TRUE(committed && committed->certificate);
+    EXPECT_EQ(committed->block, parent);
 }
 
 TEST_F(VoterAlone, puts_no_bad_signature_into_a_commit_certificate) {
     const BlockRef block = accept_next();
     votes({1, 2}, block, block);
     vote_with_a_bad_signature(3, block, block);
-    EXPECT_FALSE(voter->learn_commit(View(0)));
+    EXPECT_FALSE(voter->learn_commit(View(0), {}));
     EXPECT_TRUE(voter->is_exposed(member(3)));
 }
 
@@ -214,7 +248,7 @@ TEST_F(VoterAlone, commits_without_a_certificate_when_the_votes_have_no_common_p
     votes({1}, block, block);
     votes({2}, one, one);
     votes({3}, other, other);
-    const auto committed = voter->learn_commit(View(0));
+    const auto committed = voter->learn_commit(View(0), {});
     ASSERT_TRUE(committed);
     EXPECT_EQ(committed->block, block);
     EXPECT_FALSE(committed->certificate);
