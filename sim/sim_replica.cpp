@@ -231,13 +231,25 @@ bool SimReplica::holds(const ReferenceModel& model) const {
     return held_;
 }
 
+// Compares page by page. The model's pages have no byte limit, so each is cut to as many keys as the replica's has.
 bool SimReplica::holds_all(const ReferenceModel& model) const {
-    kvstore::Range everything;
-    everything.end = Bytes();
-    const auto answer = state_.machine->read(everything);
-    return answer && answer->result == kvstore::encode_query_answer(
-                                           {kvstore::Status::ok,
-                                            kvstore::encode_range_result(model.read(everything, model.revision()))});
+    for (kvstore::Range rest{{}, Bytes()};;) {
+        const auto page = state_.machine->read(rest)
+                              .and_then([](const auto& read) { return kvstore::decode_query_answer(read.result); })
+                              .and_then([](const auto& answer) { return kvstore::decode_range_result(answer.result); });
+        if (!page) {
+            return false;
+        }
+        kvstore::Range same_keys = rest;
+        same_keys.limit = static_cast<std::uint32_t>(page->items.size());
+        if (*page != model.read(same_keys, model.revision())) {
+            return false;
+        }
+        if (!page->more) {
+            return true;
+        }
+        rest.begin = kvstore::key_after(page->items.back().key);
+    }
 }
 
 consensus::Height SimReplica::executed() const {

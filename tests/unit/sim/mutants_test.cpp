@@ -119,6 +119,10 @@ INSTANTIATE_TEST_SUITE_P(LateCrash, FoundSeeds, ::testing::Values(FoundSeed{5'67
 // The simulator's own: an operation with long keys was larger than the whole pool of the scenario.
 INSTANTIATE_TEST_SUITE_P(SmallPool, FoundSeeds, ::testing::Values(FoundSeed{772'000'905, MixKind::ordinary, false}));
 
+// The simulator's own: it compared a state that is larger than one page with a single read.
+INSTANTIATE_TEST_SUITE_P(LargeState, FoundSeeds,
+                         ::testing::Values(FoundSeed{774'013'200, MixKind::ordinary, false, Mix::geography_some}));
+
 // The simulator's own: a clock was learned from a primary that had learned its own, so two lags added up (H4).
 INSTANTIATE_TEST_SUITE_P(LearnedTwice, FoundSeeds, ::testing::Values(FoundSeed{772'025'323, MixKind::ordinary, false}));
 
