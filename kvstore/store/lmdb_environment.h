@@ -47,7 +47,7 @@ struct LmdbStore::Environment {
     // Syncs the data file, unless a sync has failed before. The kernel reports a lost write to only one thread, and
     // another one must not call its own data durable while the process is still exiting.
     [[nodiscard]] Result<void> sync();
-    // Ends the transaction. Even a lazy commit syncs its data pages, so it also fails after a failed sync.
+    // Commits and frees `txn`. Aborts it instead after a failed sync, because even a lazy commit syncs its data pages.
     [[nodiscard]] Result<void> commit(MDB_txn* txn, const std::string& what);
 
     [[nodiscard]] std::uint64_t used_bytes() const;
