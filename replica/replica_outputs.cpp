@@ -248,14 +248,22 @@ void Replica::read(LinkId link, wire::Read request, consensus::Height lock) {
     }
 }
 
+// The pages must be handled in one order with the executed blocks, so they cannot wait for a turn. The read waits
+// instead. Otherwise each page would start the next read at once, and a party's pages could fill the event loop.
 void Replica::read_changes(LinkId link, std::uint64_t ticket, kvstore::ChangeQuery query) {
-    const consensus::ClientId* client = clients_.client_of(link);
-    if (client == nullptr || !workers_.executor) {
-        workers_.executor_results.push(
-            ChangesDone{ticket, fail(Errc::unavailable, "this replica cannot read the history at the moment"), {}});
-        return;
+    auto read = [this, link, ticket, query = std::move(query)]() mutable {
+        const consensus::ClientId* client = clients_.client_of(link);
+        if (client == nullptr || !workers_.executor) {
+            workers_.executor_results.push(
+                ChangesDone{ticket, fail(Errc::unavailable, "this replica cannot read the history at the moment"), {}});
+            return;
+        }
+        workers_.executor->submit(ChangesTask{*client, ticket, std::move(query), charge(link, 0, lookup_cost)});
+    };
+    if (const Link* target = clients_.find(link)) {
+        return scheduler_.post_result(target->payer(), std::move(read));
     }
-    workers_.executor->submit(ChangesTask{*client, ticket, std::move(query), charge(link, 0, lookup_cost)});
+    read();
 }
 
 std::size_t Replica::client_backlog(LinkId link) {

@@ -89,6 +89,11 @@ def test_a_primary_that_floods_is_replaced(tmp_path, at_end, name):
     assert max(flood.growth("loyal_view_changes_total")) <= 1 + arena.age_s() // TENURE_S
 
 
+def test_watches_that_read_the_history_do_not_keep_a_new_client_from_connecting(clusters):
+    outcome = clusters.measure("watch.large", "many", 0.7)
+    assert outcome.arrived and outcome.failures == 0
+
+
 def test_a_client_pays_for_the_cached_replies_to_its_retries(clusters):
     assert clusters.measure("submit.retries", "one", 0.7).charged_share >= 0.75
 
