@@ -41,7 +41,7 @@ bool is_nested_too_deeply(std::string_view text) {
     return depth > json_depth_max;
 }
 
-// Removes the fields that `type` does not define.
+// Removes the fields that `type` does not define, and the line breaks that many encoders put into base64.
 void keep_known(json& value, const google::protobuf::Descriptor* type) {
     if (!value.is_structured()) {
         return;
@@ -56,6 +56,9 @@ void keep_known(json& value, const google::protobuf::Descriptor* type) {
                 continue;
             }
             inner = field->message_type();
+            if (field->type() == google::protobuf::FieldDescriptor::TYPE_BYTES && each->is_string()) {
+                std::erase_if(each->get_ref<std::string&>(), [](char c) { return c == '\n' || c == '\r'; });
+            }
         }
         keep_known(*each++, inner);
     }

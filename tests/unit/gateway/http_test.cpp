@@ -44,6 +44,11 @@ TEST_F(GatewayHttp, requests_have_the_size_limit_of_etcd) {
                 AllOf(StartsWith("HTTP/1.1 429"), HasSubstr("larger than max (9000000 vs.")));
 }
 
+TEST_F(GatewayHttp, base64_may_have_line_breaks) {
+    EXPECT_EQ(post("/unary", R"({"success":[{"request_put":{"value":"dmFs\r\ndWU=\n"}}]})"), "");
+    EXPECT_EQ(begun_.at(0).requests.at(0).success(0).request_put().value(), "value");
+}
+
 TEST_F(GatewayHttp, nesting_is_bounded) {
     const etcd::TxnRequest deepest = txn_with(1, limits::txn_depth_max + 1);
     EXPECT_EQ(post("/unary", json_of(deepest)), "");
