@@ -14,8 +14,8 @@ loyal_library(loyal_gateway_transport
 # loyal_gateway: implements etcd's API methods with the client library.
 loyal_library(loyal_gateway
     SOURCES etcd/backend.cpp etcd/cache_policy.cpp etcd/cached_range.cpp etcd/cluster_service.cpp
-        etcd/election_service.cpp etcd/feeds.cpp etcd/hash_service.cpp etcd/kv_service.cpp etcd/lease_service.cpp
-        etcd/lock_service.cpp etcd/metrics.cpp etcd/queue_follower.cpp etcd/read_cache.cpp etcd/routes.cpp
+        etcd/election_service.cpp etcd/feeds.cpp etcd/hash_service.cpp etcd/health.cpp etcd/kv_service.cpp
+        etcd/lease_service.cpp etcd/lock_service.cpp etcd/metrics.cpp etcd/queue_follower.cpp etcd/read_cache.cpp etcd/routes.cpp
         etcd/translation.cpp etcd/watch_service.cpp
     PUBLIC loyal_gateway_transport loyal_etcd_proto loyal_client
     PRIVATE nlohmann_json::nlohmann_json PkgConfig::prometheus spdlog::spdlog)

@@ -85,6 +85,14 @@ void Backend::write(const CallPtr& call, kvstore::Operation operation) {
     client_.write(std::move(operation), back<client::WriteResult>(std::move(done)), options_of(*call));
 }
 
+std::set<std::uint64_t> Backend::space_alarms() {
+    std::set<std::uint64_t> members = manual_alarms;
+    if (client_.session_status().disks_full) {
+        members.insert(member_id());
+    }
+    return members;
+}
+
 void Backend::read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take) {
     options.exact_revision = true;
     auto done = [this, take = std::move(take)](const client::ReadResult& read) {

@@ -59,6 +59,8 @@ class Backend {
     [[nodiscard]] Reply<void> check_alarms() const {
         return manual_alarms.empty() ? Reply<void>() : Reply<void>(errors::no_space);
     }
+    // Returns the member IDs of the active NOSPACE alarms, including the one for full disks.
+    [[nodiscard]] std::set<std::uint64_t> space_alarms();
     // Reads the store's current revision. This works even if the gateway's key has no read permission.
     void read_revision(client::CallOptions options, std::function<void(client::Answer<kvstore::Revision>)> take);
     // Performs a linearizable read for `call` within probe_timeout_ms(). Identical reads that arrive together share one

@@ -113,6 +113,9 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
             } else {
                 response.add_errors(errors::no_leader.value().message);
             }
+            for (const std::uint64_t member : backend.space_alarms()) {  // In Protobuf's text format, as in etcd.
+                response.add_errors((member == 0 ? "" : fmt::format("memberID:{} ", member)) + "alarm:NOSPACE ");
+            }
             backend.finish(*call, response);
         });
     };
@@ -141,10 +144,7 @@ Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::Alarm
             members.insert(request.memberid());
         }
     } else if (request.action() == etcd::AlarmRequest::GET && request.alarm() != etcd::AlarmMember::CORRUPT) {
-        members = backend.manual_alarms;
-        if (backend.client().session_status().disks_full) {
-            members.insert(backend.member_id());
-        }
+        members = backend.space_alarms();
     }
     auto response = backend.response_at<etcd::AlarmResponse>(backend.newest());
     for (const std::uint64_t member : members) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "gateway/etcd/health.h"
 #include "gateway/etcd/metrics.h"
 #include "gateway/etcd/services.h"
 
@@ -130,27 +131,16 @@ Reply<const Method*> EtcdRoutes::method(std::string_view path) const {
                               known != std::end(elsewhere) ? known->advice : "it serves the v3 API of etcd 3.5"));
 }
 
-void EtcdRoutes::get(std::string_view path, std::function<void(const Page&)> done) {
+void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> done) {
+    const std::string_view path = target.substr(0, target.find('?'));
+    const std::string_view query = target.substr(std::min(target.size(), path.size() + 1));
     if (path == "/version") {
         const std::string& version = backend_.etcd_version;
         done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
                                version.substr(0, version.rfind('.')))});
-    } else if (path == "/health") {
-        backend_.check_quorum([this, done](const auto& read) {
-            const bool is_full = backend_.client().session_status().disks_full || !backend_.manual_alarms.empty();
-            const std::string_view reason = !read ? "RAFT NO LEADER" : is_full ? "ALARM NOSPACE" : "";
-            done({reason.empty() ? 200U : 503U,
-                  fmt::format(R"({{"health":"{}","reason":"{}"}})", reason.empty(), reason)});
-        });
-    } else if (path == "/livez") {
-        done({200, "ok\n", "text/plain"});
-    } else if (path == "/readyz") {
-        backend_.check_quorum([done](const auto& read) {
-            done({read ? 200U : 503U, read ? "ok\n" : "no quorum of replicas is working\n", "text/plain"});
-        });
     } else if (path == "/metrics") {
         done({200, metrics_page(backend_, calls_, transport_report()), "text/plain; version=0.0.4"});
-    } else {
+    } else if (!serve_health_page(backend_, path, query, done)) {
         done({method(path) ? 405U : 404U,
               "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",
               "text/plain"});

@@ -10,7 +10,7 @@ class EtcdRoutes final : public Routes {
     explicit EtcdRoutes(Backend& backend);  // `backend` must outlive this object.
 
     [[nodiscard]] Reply<const Method*> method(std::string_view path) const override;
-    void get(std::string_view path, std::function<void(const Page&)> done) override;
+    void get(std::string_view target, std::function<void(const Page&)> done) override;
     void stop() override { backend_.end_streams(); }
 
  private:

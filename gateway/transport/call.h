@@ -115,7 +115,8 @@ class Routes {
     virtual ~Routes() = default;
     // Looks up a method by its gRPC path or by the path of a JSON POST request.
     [[nodiscard]] virtual Reply<const Method*> method(std::string_view path) const = 0;
-    virtual void get(std::string_view path, std::function<void(const Page&)> done) = 0;
+    // Serves a GET request. `target` is its path and query string.
+    virtual void get(std::string_view target, std::function<void(const Page&)> done) = 0;
     // Called when the server begins to shut down. It must end the unary calls that could block for a long time.
     virtual void stop() {}
 

@@ -243,7 +243,7 @@ class Http final : public Protocol {
             return refuse(Code::permission_denied, "requests from web pages (with an Origin header) are not allowed");
         }
         if (request.method() != http::verb::post) {
-            line_.routes.get(path, [call = call_](const Page& page) { call->give(page); });
+            line_.routes.get(request.target(), [call = call_](const Page& page) { call->give(page); });
             return {};
         }
         const Method* method = TRY(line_.routes.method(path));
