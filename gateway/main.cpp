@@ -38,6 +38,8 @@ struct Arguments {
     std::string cache;
     std::size_t read_cache_mib = 128;
     ServerOptions server;
+    std::string advertise_url;
+    std::vector<std::string> gateway_urls;
     std::string url_file;
     std::string timeout = "60s";
     std::string progress = "10m";
@@ -86,8 +88,13 @@ void define(CLI::App& app, Arguments& arguments) {
     app.add_option("--listen", arguments.server.listen,
                    "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires --trusted-ca-file. "
                    "Port 0 picks a free port");
-    app.add_option("--advertise-url", arguments.server.advertise,
-                   "URL to report in etcd's member list (default: the address that the client connected to)");
+    app.add_option("--advertise-url", arguments.advertise_url,
+                   "This gateway's URL in etcd's member list (default: the host and port that the client used)");
+    app.add_option("--gateway-urls", arguments.gateway_urls,
+                   "Comma-separated URLs of all gateways that serve the same clients, including this one. Clients that "
+                   "synchronize their endpoints with etcd's member list fail over only to these")
+        ->delimiter(',')
+        ->default_str("");
     CLI::Option* certificate = app.add_option(
         "--cert-file", arguments.server.certificate,
         "The gateway's TLS certificate and its chain, in PEM format. TLS files are reloaded when they change");
@@ -192,6 +199,8 @@ void serve(const Arguments& arguments) {
                     [&running](Backend::Task task) { running->post(std::move(task)); });
     backend.progress_ms = duration_ms("--progress-interval", arguments.progress);
     backend.etcd_version = arguments.etcd_version;
+    backend.members =
+        or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
     EtcdRoutes routes(backend);
     Server server(routes);
     running = &server;

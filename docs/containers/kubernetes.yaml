@@ -151,6 +151,8 @@ spec:
             - --cert-file=/run/tls/tls.crt
             - --key-file=/run/tls/tls.key
             - --trusted-ca-file=/run/tls/ca.crt
+            # etcd's member list has the name that the client used, such as that of the Service. If applications also
+            # use gateways outside this Service, list them all with --gateway-urls and --advertise-url.
           ports:
             - {name: etcd, containerPort: 2379}
           # The probes present the gateway's own certificate. /version needs no quorum, and /health does.

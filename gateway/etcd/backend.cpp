@@ -46,8 +46,7 @@ Backend::Backend(client::Client& client, const config::Cluster& cluster, std::si
       feeds_(std::make_unique<Feeds>(*port_)),
       cache_(std::make_unique<ReadCache>(*port_, cache_bytes)),
       post_(std::move(post)),
-      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())),
-      member_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view().subspan(8))) {}
+      cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())) {}
 
 Backend::~Backend() = default;
 
@@ -131,7 +130,7 @@ void Backend::read_together(const Call& call, const kvstore::Range& range, clien
 void Backend::fill_header(etcd::ResponseHeader& header, kvstore::Revision revision) {
     newest_ = std::max(newest_, revision);
     header.set_cluster_id(cluster_id_);
-    header.set_member_id(member_id_);
+    header.set_member_id(member_id());
     header.set_revision(outer(revision));
     header.set_raft_term(only_term);
 }

@@ -9,6 +9,7 @@
 #include "client/recipes/answer.h"
 #include "gateway/etcd/cleanups.h"
 #include "gateway/etcd/connection_loss.h"
+#include "gateway/etcd/members.h"
 #include "gateway/etcd/translation.h"
 
 namespace loyal::gateway {
@@ -19,7 +20,7 @@ class ReadCache;
 
 using CallPtr = std::shared_ptr<Call>;
 
-// The constant Raft term that the gateway reports. To etcd clients, the gateway appears as a single member that is
+// The constant Raft term that the gateway reports. To etcd clients, each gateway appears as a member that is
 // always the leader. The replicas' view number is not used as the term, because a Byzantine replica could report a huge
 // one. Clients such as Patroni would then treat every honest response as stale.
 inline constexpr std::uint64_t only_term = 1;
@@ -111,9 +112,10 @@ class Backend {
     [[nodiscard]] const client::Rollbacks& rollbacks() const { return rollbacks_; }
     // Reports the client library's last rollback if it is new, and then lowers newest().
     void note_rollbacks(const client::SessionStatus& status);
-    [[nodiscard]] std::uint64_t member_id() const { return member_id_; }
+    [[nodiscard]] std::uint64_t member_id() const { return members.own_id(); }
     [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
 
+    Members members;
     Cleanups cleanups;         // The writes that add waiters to their queues or remove canceled ones.
     std::string etcd_version;  // The version that the gateway reports, as MAJOR.MINOR.PATCH.
     // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
@@ -137,7 +139,7 @@ class Backend {
     std::unique_ptr<Feeds> feeds_;
     std::unique_ptr<ReadCache> cache_;
     std::function<void(Task)> post_;
-    std::uint64_t cluster_id_, member_id_;
+    std::uint64_t cluster_id_;
     std::mutex mutex_;
     std::vector<Task> handed_over_;
     std::map<std::string, std::vector<client::OnRead>> unsent_reads_;  // Of read_together(), by encoded query.

@@ -84,11 +84,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
 
 Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
     auto response = backend.response_at<etcd::MemberListResponse>(backend.newest());
-    etcd::Member& member = *response.add_members();
-    member.set_id(backend.member_id());
-    member.set_name("loyal-gateway");
-    member.add_peerurls(call->url);
-    member.add_clienturls(call->url);
+    backend.members.list(call->url, response);
     backend.finish(*call, response);
     return {};
 }

@@ -8,6 +8,7 @@
 
 #include "base/big_endian.h"
 #include "base/bytes.h"
+#include "gateway/transport/authority.h"
 #include "gateway/transport/gzip.h"
 
 namespace loyal::gateway {
@@ -92,6 +93,8 @@ void GrpcCall::on_header(std::string_view name, std::string_view value) {
     }
     if (name == ":path") {
         method_ = session_.line.routes.method(value);
+    } else if (name == ":authority") {
+        url = url_used(value, session_.line.url, true);  // A client that overrides the TLS server name sends no port.
     } else if (name == "grpc-timeout") {
         const Reply<std::uint64_t> ms = timeout_ms_of(value);
         timeout_ms = ms.value_or(0);

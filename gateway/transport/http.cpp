@@ -12,6 +12,7 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
 #include "gateway/transport/protocol.h"
 
@@ -31,9 +32,7 @@ class HttpCall final : public Call {
         : out(line.buffers, [this] { on_evicted(); }),
           line_(line),
           is_http_1_1_(is_http_1_1),
-          keeps_alive_(keeps_alive && is_http_1_1) {
-        url = line.url;
-    }
+          keeps_alive_(keeps_alive && is_http_1_1) {}
 
     void send(const Message& answer) override {
         if (ended) {
@@ -253,6 +252,7 @@ class Http final : public Protocol {
             deadline_ = line_.now() + std::chrono::milliseconds(call_->timeout_ms);
             line_.wake();
         }
+        call_->url = url_used(request[http::field::host], line_.url, false);
         call_->streams = method->streams;
         call_->needs_leader = request["Grpc-Metadata-hasleader"] == "true";
         handler_ = method->begin(call_);

@@ -34,7 +34,7 @@ class Protocol {
 struct Line {
     Routes& routes;
     BufferBudget& buffers;
-    std::string url;
+    std::string url;  // The URL of the gateway's end of the socket.
     // Callback through which the protocol signals that it has bytes to send. The connection fetches them later, never
     // from inside this callback.
     std::function<void()> wake;

@@ -100,7 +100,7 @@ struct Server::Loop {
             if (!slot) {
                 return accept();
             }
-            std::string url = advertise.empty() ? url_of(socket.local_endpoint(error)) : advertise;
+            std::string url = url_of(socket.local_endpoint(error));
             reload_tls();  // As in etcd, a new connection always sees the current files.
             std::make_shared<Connection>(std::move(socket), state, std::move(url), std::move(slot))->start();
             accept();
@@ -163,7 +163,6 @@ struct Server::Loop {
     }
 
     ServerState state;
-    std::string advertise;
     config::TlsReloader tls_reloader;
     std::uint64_t logged_evictions = 0;
     asio::io_context io{1};
@@ -202,7 +201,6 @@ tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options)
         }
         loop_->use_tls(std::move(*tls));
     }
-    loop_->advertise = options.advertise;
     loop_->slots.resize(options.connections_max, pending_connections_max);
     tcp::acceptor& acceptor = loop_->acceptor;
     error_code error;

@@ -10,8 +10,6 @@ namespace loyal::gateway {
 struct ServerOptions {
     std::string listen = "127.0.0.1:2379";
     std::size_t connections_max = 1024;  // Includes the connections that have not sent a request yet.
-    // The URL to show in etcd's member list. If it is empty, each client sees the address that it connected to.
-    std::string advertise;
     // Paths of the PEM files for TLS: the server's certificate, its private key, and the CA that signs client
     // certificates. The first two go together. Without the third, clients need no certificate. The server reloads the
     // files when they change.

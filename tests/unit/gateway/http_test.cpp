@@ -1,5 +1,6 @@
 // The JSON protocol over HTTP/1.1.
 #include "base/limits.h"
+#include "gateway/transport/authority.h"
 #include "gateway/transport/json_messages.h"
 #include "tests/unit/gateway/transport_rig.h"
 
@@ -47,6 +48,20 @@ TEST_F(GatewayHttp, requests_have_the_size_limit_of_etcd) {
 TEST_F(GatewayHttp, base64_may_have_line_breaks) {
     EXPECT_EQ(post("/unary", R"({"success":[{"request_put":{"value":"dmFs\r\ndWU=\n"}}]})"), "");
     EXPECT_EQ(begun_.at(0).requests.at(0).success(0).request_put().value(), "value");
+}
+
+TEST(GatewayAuthority, the_url_has_the_name_that_the_client_used_if_that_is_valid) {
+    const std::string socket = "https://[::1]:2379";
+    EXPECT_EQ(url_used("kv.example:443", socket, true), "https://kv.example:443");
+    EXPECT_EQ(url_used("kv.example", socket, true), "https://kv.example:2379");
+    EXPECT_EQ(url_used("kv.example", socket, false), "https://kv.example");
+    EXPECT_EQ(url_used("[fd00::1]", socket, true), "https://[fd00::1]:2379");
+    EXPECT_EQ(url_used("[fd00::1]:1", "http://127.0.0.1:2", true), "http://[fd00::1]:1");
+    for (const char* bad : {"", ":1", "a:", "a:0", "a:65536", "a:1x", "::1", "[]", "[a", "a/b:1", "u@a:1", "\xff:1",
+                            "#initially=[a:1;b:2]"}) {
+        EXPECT_EQ(url_used(bad, socket, true), socket) << bad;
+    }
+    EXPECT_EQ(url_used(std::string(254, 'a'), socket, true), socket);
 }
 
 TEST_F(GatewayHttp, nesting_is_bounded) {
