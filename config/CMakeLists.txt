@@ -16,6 +16,10 @@ if(LOYAL_PROGRAMS)
     # loyal_local: reads a replica's per-host settings file, NAME.local.toml.
     loyal_library(loyal_local SOURCES local.cpp PUBLIC loyal_config PRIVATE tomlplusplus::tomlplusplus fmt::fmt)
 
+    # loyal_gateway_users: reads the gateway's file of etcd users.
+    loyal_library(loyal_gateway_users SOURCES gateway_users.cpp
+        PUBLIC loyal_config PRIVATE loyal_password_hash tomlplusplus::tomlplusplus fmt::fmt)
+
     # loyal_tls: loads a server's TLS certificate and key from files, and reloads them when they change.
     loyal_library(loyal_tls SOURCES tls.cpp PUBLIC loyal_base PRIVATE OpenSSL::SSL spdlog::spdlog)
 endif()

@@ -15,4 +15,7 @@ set_source_files_properties(${pkcs11_sources} PROPERTIES SKIP_UNITY_BUILD_INCLUS
 if(LOYAL_PROGRAMS)
     # loyal_openssl_cipher: faster encryption of large frames, for the programs that link OpenSSL anyway.
     loyal_library(loyal_openssl_cipher SOURCES openssl_cipher.cpp PUBLIC loyal_crypto PRIVATE OpenSSL::Crypto)
+
+    # loyal_password_hash: hashes and verifies the passwords of the gateway's users.
+    loyal_library(loyal_password_hash SOURCES password_hash.cpp PUBLIC loyal_crypto PRIVATE PkgConfig::sodium)
 endif()

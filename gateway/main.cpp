@@ -1,12 +1,15 @@
 // loyal-gateway serves the etcd v3 API in front of a LoyalKV cluster. It uses the same log format and exit codes as
 // loyald (base/fatal.h).
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <deque>
 #include <fstream>
+#include <iostream>
 #include <optional>
 #include <thread>
 
@@ -17,12 +20,17 @@
 #include "base/help_format.h"
 #include "config/address_overrides.h"
 #include "config/epochs.h"
+#include "config/gateway_users.h"
+#include "consensus/envelope.h"
 #include "crypto/bulk_cipher.h"
 #include "crypto/identity.h"
+#include "crypto/password_hash.h"
 #include "crypto/token_key.h"
+#include "gateway/etcd/authenticator.h"
 #include "gateway/etcd/read_cache.h"
 #include "gateway/etcd/routes.h"
 #include "gateway/keyring_reloader.h"
+#include "gateway/password_worker.h"
 #include "gateway/transport/server.h"
 
 namespace loyal::gateway {
@@ -34,6 +42,9 @@ struct Arguments {
     std::string key;
     std::string keyring;
     bool raw_values = false;
+    std::string users_file;
+    std::string token_ttl = "5m";
+    bool hashes_password = false;
     std::string connect_to;
     std::string cache;
     std::size_t read_cache_mib = 128;
@@ -77,6 +88,15 @@ void define(CLI::App& app, Arguments& arguments) {
         ->check(empty_path_problem)
         ->excludes(app.add_flag("--raw-values", arguments.raw_values,
                                 "Pass encrypted values through as ciphertext, instead of failing the request"));
+    CLI::Option* users =
+        app.add_option("--users-file", arguments.users_file,
+                       "TOML file that maps etcd users to client keys. Callers must then authenticate with a password "
+                       "or a certificate, and the key of --as or --key signs only health checks")
+            ->check(empty_path_problem);
+    app.add_option("--auth-token-ttl", arguments.token_ttl, "How long an unused token stays valid (maximum 1d)")
+        ->needs(users);
+    app.add_flag("--hash-password", arguments.hashes_password,
+                 "Read a password from standard input, print its hash for --users-file, and exit");
     app.add_option("--connect-to", arguments.connect_to,
                    "Comma-separated addresses at which to reach replicas that have moved or are behind NAT, each as "
                    "ID@ADVERTISED_HOST[:PORT]=HOST[:PORT]")
@@ -86,8 +106,8 @@ void define(CLI::App& app, Arguments& arguments) {
                    "of the cluster directory, $CACHE_DIRECTORY and ~/.cache/loyalkv)")
         ->envname(config::cache_directory_variable);
     app.add_option("--listen", arguments.server.listen,
-                   "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires --trusted-ca-file. "
-                   "Port 0 picks a free port");
+                   "ADDRESS:PORT on which to serve gRPC and JSON. A non-loopback address requires TLS, and "
+                   "--trusted-ca-file or --users-file. Port 0 picks a free port");
     app.add_option("--advertise-url", arguments.advertise_url,
                    "This gateway's URL in etcd's member list (default: the host and port that the client used)");
     app.add_option("--gateway-urls", arguments.gateway_urls,
@@ -141,13 +161,14 @@ std::uint64_t duration_ms(const std::string& option, const std::string& text) {
 }
 
 // Returns the number of connections that leaves enough descriptors for the gateway's own files and for the replicas.
-std::size_t connections_allowed(std::size_t replicas) {
-    constexpr std::size_t own = 20, per_replica = 3, connections_min = 4, recommended = 4096;
+std::size_t connections_allowed(std::size_t replicas, std::size_t users) {
+    constexpr std::size_t own = 20, per_user = 6, connections_min = 4, recommended = 4096;
+    const std::size_t per_replica = 3 * (1 + users);
     const Descriptors have = process_descriptors();
-    const std::size_t needed = own + per_replica * replicas + connections_min;
+    const std::size_t needed = own + per_user * users + per_replica * replicas + connections_min;
     if (have.usable() < needed) {
         fatal(FatalCode::system, fmt::format("the limit of {} open files is too low: the gateway needs at least {}; {}",
-                                             have.limit, needed, have.advice(recommended)));
+                                             have.limit, needed, have.advice(std::max(needed, recommended))));
     }
     const std::size_t spare = have.usable() - needed;
     const std::size_t for_new_members = std::min(spare / 4, per_replica * limits::replicas_max);
@@ -167,11 +188,45 @@ void write_url_in_background(const std::string& file, const std::string& url) {
     }).detach();
 }
 
-void serve(const Arguments& arguments) {
-    const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
-    const std::string key =
-        arguments.key.empty() ? client::key_path_for(cluster, arguments.as).string() : arguments.key;
-    or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
+void print_password_hash() {
+    std::string password;
+    if (::isatty(STDIN_FILENO) != 0) {
+        const char* const typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): no other thread runs
+        password = typed != nullptr ? typed : "";
+    } else {
+        for (char c = 0; password.size() <= crypto::password_bytes_max + 1 && std::cin.get(c) && c != '\n';) {
+            password += c;
+        }
+        password.resize(password.size() - (password.ends_with('\r') ? 1 : 0));
+    }
+    const Result<std::string> hash = crypto::hash_password(password);
+    if (!hash) {
+        fatal(hash.error().code == Errc::system ? FatalCode::system : FatalCode::config,
+              "--hash-password: " + hash.error().message);
+    }
+    if (!(std::cout << *hash << '\n' << std::flush)) {
+        fatal(FatalCode::io, "--hash-password: standard output cannot be written");
+    }
+}
+
+std::vector<config::GatewayUser> users_of(const Arguments& arguments) {
+    if (arguments.users_file.empty()) {
+        return {};
+    }
+    auto users = or_end(config::load_gateway_users(arguments.users_file), FatalCode::config);
+    for (const config::GatewayUser& user : users) {
+        if (user.password_hash.empty() && arguments.server.client_authority.empty()) {
+            fatal(FatalCode::config,
+                  fmt::format("{}: the user {:?} cannot authenticate; give it a password_hash, or accept client "
+                              "certificates with --trusted-ca-file",
+                              arguments.users_file, user.name));
+        }
+    }
+    return users;
+}
+
+client::ClientOptions client_options(const Arguments& arguments, const config::Cluster& cluster,
+                                     const std::string& key) {
     Result<client::ClientOptions> loaded_key = client::options_for(cluster, key);
     // A supervisor should restart the gateway until an absent token appears, but must not repeat a wrong PIN.
     const bool is_token_absent = !loaded_key && loaded_key.error().code == Errc::unavailable;
@@ -179,29 +234,84 @@ void serve(const Arguments& arguments) {
     options.connect_to = {arguments.connect_to};
     options.timeout_ms = duration_ms("--timeout", arguments.timeout);
     options.on_cache_error = warn_of_cache;
+    return options;
+}
+
+// Everything that belongs to one client key: the gateway's own, or that of a user.
+struct KeyHolder {
+    std::unique_ptr<client::Client> client;
+    std::optional<KeyringReloader> keyring;
+    std::optional<Backend> backend;
+
+    void open(client::ClientOptions options, const std::string& keyring_file, bool raw_values) {
+        client = or_end(loyal::client::Client::open(std::move(options)), FatalCode::system);
+        if (!keyring_file.empty()) {
+            if (const Result<void> loaded = keyring.emplace(*client, keyring_file).load(); !loaded) {
+                fatal(FatalCode::key, "--keyring: " + loaded.error().message);
+            }
+        } else if (raw_values) {
+            client->use_raw_values();
+        }
+    }
+    void tick() {
+        backend->tick();
+        if (keyring && keyring->tick()) {
+            backend->cache().clear();  // It may hold values that the new keyring cannot decrypt.
+        }
+    }
+};
+
+void serve(const Arguments& arguments) {
+    const config::Cluster cluster = or_end(config::load_cluster(arguments.cluster), FatalCode::config);
+    const std::string key =
+        arguments.key.empty() ? client::key_path_for(cluster, arguments.as).string() : arguments.key;
+    or_end(config::AddressOverrides::parse({arguments.connect_to}), FatalCode::config);
+    const std::vector<config::GatewayUser> users = users_of(arguments);
+    client::ClientOptions own_options = client_options(arguments, cluster, key);
     if (const Result<void> writable = config::check_epoch_cache(cluster); !writable) {
         warn_of_cache(writable.error());
     }
     ServerOptions serving = arguments.server;
-    serving.connections_max = connections_allowed(cluster.replicas.size());
-    const auto client = or_end(client::Client::open(std::move(options)), FatalCode::system);
-    std::optional<KeyringReloader> keyring;
-    if (arguments.raw_values) {
-        client->use_raw_values();
-    } else if (!arguments.keyring.empty()) {
-        if (const Result<void> loaded = keyring.emplace(*client, arguments.keyring).load(); !loaded) {
-            fatal(FatalCode::key, "--keyring: " + loaded.error().message);
-        }
-    }
+    serving.connections_max = connections_allowed(cluster.replicas.size(), users.size());
+    serving.has_users = !users.empty();
 
     Server* running = nullptr;
-    Backend backend(*client, cluster, arguments.read_cache_mib << 20U,
-                    [&running](Backend::Task task) { running->post(std::move(task)); });
-    backend.progress_ms = duration_ms("--progress-interval", arguments.progress);
-    backend.etcd_version = arguments.etcd_version;
-    backend.members =
+    SharedState shared;
+    shared.post = [&running](Backend::Task task) { running->post(std::move(task)); };
+    shared.progress_ms = duration_ms("--progress-interval", arguments.progress);
+    shared.etcd_version = arguments.etcd_version;
+    shared.members =
         or_end(Members::of(cluster.cluster_id, arguments.advertise_url, arguments.gateway_urls), FatalCode::config);
-    EtcdRoutes routes(backend);
+
+    const std::size_t cache_bytes = arguments.read_cache_mib << 20U;
+    std::deque<KeyHolder> holders;
+    KeyHolder& own = holders.emplace_back();
+    own.open(std::move(own_options), users.empty() ? arguments.keyring : "", arguments.raw_values);
+    own.backend.emplace(shared, *own.client, cluster, users.empty() ? cache_bytes : 0, std::nullopt);
+    // The users divide the cache and the pending operations, so that the gateway's memory does not grow with them.
+    std::vector<Account> accounts;
+    std::vector<Backend*> backends;
+    for (const config::GatewayUser& user : users) {
+        client::ClientOptions options = client_options(
+            arguments, cluster, user.key.empty() ? client::key_path_for(cluster, user.name).string() : user.key);
+        options.operations_max /= users.size();
+        accounts.push_back(or_end(account_for(user.name, user.password_hash, *options.identity, cluster.cluster_id),
+                                  FatalCode::system));
+        const EtcdUser identity{user.name, consensus::client_id_of(options.identity->public_key())};
+        KeyHolder& holder = holders.emplace_back();
+        holder.open(std::move(options), user.keyring.empty() ? arguments.keyring : user.keyring, arguments.raw_values);
+        backends.push_back(
+            &holder.backend.emplace(shared, *holder.client, cluster, cache_bytes / users.size(), identity));
+    }
+    std::optional<PasswordWorker> passwords;
+    std::optional<Authenticator> authenticator;
+    if (!users.empty()) {
+        shared.authenticator = &authenticator.emplace(
+            std::move(accounts), std::chrono::milliseconds(duration_ms("--auth-token-ttl", arguments.token_ttl)),
+            Authenticator::Environment{std::bind_front(&PasswordWorker::verify, &passwords.emplace(shared.post))});
+    }
+
+    EtcdRoutes routes(*own.backend, std::move(backends));
     Server server(routes);
     running = &server;
     const auto url = server.listen(serving);
@@ -213,21 +323,27 @@ void serve(const Arguments& arguments) {
     }
     spdlog::info("event=listening url={} cluster={} key={:?}", *url, cluster.cluster_id.short_hex(),
                  crypto::is_token_uri(key) ? "token" : key);  // A URI may hold a PIN.
-    const auto awaits_cleanups = [&backend, end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {
+    const auto awaits_cleanups = [&own, &shared, end = std::optional<std::chrono::steady_clock::time_point>()]() mutable {
         const auto now = std::chrono::steady_clock::now();
         // Allows for two writes in a row: one that joins a queue, and one that leaves it.
-        const auto deadline = end.value_or(now + std::chrono::milliseconds(backend.with_round_trips(2'000, 8)));
+        const auto deadline = end.value_or(now + std::chrono::milliseconds(own.backend->with_round_trips(2'000, 8)));
         end = deadline;
-        return backend.cleanups.is_pending() && now < deadline;
+        return shared.cleanups.is_pending() && now < deadline;
     };
-    const auto tick = [&backend, &keyring] {
-        backend.tick();
-        if (keyring && keyring->tick()) {
-            backend.cache().clear();  // It may hold values that the new keyring cannot decrypt.
+    const auto tick = [&holders, &authenticator] {
+        for (KeyHolder& holder : holders) {
+            holder.tick();
+        }
+        if (authenticator) {
+            authenticator->tick();
         }
     };
     server.run(tick, awaits_cleanups);
-    client->close();  // Its callbacks post to the server, so close it while the server still exists.
+    // These threads post to the server, so stop them while the server still exists.
+    passwords.reset();
+    for (KeyHolder& holder : holders) {
+        holder.client->close();
+    }
     spdlog::info("event=stopped");
 }
 
@@ -245,6 +361,10 @@ int main(int argc, char** argv) {
         loyal::prepare_to_serve();
         loyal::crypto::initialize();
         loyal::crypto::use_bulk_cipher(loyal::crypto::openssl_cipher);
+        if (arguments.hashes_password) {
+            loyal::gateway::print_password_hash();
+            return 0;
+        }
         if (!arguments.cache.empty()) {  // The client library reads the variable. No other thread runs yet.
             ::setenv(loyal::config::cache_directory_variable, arguments.cache.c_str(), 1);
         }

@@ -39,13 +39,14 @@ class ClientPort final : public ClusterPort {
 
 }  // namespace
 
-Backend::Backend(client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
-                 std::function<void(Task)> post)
-    : client_(client),
+Backend::Backend(SharedState& state, client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
+                 std::optional<EtcdUser> for_user)
+    : shared(state),
+      user(std::move(for_user)),
+      client_(client),
       port_(std::make_unique<ClientPort>(*this, client)),
       feeds_(std::make_unique<Feeds>(*port_)),
-      cache_(std::make_unique<ReadCache>(*port_, cache_bytes)),
-      post_(std::move(post)),
+      cache_(std::make_unique<ReadCache>(*port_, cache_bytes, state.unsent_hit_bytes)),
       cluster_id_(read_big_endian<std::uint64_t>(cluster.cluster_id.view())) {}
 
 Backend::~Backend() = default;
@@ -58,7 +59,7 @@ void Backend::hand_over(Task task) {
         return;
     }
     lock.unlock();
-    post_([this] {
+    shared.post([this] {
         std::unique_lock taking(mutex_);
         const std::vector<Task> tasks = std::exchange(handed_over_, {});
         taking.unlock();
@@ -85,7 +86,7 @@ void Backend::write(const CallPtr& call, kvstore::Operation operation) {
 }
 
 std::set<std::uint64_t> Backend::space_alarms() {
-    std::set<std::uint64_t> members = manual_alarms;
+    std::set<std::uint64_t> members = shared.manual_alarms;
     if (client_.session_status().disks_full) {
         members.insert(member_id());
     }
@@ -143,7 +144,7 @@ void Backend::finish(Call& call, const Message& response, std::span<const Encode
 
 void Backend::fail(Call& call, const Ending& ending) {
     need_leader_.erase(&call);
-    ++failures_[ending.code];
+    ++shared.failures[ending.code];
     call.end(ending);
 }
 
@@ -267,10 +268,11 @@ void Backend::tick() {
         if (std::exchange(has_quorum_, works.has_value()) == works.has_value()) {
             return;
         }
+        const std::string whose = user ? fmt::format(" user={:?}", user->name) : "";
         if (works) {
-            return spdlog::info("event=quorum revision={}", newest_.value);
+            return spdlog::info("event=quorum revision={}{}", newest_.value, whose);
         }
-        spdlog::warn("event=no_quorum why={:?}", works.error().why);
+        spdlog::warn("event=no_quorum why={:?}{}", works.error().why, whose);
         fail_calls_that_need_leader();
         ticks_ = 1;  // The canceled calls get most of a second to end with their own error.
     });

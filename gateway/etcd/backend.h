@@ -1,5 +1,5 @@
-// Backend gives the gateway's etcd services access to the cluster. It runs on the server's thread, and moves the client
-// library's callbacks onto that thread.
+// Backend gives the gateway's etcd services access to the cluster with one client key. Each etcd user has a backend of
+// its own. It runs on the server's thread, and moves the client library's callbacks onto that thread.
 #pragma once
 
 #include <map>
@@ -14,6 +14,7 @@
 
 namespace loyal::gateway {
 
+class Authenticator;
 class ClusterPort;
 class Feeds;
 class ReadCache;
@@ -25,13 +26,37 @@ using CallPtr = std::shared_ptr<Call>;
 // one. Clients such as Patroni would then treat every honest response as stale.
 inline constexpr std::uint64_t only_term = 1;
 
+// The settings, limits and counters that all backends of a gateway share.
+struct SharedState {
+    // Schedules a task on the server's thread. It is called from the client library's threads.
+    std::function<void(std::function<void()>)> post;
+    Authenticator* authenticator = nullptr;  // Null if the gateway has no users.
+    Members members;
+    std::string etcd_version;       // The version that the gateway reports, as MAJOR.MINOR.PATCH.
+    std::uint64_t progress_ms = 0;  // Interval between progress notifications for watches that request them.
+
+    Cleanups cleanups;  // The writes that add waiters to their queues or remove canceled ones.
+    // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
+    std::set<std::uint64_t> manual_alarms;
+    std::size_t watches = 0;
+    std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
+    std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
+    // Size of the large results that all read caches have served and that are not sent yet.
+    std::shared_ptr<std::size_t> unsent_hit_bytes = std::make_shared<std::size_t>(0);
+    std::map<Code, std::uint64_t> failures;
+};
+
+struct EtcdUser {
+    std::string name;
+    consensus::ClientId client;
+};
+
 class Backend {
  public:
     using Task = std::function<void()>;
 
-    // `post` must schedule a task on the server's thread. It is called from the client library's thread.
-    Backend(client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
-            std::function<void(Task)> post);
+    Backend(SharedState& state, client::Client& client, const config::Cluster& cluster, std::size_t cache_bytes,
+            std::optional<EtcdUser> for_user);
     ~Backend();
 
     [[nodiscard]] client::Client& client() { return client_; }
@@ -58,7 +83,7 @@ class Backend {
     void write(const CallPtr& call, kvstore::Operation operation);
     // Fails while a client's NOSPACE alarm is active. Call it before an operation that needs disk space.
     [[nodiscard]] Reply<void> check_alarms() const {
-        return manual_alarms.empty() ? Reply<void>() : Reply<void>(errors::no_space);
+        return shared.manual_alarms.empty() ? Reply<void>() : Reply<void>(errors::no_space);
     }
     // Returns the member IDs of the active NOSPACE alarms, including the one for full disks.
     [[nodiscard]] std::set<std::uint64_t> space_alarms();
@@ -112,18 +137,10 @@ class Backend {
     [[nodiscard]] const client::Rollbacks& rollbacks() const { return rollbacks_; }
     // Reports the client library's last rollback if it is new, and then lowers newest().
     void note_rollbacks(const client::SessionStatus& status);
-    [[nodiscard]] std::uint64_t member_id() const { return members.own_id(); }
-    [[nodiscard]] const std::map<Code, std::uint64_t>& failures() const { return failures_; }
+    [[nodiscard]] std::uint64_t member_id() const { return shared.members.own_id(); }
 
-    Members members;
-    Cleanups cleanups;         // The writes that add waiters to their queues or remove canceled ones.
-    std::string etcd_version;  // The version that the gateway reports, as MAJOR.MINOR.PATCH.
-    // The member IDs of the NOSPACE alarms that clients have activated on this gateway.
-    std::set<std::uint64_t> manual_alarms;
-    std::size_t watches = 0;
-    std::size_t watch_requests = 0;       // Number of requests that wait in all watch streams.
-    std::size_t batched_event_bytes = 0;  // Size of the events that all watches have collected while catching up.
-    std::uint64_t progress_ms = 0;        // Interval between progress notifications for watches that request them.
+    SharedState& shared;
+    const std::optional<EtcdUser> user;  // Absent for the gateway's own key.
     // The last database sizes that the replicas reported. They are never 0, because etcdctl divides by the first.
     std::int64_t db_bytes = 4096, db_used_bytes = 4096;
 
@@ -138,7 +155,6 @@ class Backend {
     std::unique_ptr<ClusterPort> port_;
     std::unique_ptr<Feeds> feeds_;
     std::unique_ptr<ReadCache> cache_;
-    std::function<void(Task)> post_;
     std::uint64_t cluster_id_;
     std::mutex mutex_;
     std::vector<Task> handed_over_;
@@ -151,7 +167,6 @@ class Backend {
     ConnectionLoss loss_;
     std::vector<std::pair<CallPtr, std::weak_ptr<Handler>>> streams_;
     std::map<const Call*, std::weak_ptr<Call>> need_leader_;  // The pending calls that require a leader.
-    std::map<Code, std::uint64_t> failures_;
 };
 
 }  // namespace loyal::gateway

@@ -7,6 +7,7 @@
 #include "base/nesting.h"
 #include "consensus/quorum.h"
 #include "crypto/random.h"
+#include "gateway/etcd/authenticator.h"
 #include "gateway/etcd/services.h"
 
 namespace loyal::gateway {
@@ -84,7 +85,7 @@ class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
 
 Reply<void> serve_members(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {
     auto response = backend.response_at<etcd::MemberListResponse>(backend.newest());
-    backend.members.list(call->url, response);
+    backend.shared.members.list(call->url, response);
     backend.finish(*call, response);
     return {};
 }
@@ -98,7 +99,7 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
         }
         backend.check_quorum([&backend, call](const auto& read) {
             auto response = backend.response_at<etcd::StatusResponse>(backend.newest());
-            response.set_version(backend.etcd_version);
+            response.set_version(backend.shared.etcd_version);
             response.set_dbsize(backend.db_bytes);
             response.set_dbsizeinuse(backend.db_used_bytes);
             response.set_raftterm(only_term);
@@ -120,9 +121,12 @@ Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::Empt
 }
 
 // The alarm that the replicas raise clears itself when disk space is available again, and cannot be deactivated. An
-// alarm that a client activates applies only to this gateway.
+// alarm that a client activates applies only to this gateway, but stops the writes of all its users.
 Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::AlarmRequest& request) {
     constexpr std::size_t manual_alarms_max = 64;
+    if (request.action() != etcd::AlarmRequest::GET && backend.user && backend.user->name != "root") {
+        return errors::denied;
+    }
     const bool is_about_space = request.alarm() == etcd::AlarmMember::NOSPACE;
     std::set<std::uint64_t> members;
     if (request.action() == etcd::AlarmRequest::ACTIVATE && request.alarm() != etcd::AlarmMember::NONE) {
@@ -130,13 +134,13 @@ Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::Alarm
             return refuse(Code::unimplemented,
                           "only the alarm NOSPACE can be activated; replicas detect and repair corruption themselves");
         }
-        if (backend.manual_alarms.size() >= manual_alarms_max) {
+        if (backend.shared.manual_alarms.size() >= manual_alarms_max) {
             return errors::too_many_requests;
         }
-        backend.manual_alarms.insert(request.memberid());
+        backend.shared.manual_alarms.insert(request.memberid());
         members.insert(request.memberid());
     } else if (request.action() == etcd::AlarmRequest::DEACTIVATE) {
-        if (is_about_space && backend.manual_alarms.erase(request.memberid()) != 0) {
+        if (is_about_space && backend.shared.manual_alarms.erase(request.memberid()) != 0) {
             members.insert(request.memberid());
         }
     } else if (request.action() == etcd::AlarmRequest::GET && request.alarm() != etcd::AlarmMember::CORRUPT) {
@@ -162,9 +166,19 @@ Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::
     return {};
 }
 
-// On this error, etcd clients that have a password continue without authentication.
-Reply<void> serve_authenticate(Backend&, const CallPtr&, const etcd::EmptyRequest&) {
-    return errors::no_authentication;
+Reply<void> serve_authenticate(Backend& backend, const CallPtr& call, const etcd::AuthenticateRequest& request) {
+    if (backend.shared.authenticator == nullptr) {
+        return errors::no_authentication;  // On this error, etcd's Go client and Patroni continue without a token.
+    }
+    auto done = [&backend, call](const Reply<std::string>& token) {
+        if (backend.goes_on(*call, token)) {
+            auto response = backend.response_at<etcd::AuthenticateResponse>(backend.newest());
+            response.set_token(*token);
+            backend.finish(*call, response);
+        }
+    };
+    backend.shared.authenticator->authenticate(call->caller.address, request.name(), request.password(), done);
+    return {};
 }
 
 Reply<void> serve_health(Backend& backend, const CallPtr& call, const etcd::EmptyRequest&) {

@@ -32,6 +32,10 @@ inline const tl::unexpected<Ending> ttl_too_large = refuse(Code::out_of_range, "
 inline const tl::unexpected<Ending> denied = refuse(Code::permission_denied, "etcdserver: permission denied");
 inline const tl::unexpected<Ending> no_authentication =
     refuse(Code::failed_precondition, "etcdserver: authentication is not enabled");
+inline const tl::unexpected<Ending> wrong_password =
+    refuse(Code::invalid_argument, "etcdserver: authentication failed, invalid user ID or password");
+inline const tl::unexpected<Ending> no_user = refuse(Code::invalid_argument, "etcdserver: user name is empty");
+inline const tl::unexpected<Ending> bad_token = refuse(Code::unauthenticated, "etcdserver: invalid auth token");
 inline const tl::unexpected<Ending> no_leader = refuse(Code::unavailable, "etcdserver: no leader");
 inline const tl::unexpected<Ending> timed_out = refuse(Code::unavailable, "etcdserver: request timed out");
 inline const tl::unexpected<Ending> session_expired = refuse(Code::unknown, "mutex: session is expired");

@@ -65,6 +65,23 @@ struct LeasePages {
     }
 };
 
+// Calls `done` unless the call's user may not see the keys in `report`, in which case the call fails. Outside a
+// governed cluster, the replicas show every reader the keys of any lease. etcd requires permission to read them.
+void check_lease_keys(Backend& backend, const CallPtr& call, const kvstore::LeaseReport& report,
+                      std::function<void()> done) {
+    if (!backend.user || report.keys.empty() || report.leases.back().owner == backend.user->client) {
+        return done();
+    }
+    const auto [first, last] = std::minmax_element(report.keys.begin(), report.keys.end());
+    auto take = [&backend, call, done = std::move(done)](const client::ReadResult& read) {
+        if (backend.goes_on(*call, client::answer_to(read))) {
+            done();
+        }
+    };
+    backend.client().read(kvstore::Range{.begin = *first, .end = kvstore::key_after(*last), .limit = 1, .keys_only = true},
+                          backend.back<client::ReadResult>(std::move(take)), Backend::options_of(*call));
+}
+
 class KeepAlives final : public Handler, public std::enable_shared_from_this<KeepAlives> {
  public:
     KeepAlives(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
@@ -162,10 +179,13 @@ Reply<void> serve_time_to_live(Backend& backend, const CallPtr& call, const etcd
         const auto left = [](std::uint64_t ms) { return seconds_of(std::max<std::uint64_t>(ms, 1) - 1); };
         response.set_ttl(report.leases.empty() ? -1 : left(report.leases.back().left_ms));
         response.set_grantedttl(report.leases.empty() ? 0 : seconds_of(report.leases.back().ttl_ms));
-        for (std::size_t i = 0; request.keys() && i < report.keys.size(); ++i) {
-            response.add_keys(string_of(report.keys[i]));
+        if (!request.keys() || report.leases.empty()) {
+            return backend.finish(*call, response);
         }
-        backend.finish(*call, response);
+        for (const Bytes& key : report.keys) {
+            response.add_keys(string_of(key));
+        }
+        check_lease_keys(backend, call, report, [&backend, call, response] { backend.finish(*call, response); });
     };
     if (request.id() == 0) {
         without_lease(backend, call, [done](kvstore::Revision now) { done({}, now); });

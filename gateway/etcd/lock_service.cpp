@@ -32,9 +32,9 @@ void leave_queue(Backend& backend, const Bytes& key, Revision joined, int attemp
         if (verdict != client::Verdict::success && verdict != client::Verdict::refused && attempts > 1) {
             leave_queue(backend, key, joined, attempts - 1);
         }
-        backend.cleanups.end();
+        backend.shared.cleanups.end();
     };
-    backend.cleanups.begin();
+    backend.shared.cleanups.begin();
     backend.client().write(erase, std::move(repeat_if_lost), {.timeout_ms = queue_write_timeout_ms});
 }
 
@@ -98,13 +98,13 @@ class Waiter final : public QueueFollower {
             } else if (joined) {
                 leave_queue(owner, key, joined->revision);
             }
-            owner.cleanups.end();
+            owner.shared.cleanups.end();
         };
         // The write outlives a canceled call, so that its key can be removed again.
         client::CallOptions options = Backend::options_of(call());
         options.stop = {};
         options.timeout_ms = queue_write_timeout_ms;
-        backend().cleanups.begin();
+        backend().shared.cleanups.begin();
         client::write_whole(backend().client(), std::move(txn), backend().back<JoinAnswer>(std::move(done)), options);
     }
 

@@ -56,15 +56,39 @@ std::uint64_t resident_bytes() {
     return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
+// The sums over all backends.
+struct BackendTotals {
+    ReadCache::Counters cache;
+    std::size_t feeds = 0, cache_bytes = 0, cache_prefixes = 0, writes_pending = 0;
+
+    void add(Backend& backend, const client::SessionStatus& session) {
+        const ReadCache::Counters& own = backend.cache().counters();
+        cache.hits += own.hits;
+        cache.misses += own.misses;
+        cache.fallbacks += own.fallbacks;
+        cache.probes += own.probes;
+        feeds += backend.feeds().size();
+        cache_bytes += backend.cache().bytes();
+        cache_prefixes += backend.cache().prefixes();
+        writes_pending += session.in_flight + session.waiting;
+    }
+};
+
 }  // namespace
 
-std::string metrics_page(Backend& backend, const CallCounts& calls, const TransportReport& transport) {
+std::string metrics_page(Backend& backend, std::span<Backend* const> users, const CallCounts& calls,
+                         const TransportReport& transport) {
     std::map<std::string, std::uint64_t> failures;
-    for (const auto& [code, count] : backend.failures()) {
+    for (const auto& [code, count] : backend.shared.failures) {
         failures[std::to_string(static_cast<int>(code))] = count;
     }
     const client::SessionStatus session = backend.client().session_status();
-    const ReadCache::Counters& cache = backend.cache().counters();
+    BackendTotals totals;
+    totals.add(backend, session);
+    for (Backend* user : users) {
+        totals.add(*user, user->client().session_status());
+    }
+    const ReadCache::Counters& cache = totals.cache;
     std::vector families{
         counters("loyal_gateway_calls_total", "Calls received, by etcd method.", "method", calls.by_method),
         requests_by_api_version(calls),
@@ -72,18 +96,18 @@ std::string metrics_page(Backend& backend, const CallCounts& calls, const Transp
         counters("loyal_gateway_log_lines_lost_total",
                  "Log lines that were dropped because the output stalled or failed, or suppressed by the rate limit.",
                  "reason", {{"dropped", log_counts().dropped}, {"suppressed", log_counts().suppressed}}),
-        gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.watches),
-        gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.watches),
+        gauge("loyal_gateway_watches", "Open watches across all etcd clients.", backend.shared.watches),
+        gauge("etcd_debugging_mvcc_watcher_total", "The same as loyal_gateway_watches.", backend.shared.watches),
         gauge("loyal_gateway_watch_feeds", "Subscriptions at the replicas that serve the open watches.",
-              backend.feeds().size()),
+              totals.feeds),
         counters("loyal_gateway_cache_reads_total", "Range calls, by whether the read cache served them.", "result",
                  {{"hit", cache.hits}, {"miss", cache.misses}, {"fallback", cache.fallbacks}}),
         counter("loyal_gateway_cache_probes_total", "Reads that checked whether the read cache is current.",
                 cache.probes),
-        gauge("loyal_gateway_cache_bytes", "Memory of the keys and values in the read cache.", backend.cache().bytes()),
-        gauge("loyal_gateway_cache_prefixes", "Prefixes that the read cache watches.", backend.cache().prefixes()),
+        gauge("loyal_gateway_cache_bytes", "Memory of the keys and values in the read cache.", totals.cache_bytes),
+        gauge("loyal_gateway_cache_prefixes", "Prefixes that the read cache watches.", totals.cache_prefixes),
         gauge("loyal_gateway_writes_pending", "Writes that are waiting for a response from the cluster.",
-              session.in_flight + session.waiting),
+              totals.writes_pending),
         gauge("loyal_gateway_replicas_connected", "Replicas that the gateway is connected to.", session.connected),
         gauge("loyal_gateway_buffered_bytes", "Memory of unsent responses and incomplete requests.",
               transport.buffered_bytes),

@@ -11,6 +11,8 @@ struct CallCounts {
     std::map<std::pair<std::string, std::string>, std::uint64_t> by_api_version;
 };
 
-[[nodiscard]] std::string metrics_page(Backend& backend, const CallCounts& calls, const TransportReport& transport);
+// `backend` is that of the gateway's own key.
+[[nodiscard]] std::string metrics_page(Backend& backend, std::span<Backend* const> users, const CallCounts& calls,
+                                       const TransportReport& transport);
 
 }  // namespace loyal::gateway

@@ -50,14 +50,14 @@ void QueueFollower::watch(const kvstore::Range& keys, kvstore::Revision revision
         });
     };
     watch_ = backend_.client().watch({.begin = keys.begin, .end = keys.end, .from = revision.next()}, told);
-    ++backend_.watches;
+    ++backend_.shared.watches;
 }
 
 void QueueFollower::stop_watching() {
     ++watch_number_;
     if (const auto id = std::exchange(watch_, std::nullopt)) {
         backend_.client().unwatch(*id);
-        --backend_.watches;
+        --backend_.shared.watches;
     }
 }
 

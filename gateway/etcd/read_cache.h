@@ -22,8 +22,10 @@ class ReadCache {
         std::uint64_t probes = 0;
     };
 
-    // A size of 0 turns the cache off.
-    ReadCache(ClusterPort& port, std::size_t bytes_max) : port_(port), bytes_max_(bytes_max) {}
+    // A size of 0 turns the cache off. Caches with the same `unsent_bytes` share the limit on unsent results.
+    ReadCache(ClusterPort& port, std::size_t bytes_max,
+              std::shared_ptr<std::size_t> unsent_bytes = std::make_shared<std::size_t>(0))
+        : port_(port), bytes_max_(bytes_max), unsent_bytes_(std::move(unsent_bytes)) {}
 
     // Like client::read_whole(). `done` is never called from within this function.
     void read(kvstore::Range range, client::CallOptions options, Done done);
@@ -59,7 +61,7 @@ class ReadCache {
     CacheAdmission admission_;
     std::vector<PrefixPtr> prefixes_;
     Counters counters_;
-    std::shared_ptr<std::size_t> unsent_bytes_ = std::make_shared<std::size_t>(0);  // Responses can outlive the cache.
+    std::shared_ptr<std::size_t> unsent_bytes_;  // Responses can outlive the cache.
 };
 
 }  // namespace loyal::gateway

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "gateway/etcd/authenticator.h"
 #include "gateway/etcd/health.h"
 #include "gateway/etcd/metrics.h"
 #include "gateway/etcd/services.h"
@@ -11,7 +12,7 @@ namespace loyal::gateway {
 namespace {
 
 template <class Request>
-Method unary(Backend& backend, Reply<void> (*serve)(Backend&, const CallPtr&, const Request&)) {
+Service unary(Reply<void> (*serve)(Backend&, const CallPtr&, const Request&)) {
     using Serve = decltype(serve);
     class Once final : public Handler {
      public:
@@ -26,25 +27,36 @@ Method unary(Backend& backend, Reply<void> (*serve)(Backend&, const CallPtr&, co
         CallPtr call_;
     };
     return {&Request::default_instance(), false,
-            [&backend, serve](CallPtr call) { return std::make_shared<Once>(backend, serve, std::move(call)); }};
+            [serve](Backend& backend, CallPtr call) { return std::make_shared<Once>(backend, serve, std::move(call)); }};
 }
 
 using Begin = std::shared_ptr<Handler> (*)(Backend&, CallPtr);
 
 // A method with one request and one response, whose handler may wait for a long time and needs ticks.
-Method blocking(Backend& backend, const Message& request, Begin serve) {
-    return {&request, false, [&backend, serve](const CallPtr& call) {
+Service blocking(const Message& request, Begin serve) {
+    return {&request, false, [serve](Backend& backend, const CallPtr& call) {
                 auto handler = serve(backend, call);
                 backend.add_stream(call, handler);
                 return handler;
             }};
 }
 
-Method stream(Backend& backend, const Message& request, Begin serve) {
-    Method method = blocking(backend, request, serve);
-    method.streams = true;
-    return method;
+Service stream(const Message& request, Begin serve) {
+    Service service = blocking(request, serve);
+    service.streams = true;
+    return service;
 }
+
+Service for_anyone(Service service) {
+    service.is_public = true;
+    return service;
+}
+
+// The handler of a call that has already failed.
+class Refused final : public Handler {
+ public:
+    void take(const Message&) override {}
+};
 
 // Unsupported etcd methods, by path prefix, with the advice that their error message gives.
 struct Elsewhere {
@@ -52,7 +64,7 @@ struct Elsewhere {
 };
 constexpr Elsewhere elsewhere[] = {
     {"/etcdserverpb.Auth/", "auth/",
-     "the gateway signs all requests with one client's key; set its permissions with `loyal auth`"},
+     "list users in the gateway's --users-file, and set the permissions of their keys with `loyal auth`"},
     {"/etcdserverpb.Cluster/", "cluster/", "use `loyal members` to show and change the replicas"},
     {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "use `loyal backup`"},
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer",
@@ -62,50 +74,70 @@ constexpr Elsewhere elsewhere[] = {
 
 }  // namespace
 
-EtcdRoutes::EtcdRoutes(Backend& backend) : backend_(backend) {
-    add("etcdserverpb.KV/Range", {"kv/range"}, unary(backend, serve_range));
-    add("etcdserverpb.KV/Put", {"kv/put"}, unary(backend, serve_put));
-    add("etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, unary(backend, serve_delete_range));
-    add("etcdserverpb.KV/Txn", {"kv/txn"}, unary(backend, serve_txn));
-    add("etcdserverpb.KV/Compact", {"kv/compaction"}, unary(backend, serve_compact));
-    add("etcdserverpb.Watch/Watch", {"watch"}, stream(backend, etcd::WatchRequest::default_instance(), serve_watch));
-    add("etcdserverpb.Lease/LeaseGrant", {"lease/grant"}, unary(backend, serve_grant));
-    add("etcdserverpb.Lease/LeaseRevoke", {"lease/revoke", "kv/lease/revoke"}, unary(backend, serve_revoke));
+EtcdRoutes::EtcdRoutes(Backend& backend, std::vector<Backend*> users) : backend_(backend), users_(std::move(users)) {
+    add("etcdserverpb.KV/Range", {"kv/range"}, unary(serve_range));
+    add("etcdserverpb.KV/Put", {"kv/put"}, unary(serve_put));
+    add("etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, unary(serve_delete_range));
+    add("etcdserverpb.KV/Txn", {"kv/txn"}, unary(serve_txn));
+    add("etcdserverpb.KV/Compact", {"kv/compaction"}, unary(serve_compact));
+    add("etcdserverpb.Watch/Watch", {"watch"}, stream(etcd::WatchRequest::default_instance(), serve_watch));
+    add("etcdserverpb.Lease/LeaseGrant", {"lease/grant"}, unary(serve_grant));
+    add("etcdserverpb.Lease/LeaseRevoke", {"lease/revoke", "kv/lease/revoke"}, unary(serve_revoke));
     add("etcdserverpb.Lease/LeaseKeepAlive", {"lease/keepalive"},
-        stream(backend, etcd::LeaseRequest::default_instance(), serve_keep_alive));
+        stream(etcd::LeaseRequest::default_instance(), serve_keep_alive));
     add("etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"},
-        unary(backend, serve_time_to_live));
-    add("etcdserverpb.Lease/LeaseLeases", {"lease/leases", "kv/lease/leases"}, unary(backend, serve_leases));
-    add("v3lockpb.Lock/Lock", {"lock/lock"}, blocking(backend, etcd::LockRequest::default_instance(), serve_lock));
-    add("v3lockpb.Lock/Unlock", {"lock/unlock"}, unary(backend, serve_unlock));
+        unary(serve_time_to_live));
+    add("etcdserverpb.Lease/LeaseLeases", {"lease/leases", "kv/lease/leases"}, unary(serve_leases));
+    add("v3lockpb.Lock/Lock", {"lock/lock"}, blocking(etcd::LockRequest::default_instance(), serve_lock));
+    add("v3lockpb.Lock/Unlock", {"lock/unlock"}, unary(serve_unlock));
     add("v3electionpb.Election/Campaign", {"election/campaign"},
-        blocking(backend, etcd::CampaignRequest::default_instance(), serve_campaign));
-    add("v3electionpb.Election/Proclaim", {"election/proclaim"}, unary(backend, serve_proclaim));
-    add("v3electionpb.Election/Resign", {"election/resign"}, unary(backend, serve_resign));
-    add("v3electionpb.Election/Leader", {"election/leader"}, unary(backend, serve_leader));
+        blocking(etcd::CampaignRequest::default_instance(), serve_campaign));
+    add("v3electionpb.Election/Proclaim", {"election/proclaim"}, unary(serve_proclaim));
+    add("v3electionpb.Election/Resign", {"election/resign"}, unary(serve_resign));
+    add("v3electionpb.Election/Leader", {"election/leader"}, unary(serve_leader));
     add("v3electionpb.Election/Observe", {"election/observe"},
-        stream(backend, etcd::LeaderRequest::default_instance(), serve_observe));
-    add("etcdserverpb.Cluster/MemberList", {"cluster/member/list"}, unary(backend, serve_members));
-    add("etcdserverpb.Maintenance/Status", {"maintenance/status"}, unary(backend, serve_status));
-    add("etcdserverpb.Maintenance/Alarm", {"maintenance/alarm"}, unary(backend, serve_alarm));
-    add("etcdserverpb.Maintenance/Hash", {"maintenance/hash"}, unary(backend, serve_hash));
-    add("etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, unary(backend, serve_hash));
-    add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(backend, serve_defragment));
-    add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, unary(backend, serve_authenticate));
-    add("grpc.health.v1.Health/Check", {}, unary(backend, serve_health));
+        stream(etcd::LeaderRequest::default_instance(), serve_observe));
+    add("etcdserverpb.Cluster/MemberList", {"cluster/member/list"}, for_anyone(unary(serve_members)));
+    add("etcdserverpb.Maintenance/Status", {"maintenance/status"}, unary(serve_status));
+    add("etcdserverpb.Maintenance/Alarm", {"maintenance/alarm"}, unary(serve_alarm));
+    add("etcdserverpb.Maintenance/Hash", {"maintenance/hash"}, unary(serve_hash));
+    add("etcdserverpb.Maintenance/HashKV", {"maintenance/hashkv"}, unary(serve_hash));
+    add("etcdserverpb.Maintenance/Defragment", {"maintenance/defragment"}, unary(serve_defragment));
+    add("etcdserverpb.Auth/Authenticate", {"auth/authenticate"}, for_anyone(unary(serve_authenticate)));
+    add("grpc.health.v1.Health/Check", {}, for_anyone(unary(serve_health)));
 }
 
-void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*> posts, Method method) {
-    method.begin = [this, &count = calls_.by_method[name.substr(name.find('/') + 1)], begin = method.begin,
-                    streams = method.streams](CallPtr call) {
+void EtcdRoutes::add(const std::string& name, std::initializer_list<const char*> posts, const Service& service) {
+    const auto begin = [this, &count = calls_.by_method[name.substr(name.find('/') + 1)],
+                        service](CallPtr call) -> std::shared_ptr<Handler> {
         ++count;
-        count_by_api_version(*call, streams);
-        backend_.admit(call, streams);
-        return begin(std::move(call));
+        count_by_api_version(*call, service.streams);
+        const Reply<Backend*> backend = service.is_public ? Reply<Backend*>(&backend_) : backend_for(call->caller);
+        if (!backend_.goes_on(*call, backend)) {
+            return std::make_shared<Refused>();
+        }
+        (*backend)->admit(call, service.streams);
+        return service.begin(**backend, std::move(call));
     };
+    const Method method{service.request, service.streams, begin};
     methods_["/" + name] = method;
     for (const char* post : posts) {
         methods_[post] = method;
+    }
+}
+
+Reply<Backend*> EtcdRoutes::backend_for(const Caller& caller) {
+    if (backend_.shared.authenticator == nullptr) {
+        return &backend_;
+    }
+    const std::size_t index = TRY(backend_.shared.authenticator->identify(caller));
+    return users_.at(index);
+}
+
+void EtcdRoutes::stop() {
+    backend_.end_streams();
+    for (Backend* user : users_) {
+        user->end_streams();
     }
 }
 
@@ -135,11 +167,11 @@ void EtcdRoutes::get(std::string_view target, std::function<void(const Page&)> d
     const std::string_view path = target.substr(0, target.find('?'));
     const std::string_view query = target.substr(std::min(target.size(), path.size() + 1));
     if (path == "/version") {
-        const std::string& version = backend_.etcd_version;
+        const std::string& version = backend_.shared.etcd_version;
         done({200, fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}.0"}})", version,
                                version.substr(0, version.rfind('.')))});
     } else if (path == "/metrics") {
-        done({200, metrics_page(backend_, calls_, transport_report()), "text/plain; version=0.0.4"});
+        done({200, metrics_page(backend_, users_, calls_, transport_report()), "text/plain; version=0.0.4"});
     } else if (!serve_health_page(backend_, path, query, done)) {
         done({method(path) ? 405U : 404U,
               "Use GET for /version, /health, /livez, /readyz and /metrics, and POST for the etcd API under /v3/\n",

@@ -5,21 +5,34 @@
 
 namespace loyal::gateway {
 
+// An etcd method, which any backend can serve.
+struct Service {
+    const Message* request = nullptr;
+    bool streams = false;
+    std::function<std::shared_ptr<Handler>(Backend&, CallPtr)> begin;
+    bool is_public = false;  // True if it needs no user.
+};
+
 class EtcdRoutes final : public Routes {
  public:
-    explicit EtcdRoutes(Backend& backend);  // `backend` must outlive this object.
+    // `backend` has the gateway's own key. If there are `users`, in the order of the authenticator's accounts, it
+    // serves only the pages and the public methods. The backends must outlive this object.
+    EtcdRoutes(Backend& backend, std::vector<Backend*> users);
 
     [[nodiscard]] Reply<const Method*> method(std::string_view path) const override;
     void get(std::string_view target, std::function<void(const Page&)> done) override;
-    void stop() override { backend_.end_streams(); }
+    [[nodiscard]] bool knows(const Caller& caller) override { return backend_for(caller).has_value(); }
+    void stop() override;
 
  private:
     // Registers an etcd method for both gRPC and JSON clients. `name` is its gRPC name, and `posts` lists the URL
     // paths, relative to /v3/, at which it accepts JSON POST requests.
-    void add(const std::string& name, std::initializer_list<const char*> posts, Method method);
+    void add(const std::string& name, std::initializer_list<const char*> posts, const Service& service);
+    [[nodiscard]] Reply<Backend*> backend_for(const Caller& caller);
     void count_by_api_version(const Call& call, bool streams);
 
     Backend& backend_;
+    std::vector<Backend*> users_;
     std::map<std::string, Method, std::less<>> methods_;
     CallCounts calls_;
 };

@@ -36,7 +36,8 @@ namespace loyal::gateway {
 [[nodiscard]] Reply<void> serve_status(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
 [[nodiscard]] Reply<void> serve_alarm(Backend& backend, const CallPtr& call, const etcd::AlarmRequest& request);
 [[nodiscard]] Reply<void> serve_defragment(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
-[[nodiscard]] Reply<void> serve_authenticate(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
+[[nodiscard]] Reply<void> serve_authenticate(Backend& backend, const CallPtr& call,
+                                             const etcd::AuthenticateRequest& request);
 [[nodiscard]] Reply<void> serve_health(Backend& backend, const CallPtr& call, const etcd::EmptyRequest& request);
 
 // ---- Handler of etcd's Hash and HashKV methods (hash_service.cpp)

@@ -81,7 +81,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     WatchStream(Backend& backend, CallPtr call) : backend_(backend), call_(std::move(call)) {}
     ~WatchStream() override {
         for (const etcd::WatchRequest& request : requests_) {
-            backend_.watch_requests -= weight_of(request);
+            backend_.shared.watch_requests -= weight_of(request);
         }
         while (!watches_.empty()) {
             remove(watches_.begin()->first);
@@ -89,11 +89,11 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     }
 
     void take(const Message& message) override {
-        if (requests_.size() == limits::watches_per_link_max || backend_.watch_requests >= all_requests_max) {
+        if (requests_.size() == limits::watches_per_link_max || backend_.shared.watch_requests >= all_requests_max) {
             return backend_.fail(*call_, errors::too_many_requests.value());
         }
         requests_.push_back(essentials_of(static_cast<const etcd::WatchRequest&>(message)));
-        backend_.watch_requests += weight_of(requests_.back());
+        backend_.shared.watch_requests += weight_of(requests_.back());
         serve_requests();
     }
     void drained() override {
@@ -116,7 +116,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
             drained();
         }
         read_for_progress();
-        const auto quiet_since = std::chrono::steady_clock::now() - std::chrono::milliseconds(backend_.progress_ms);
+        const auto quiet_since = std::chrono::steady_clock::now() - std::chrono::milliseconds(backend_.shared.progress_ms);
         for (auto& [id, watch] : watches_) {
             if (watch.request.progress_notify() && watch.last_word <= quiet_since && !is_clogged()) {
                 tell_progress(id, watch);
@@ -138,7 +138,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         while (!reads_ && !requests_.empty() && !is_clogged() && !call_->gone.stop_requested()) {
             const etcd::WatchRequest request = std::move(requests_.front());
             requests_.pop_front();
-            backend_.watch_requests -= weight_of(request);
+            backend_.shared.watch_requests -= weight_of(request);
             if (request.has_create_request()) {
                 create(request.create_request());
             } else if (request.has_cancel_request()) {
@@ -230,11 +230,11 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         etcd::WatchResponse response = response_to(id, now);
         response.set_created(true);
         call_->send(response);
-        ++backend_.watches;
+        ++backend_.shared.watches;
         watch.created_at = now;
         watch.rollbacks = backend_.rollbacks().count;
         EtcdWatch& added = watches_.emplace(id, std::move(watch)).first->second;
-        if (backend_.watches > limits::watches_per_link_max) {
+        if (backend_.shared.watches > limits::watches_per_link_max) {
             cancel(id, "too many watches: a gateway may have at most " + std::to_string(limits::watches_per_link_max) +
                            " watches; cancel some first");
         } else {
@@ -276,7 +276,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
     void remove(std::int64_t id) {
         rest(watches_.at(id));
         watches_.erase(id);
-        --backend_.watches;
+        --backend_.shared.watches;
     }
 
     // ---- Events
@@ -291,7 +291,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         watch.told = subscription.position;
     }
     std::vector<Event> take_batch(EtcdWatch& watch) {
-        backend_.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
+        backend_.shared.batched_event_bytes -= std::exchange(watch.batch_bytes, 0);
         return std::exchange(watch.batch, {});
     }
     // Leaves the watch's feed. A new feed delivers the changes that were not sent again.
@@ -315,7 +315,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
         add_to_batch(watch, shared);
         const bool is_full =
             watch.batch_bytes >= (takes_large_responses(watch) ? batch_bytes_max : response_bytes_target) ||
-            backend_.batched_event_bytes >= all_batches_bytes_max;
+            backend_.shared.batched_event_bytes >= all_batches_bytes_max;
         if (watch.batch.empty() || news.revision >= watch.created_at || (is_full && !news.changes.empty())) {
             tell(id, watch, take_batch(watch));
             watch.told = std::max(watch.told, news.revision);
@@ -334,7 +334,7 @@ class WatchStream final : public Handler, public std::enable_shared_from_this<Wa
                 {revision, omits_previous ? encode_event({change.key, change.now, std::nullopt}) : shared.event(i)});
             const std::size_t bytes = event_overhead_bytes + watch.batch.back().field->size();
             watch.batch_bytes += bytes;
-            backend_.batched_event_bytes += bytes;
+            backend_.shared.batched_event_bytes += bytes;
         }
     }
     // etcd's Go client accepts messages of any size. Most other gRPC clients accept only 4 MiB by default.

@@ -40,6 +40,7 @@ enum class Code : std::uint8_t {
     unimplemented = 12,
     internal = 13,
     unavailable = 14,
+    unauthenticated = 16,
 };
 // The gRPC status code and error message with which a remote call ends.
 struct Ending {
@@ -54,6 +55,19 @@ using Reply = tl::expected<T, Ending>;
 
 // One field of a response in Protobuf's encoding, including its tag. Any number of responses can share it.
 using EncodedField = std::shared_ptr<const std::string>;
+
+// What the connection and the request show about the client.
+struct Caller {
+    std::string address{};           // The client's IP address.
+    std::string certificate_name{};  // The common name in its verified certificate, if it has one.
+    std::string token{};             // The token that it sent. Not verified.
+
+    // Takes the value of a `token` or `authorization` header.
+    void set_token(std::string_view header) {
+        constexpr std::size_t token_bytes_max = 256;  // Longer than any valid token.
+        token = header.substr(header.starts_with("Bearer ") ? 7 : 0, token_bytes_max);
+    }
+};
 
 // The server's side of one remote call. It may outlive the client's connection; messages sent after the client has
 // gone, or after end(), are discarded.
@@ -74,6 +88,7 @@ class Call {
     // True if the client set etcd's "require leader" option, so the call fails instead of waiting while there is no
     // quorum.
     bool needs_leader = false;
+    Caller caller;
     std::string api_version;  // The `client-api-version` metadata, which etcd's Go client sends; otherwise empty.
     std::string url;          // The URL at which the client reached the gateway.
     std::stop_source gone;    // Signalled when the call is over for any reason, before its handler is destroyed.
@@ -117,6 +132,8 @@ class Routes {
     [[nodiscard]] virtual Reply<const Method*> method(std::string_view path) const = 0;
     // Serves a GET request. `target` is its path and query string.
     virtual void get(std::string_view target, std::function<void(const Page&)> done) = 0;
+    // Returns false if the caller has yet to authenticate. A full server closes the connections of such callers.
+    [[nodiscard]] virtual bool knows(const Caller&) { return true; }
     // Called when the server begins to shut down. It must end the unary calls that could block for a long time.
     virtual void stop() {}
 

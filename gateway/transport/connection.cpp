@@ -7,6 +7,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/write.hpp>
 
+#include "base/bytes.h"
 #include "base/refusal_log_limiter.h"
 
 namespace loyal::gateway {
@@ -25,6 +26,20 @@ RefusalLogLimiter& handshake_failures() {
     return limiter;
 }
 
+// Returns an empty string unless the certificate's subject has exactly one common name.
+std::string common_name_of(const X509* certificate) {
+    const X509_NAME* const subject = X509_get_subject_name(certificate);
+    const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (index < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, index) >= 0) {
+        return "";
+    }
+    unsigned char* text = nullptr;
+    const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index)));
+    std::string name = size > 0 ? string_of({text, static_cast<std::size_t>(size)}) : "";
+    OPENSSL_free(text);
+    return name;
+}
+
 }  // namespace
 
 Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server, std::string url,
@@ -37,7 +52,12 @@ Connection::Connection(boost::asio::ip::tcp::socket socket, ServerState& server,
       slot_(std::move(slot)) {
     server_.connections.insert(this);
     slot_->on_eviction([this] { close(); });
-    line_.requested = [this] { slot_->establish(); };
+    line_.requested = [this](const Caller& caller) {
+        is_known_ = is_known_ || server_.routes.knows(caller);
+        if (is_known_) {
+            slot_->establish();
+        }
+    };
 }
 
 Connection::~Connection() {
@@ -52,10 +72,10 @@ void Connection::start() {
     for (const int option : {TCP_KEEPIDLE, TCP_KEEPINTVL}) {
         ::setsockopt(socket_.native_handle(), IPPROTO_TCP, option, &keepalive_seconds, sizeof(keepalive_seconds));
     }
+    line_.caller.address = socket_.remote_endpoint(ignored).address().to_string();
     if (!server_.tls) {
         return read();
     }
-    host_ = socket_.remote_endpoint(ignored).address().to_string();
     close_within(handshake_time);
     // A connection that closes without sending anything is a TCP probe, and is not logged.
     socket_.async_receive(boost::asio::buffer(in_, 1), boost::asio::socket_base::message_peek,
@@ -77,14 +97,16 @@ void Connection::shake_hands() {
 
 void Connection::handshake_ended(error_code error) {
     timer_.cancel();
-    if (error && handshake_failures().is_new(host_, error.message(), RefusalLogLimiter::Clock::now())) {
-        spdlog::info("event=handshake_failed address={} why={:?}", host_, error.message());
+    const std::string& host = line_.caller.address;
+    if (error && handshake_failures().is_new(host, error.message(), RefusalLogLimiter::Clock::now())) {
+        spdlog::info("event=handshake_failed address={} why={:?}", host, error.message());
     }
     if (error || over_) {
         return;
     }
-    handshake_failures().well(host_);
-    if (SSL_get0_peer_certificate(tls_->native_handle()) != nullptr) {
+    handshake_failures().well(host);
+    if (const X509* const certificate = SSL_get0_peer_certificate(tls_->native_handle())) {
+        line_.caller.certificate_name = common_name_of(certificate);
         slot_->establish();
     }
     is_established_ = true;

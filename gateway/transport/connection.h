@@ -57,13 +57,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
     boost::asio::steady_timer timer_, protocol_timer_;
     std::optional<Clock::time_point> protocol_timer_due_;
     Line line_;
-    std::string host_;  // The client's IP address. Set only with TLS.
     std::unique_ptr<ConnectionSlots::Slot> slot_;
     std::unique_ptr<Protocol> protocol_;
     std::array<char, 16U << 10U> in_{};
     std::string first_bytes_, out_;
     bool writes_ = false;  // True if a write is in progress or scheduled.
     bool reads_ = false, is_established_ = false, is_draining_ = false, over_ = false;
+    bool is_known_ = false;  // True once a request has come from a caller that the routes know.
 };
 
 }  // namespace loyal::gateway

@@ -83,6 +83,7 @@ GrpcCall::GrpcCall(GrpcSession& session, std::int32_t id)
           set_timer(session_.line.now());
       }) {
     url = session.line.url;
+    caller = session.line.caller;
 }
 
 // ---- Requests
@@ -110,6 +111,8 @@ void GrpcCall::on_header(std::string_view name, std::string_view value) {
         }
     } else if (name == "client-api-version") {
         api_version = value.substr(0, 8);
+    } else if (name == "token" || name == "authorization") {
+        caller.set_token(value);
     } else if (name == "hasleader") {
         needs_leader = value == "true";
     } else if (name == "content-type") {
@@ -124,7 +127,7 @@ void GrpcCall::on_headers_end() {
     if (!method_ || bad_header_) {
         return end(method_ ? *bad_header_ : method_.error());
     }
-    session_.line.requested();
+    session_.line.requested(caller);
     if (timeout_ms != 0) {
         set_timer(session_.line.now() + std::chrono::milliseconds(timeout_ms));
     }

@@ -219,7 +219,10 @@ class Http final : public Protocol {
         if (is_invalid) {
             return call_->end(error_of(error, request[http::field::content_length]));
         }
-        line_.requested();
+        call_->caller = line_.caller;
+        const std::string_view token = request["Grpc-Metadata-token"];
+        call_->caller.set_token(token.empty() ? std::string_view(request[http::field::authorization]) : token);
+        line_.requested(call_->caller);
         if (const Reply<void> begun = begin(request); !begun) {
             call_->end(begun.error());
         }

@@ -130,6 +130,7 @@ unsigned http_status_of(Code code) {
         case Code::ok: return 200;
         case Code::invalid_argument:
         case Code::out_of_range: return 400;
+        case Code::unauthenticated: return 401;
         case Code::permission_denied: return 403;
         case Code::not_found: return 404;
         case Code::failed_precondition: return 412;

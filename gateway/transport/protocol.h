@@ -42,7 +42,8 @@ struct Line {
     std::function<void()> abort;
     std::function<Clock::time_point()> now = Clock::now;
     // Callback that reports a complete request, or for gRPC the valid headers of a call.
-    std::function<void()> requested = [] {};
+    std::function<void(const Caller&)> requested = [](const Caller&) {};
+    Caller caller{};  // Has no token.
 };
 
 // The first bytes of the HTTP/2 connection preface. No HTTP/1 request starts with them.

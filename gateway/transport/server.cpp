@@ -186,12 +186,16 @@ Server::~Server() = default;
 
 tl::expected<std::string, NoServer> Server::listen(const ServerOptions& options) {
     const tcp::endpoint at = TRY(endpoint_of(options.listen));
-    if (!at.address().is_loopback() && (options.certificate.empty() || options.client_authority.empty())) {
+    const bool authenticates = options.has_users || !options.client_authority.empty();
+    if (!at.address().is_loopback() && (options.certificate.empty() || !authenticates)) {
+        const char* const why =
+            options.has_users
+                ? "passwords and tokens would cross the network unencrypted; turn on TLS with --cert-file and "
+                  "--key-file"
+                : "anyone who can reach the gateway can act with its key; listen on loopback next to the application, "
+                  "or use --cert-file and --key-file with either --trusted-ca-file or --users-file";
         return no_server(FatalCode::config,
-                         "--listen " + options.listen +
-                             " is not a loopback address, and anyone who can reach the gateway can act with its key; "
-                             "listen on loopback next to the application, or require client certificates with "
-                             "--cert-file, --key-file and --trusted-ca-file");
+                         fmt::format("--listen {} is not a loopback address, and {}", options.listen, why));
     }
     if (!options.certificate.empty()) {
         auto tls = config::TlsContext::load(options.certificate, options.key, options.client_authority,

@@ -14,6 +14,7 @@ struct ServerOptions {
     // certificates. The first two go together. Without the third, clients need no certificate. The server reloads the
     // files when they change.
     std::string certificate, key, client_authority;
+    bool has_users = false;  // True if the routes authenticate their callers.
 };
 struct NoServer {
     FatalCode code;
@@ -25,7 +26,8 @@ class Server {
     explicit Server(Routes& routes);  // `routes` must outlive the server.
     ~Server();
 
-    // Starts listening and returns the server's URL. A non-loopback address requires TLS with client certificates.
+    // Starts listening and returns the server's URL. A non-loopback address requires TLS, and either client
+    // certificates or users.
     [[nodiscard]] tl::expected<std::string, NoServer> listen(const ServerOptions& options);
     // Serves requests until SIGTERM or SIGINT, and then gives unary calls a few seconds to finish. Calls `tick`
     // immediately and then at every tick_interval. After closing the connections, it keeps running posted tasks for as

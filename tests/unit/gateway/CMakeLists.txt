@@ -6,6 +6,6 @@ loyal_test(gateway_transport_test
     LABELS unit memory)
 
 loyal_test(gateway_etcd_test
-    SOURCES feeds_test.cpp read_cache_test.cpp
+    SOURCES authenticator_test.cpp feeds_test.cpp read_cache_test.cpp
     LINK protobuf::libprotobuf loyal_gateway
     LABELS unit memory)

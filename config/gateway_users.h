@@ -1,0 +1,26 @@
+// Reads the file that maps the etcd users of a gateway to client keys (docs/develop/etcd-clients.md).
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace loyal::config {
+
+// Each user has a client of its own, with a thread and a connection to every replica.
+inline constexpr std::size_t gateway_users_max = 64;
+
+// An optional field that is absent is empty. Paths are resolved against the directory of the file.
+struct GatewayUser {
+    std::string name;
+    std::string password_hash;
+    std::string key;  // A key file or a PKCS#11 URI.
+    std::string keyring;
+};
+
+// Returns at least one user. Fails if other users of the machine can read the file.
+[[nodiscard]] Result<std::vector<GatewayUser>> load_gateway_users(const std::filesystem::path& file);
+
+}  // namespace loyal::config

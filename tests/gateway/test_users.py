@@ -1,0 +1,208 @@
+"""Several etcd users on one gateway, each with its own client key."""
+import contextlib
+import json
+import queue
+import socket
+import subprocess
+from pathlib import Path
+
+import etcd3
+import grpc
+import pytest
+from rig import GATEWAY, PATIENCE_S, Endpoint, Running, b64, prefix, run, soon
+from test_tls import SERVER, issue
+
+DENIED = "etcdserver: permission denied"
+PAIRS = ("alice", "bob"), ("bob", "alice")
+
+
+def write_users(text):
+    Path("users.toml").write_text(text)
+    Path("users.toml").chmod(0o600)
+
+
+def entry(name, more=""):
+    password_hash = run(GATEWAY, "--hash-password", stdin=f"{name}-secret\n").strip()
+    return f'[[user]]\nname = "{name}"\npassword_hash = "{password_hash}"\n{more}\n'
+
+
+@pytest.fixture
+def start(cluster, tmp_path, monkeypatch):
+    """Returns a function that starts a gateway for alice and bob. The gateway's own key may read and write all keys."""
+    monkeypatch.chdir(tmp_path)
+    issue("root")
+    issue("server", "root")
+    for name in ("alice", "bob"):
+        cluster.loyal(f"auth add-client {name} --rights read,write --prefix {name}/")
+    write_users(entry("alice") + entry("bob"))
+    return lambda *options: cluster.gateway("--users-file=users.toml", *options)
+
+
+class Session:
+    """A JSON client with a token."""
+
+    def __init__(self, gateway, name):
+        self.gateway = gateway
+        self.token = gateway.post("auth/authenticate", name=name, password=f"{name}-secret")["token"]
+
+    def stream(self, path, **request):
+        return self.gateway.http(f"/v3/{path}", json.dumps(request), Authorization=self.token)
+
+    def post(self, path, **request):
+        response = self.stream(path, **request)
+        return {"http": response.status, **json.load(response)}
+
+
+def test_etcdctl_users_cannot_read_watch_or_lock_each_others_keys(start):
+    gateway = start()
+    for name, other in PAIRS:
+        own, foreign = f"--user={name}:{name}-secret", f"--user={other}:{other}-secret"
+        assert gateway.etcdctl(f"{own} put {name}/k v") == "OK\n"
+        assert gateway.etcdctl(f"{own} get --prefix {name}/").split() == [f"{name}/k", "v"]
+        with Running(*gateway.ctl, own, "watch", "--rev=1", f"{name}/k") as watch:
+            assert watch.read(3) == ["PUT", f"{name}/k", "v"]
+            for line in (f"get {name}/k", f"put {name}/k w", f"del {name}/k", "get --from-key a", f"lock {name}/l true",
+                         f"watch --rev=1 {name}/k"):
+                done = subprocess.run([*gateway.ctl, foreign, *line.split()], capture_output=True, text=True,
+                                      timeout=PATIENCE_S)
+                assert done.returncode != 0 and done.stdout == "" and "permission denied" in done.stderr, done
+        assert gateway.etcdctl(f"{own} lock {name}/l echo held") == "held\n"
+    assert "user name is empty" in gateway.etcdctl("get alice/k", code=1)
+    assert "invalid user ID or password" in run(*gateway.ctl, "--user=alice:bob-secret", "get", "alice/k", code=1)
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # how its watcher ends
+def test_python_users_cannot_read_watch_or_lock_each_others_keys(cluster, start, at_end):
+    gateway = start(*SERVER)  # gRPC for Python sends a token only over TLS.
+    clients = {name: at_end.enter_context(etcd3.client(
+        "127.0.0.1", gateway.port, ca_cert="root.pem", user=name, password=f"{name}-secret", timeout=PATIENCE_S,
+        grpc_options=[("grpc.enable_http_proxy", 0)])) for name in ("alice", "bob")}
+    for name, other in PAIRS:
+        cluster.loyal(f"auth grant {name} read,write --prefix /locks/{name}/")
+        own, foreign, seen, leaked = clients[name], clients[other], queue.Queue(), queue.Queue()
+        own.add_watch_prefix_callback(f"{name}/", seen.put)
+        assert foreign.add_watch_prefix_callback(f"{name}/", leaked.put) == -1  # The ID of a refused watch.
+        own.put(f"{name}/k", "v")
+        assert own.get(f"{name}/k")[0] == seen.get(timeout=PATIENCE_S).events[0].value == b"v"
+        for attempt in (lambda: foreign.get(f"{name}/k"), foreign.lock(f"{name}/l").acquire):
+            with pytest.raises(grpc.RpcError, match=DENIED):
+                attempt()
+        with own.lock(f"{name}/l") as lock:
+            assert lock.is_acquired()
+        assert leaked.empty()
+        assert cluster.loyal(f"history {name}/k --authors").startswith(f"{name}\t")
+
+
+def test_users_share_no_cache_entry_feed_or_lease(cluster, start):
+    gateway = start()
+    alice, bob = Session(gateway, "alice"), Session(gateway, "bob")
+    lease = alice.post("lease/grant", TTL=600)["ID"]
+    alice.post("kv/put", key=b64("alice/k"), value=b64("v" * 100_000), lease=lease)
+    soon(lambda: alice.post("kv/range", **prefix("alice/"))["kvs"]
+         and gateway.metric('loyal_gateway_cache_reads_total{result="hit"}'))
+    assert bob.post("kv/range", **prefix("alice/"))["error"] == DENIED
+
+    own = alice.stream("watch", create_request=prefix("alice/"))
+    assert "canceled" not in json.loads(own.readline())["result"]
+    assert json.loads(bob.stream("watch", create_request=prefix("alice/")).readline())["result"]["canceled"]
+    assert bob.post("lock/lock", name=b64("alice/l"))["error"] == DENIED
+
+    assert alice.post("lease/timetolive", ID=lease, keys=True)["keys"] == [b64("alice/k")]
+    assert bob.post("lease/timetolive", ID=lease, keys=True)["error"] == DENIED
+    assert bob.post("lease/revoke", ID=lease)["http"] == 404
+    assert bob.post("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE")["error"] == DENIED
+
+    cluster.loyal("auth grant bob read --prefix alice/")
+    assert bob.post("lease/timetolive", ID=lease, keys=True)["keys"] == [b64("alice/k")]
+    shared = bob.stream("watch", create_request=prefix("alice/"))
+    assert "canceled" not in json.loads(shared.readline())["result"]
+    cluster.loyal("auth revoke bob read --prefix alice/")
+    assert json.loads(shared.readline())["result"]["cancel_reason"] == DENIED
+    alice.post("kv/put", key=b64("alice/k"))
+    assert json.loads(own.readline())["result"]["events"]
+
+    cluster.loyal("auth remove-client alice")
+    assert alice.post("kv/range", key=b64("alice/k"))["error"] == DENIED
+    assert gateway.http("/health").status == bob.post("kv/put", key=b64("bob/k"))["http"] == 200
+
+
+def test_a_token_works_at_every_gateway_until_it_expires(start):
+    first, second = start(), start()
+    alice = Session(first, "alice")
+    alice.gateway = second
+    assert alice.post("kv/put", key=b64("alice/k"))["http"] == 200
+    alice.gateway = start("--auth-token-ttl=1ms")
+    assert alice.post("kv/put", key=b64("alice/k")) == {
+        "http": 401, "code": 16, "error": "etcdserver: invalid auth token", "message": "etcdserver: invalid auth token"}
+    assert alice.post("cluster/member/list")["members"]  # Patroni calls it before it authenticates.
+
+
+def test_only_the_member_list_and_the_pages_need_no_user(start):
+    gateway = start()
+    for path in ("kv/range kv/put kv/deleterange kv/txn kv/compaction watch lease/grant lease/revoke lease/keepalive "
+                 "lease/timetolive lease/leases lock/lock lock/unlock election/campaign election/proclaim "
+                 "election/resign election/leader election/observe maintenance/status maintenance/alarm "
+                 "maintenance/hash maintenance/hashkv maintenance/defragment").split():
+        response = gateway.http(f"/v3/{path}", "{}")
+        assert response.status == 400 and b"user name is empty" in response.read(), path
+    assert [gateway.http(page).status for page in ("/version", "/health", "/metrics")] == [200] * 3
+    soon(lambda: gateway.post("auth/authenticate", name="alice", password="guess")["http"] == 429)
+    assert Session(gateway, "bob").token
+
+
+def test_connections_without_a_user_cannot_fill_the_port(cluster, start, at_end):
+    running = at_end.enter_context(Running("prlimit", "--nofile=128", GATEWAY, "--cluster", cluster.folder,
+                                           "--users-file=users.toml", "--listen=127.0.0.1:0", "--url-file=/dev/stdout"))
+    gateway = Endpoint(running.read()[0])
+    for _ in range(128):
+        link = at_end.enter_context(socket.create_connection(("127.0.0.1", gateway.port), PATIENCE_S))
+        with contextlib.suppress(ConnectionError):
+            link.sendall(b"GET /version HTTP/1.1\r\n\r\n")
+            link.recv(1)
+
+    def can_write():
+        try:
+            return Session(gateway, "alice").post("kv/put", key=b64("alice/k"))["http"] == 200
+        except ConnectionError:
+            return False
+
+    soon(can_write)
+
+
+def test_a_certificate_names_a_user_with_its_own_key_and_keyring(cluster, start):
+    cluster.loyal("keyring new alice/ --keyring app.keyring")
+    write_users(entry("bob") + '[[user]]\nname = "app"\nkey = "cluster/keys/client-alice.key"\nkeyring = "app.keyring"')
+    gateway = start(*SERVER, "--trusted-ca-file=root.pem")
+    for name in ("app", "stranger"):
+        issue(name, "root")
+    app, stranger = (f"--cacert root.pem --cert {name}.pem --key {name}.key" for name in ("app", "stranger"))
+    assert gateway.etcdctl(f"{app} put alice/k plaintext") == "OK\n"
+    assert cluster.loyal("get alice/k --keyring app.keyring").strip() == "plaintext"
+    assert "no keyring was given" in cluster.loyal("get alice/k", code=6)
+    assert DENIED in gateway.etcdctl(f"{app} get bob/k", code=1)
+    assert DENIED in gateway.etcdctl(f"{stranger} get alice/k", code=1)
+    assert gateway.etcdctl(f"{stranger} --user=bob:bob-secret put bob/k v") == "OK\n"
+
+
+def test_what_it_does_not_start_with(cluster, start):
+    def refusal(*options, code=2):
+        return run(GATEWAY, "--cluster", cluster.folder, "--users-file=users.toml", *options, code=code)
+
+    assert "unencrypted" in refusal("--listen=0.0.0.0:0")
+    Path("users.toml").chmod(0o644)
+    assert "users.toml" in refusal("--listen=127.0.0.1:0")
+    alice = entry("alice")
+    for text, code, said in [
+        ("", 2, "1 to 64 tables"), ("user = [1]", 2, "1 to 64 tables"), ("[[user", 2, "not TOML"),
+        ('[[user]]\nname = "a"\n' * 65, 2, "1 to 64 tables"), ("[[user]]", 2, "name"),
+        (alice + alice, 2, 'users.toml:6: [[user]] name: "alice" is listed twice'),
+        (alice + 'password = "x"', 2, "no such field"), (alice + 'key = ""', 2, "empty"),
+        ('[[user]]\nname = "alice"', 2, "--trusted-ca-file"),
+        ('[[user]]\nname = "alice"\npassword_hash = "secret"', 2, "--hash-password"),
+        (alice.replace("m=65536", "m=4194304"), 2, "--hash-password"),
+        (alice.replace("alice", "carol"), 5, "client-carol.key"),
+    ]:
+        write_users(text)
+        assert said in refusal("--listen=127.0.0.1:0", code=code)
+    for password in ("", "\n", "x" * 1025):
+        assert "1 to 1024 bytes" in run(GATEWAY, "--hash-password", stdin=password, code=2)
