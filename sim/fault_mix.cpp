@@ -14,6 +14,15 @@ namespace {
 
 constexpr const char* mutate_name = "mutate";
 
+// These behaviors replace one that was already drawn, with a chance of their own. The draw is made on a copy of the
+// generator, which keeps the rest of the seed's plan, and so most regression seeds, independent of this list.
+struct Replacement {
+    const char* name;
+    std::uint64_t one_in;
+};
+// `mutate` has no script, so it gets a larger share than the others.
+constexpr std::array<Replacement, 2> replacements{{{mutate_name, 8}, {"vote-ahead", 24}}};
+
 // One to n-1 of the others.
 std::string some_others(Random& random, std::size_t n, std::uint16_t self) {
     std::vector<std::uint16_t> ids;
@@ -98,7 +107,9 @@ faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
                            const std::vector<std::uint16_t>& traitors) {
     static constexpr std::array<std::size_t, 6> counts{1, 1, 1, 1, 2, 3};
     std::vector<BehaviourInfo> all = faults::behaviours();
-    std::erase_if(all, [](const BehaviourInfo& info) { return info.name == mutate_name; });
+    std::erase_if(all, [](const BehaviourInfo& info) {
+        return std::ranges::count(replacements, info.name, &Replacement::name) != 0;
+    });
     const std::size_t wanted = random.pick(counts);
     faults::Lies lies;
     // The attempts are limited, because most behaviors may be inapplicable.
@@ -112,10 +123,12 @@ faults::Fault random_fault(Random& random, std::size_t n, std::uint16_t self,
             lies.behaviours.push_back({std::string(info.name), std::move(*argument)});
         }
     }
-    // `mutate` has no script, so it gets a larger share than the others. The draw is made on a copy of the generator,
-    // which keeps the rest of the seed's plan, and so most regression seeds, independent of it.
-    if (!lies.behaviours.empty() && Random(Random(random).next()).one_in(8)) {
-        lies.behaviours.back() = {mutate_name, ""};
+    Random copy(Random(random).next());
+    for (const Replacement& each : replacements) {
+        if (!lies.behaviours.empty() && copy.one_in(each.one_in)) {
+            lies.behaviours.back() = {each.name, ""};
+            break;
+        }
     }
     return lies.behaviours.empty() ? faults::Fault(faults::Mend{}) : lies;
 }

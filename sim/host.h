@@ -41,6 +41,7 @@ class Host final : private ReplicaWorld {
     struct Record {
         SigningLedger signatures;
         EpochLedger epochs = {};
+        consensus::Height prepared = {};  // The greatest height that the replica has voted to prepare.
         RecoveryChecker recovery = {};
         // These flags track whether a correct replica is unknowingly running on wrong data. The checkers then count it
         // as faulty.

@@ -257,6 +257,7 @@ class World final : private ClientWorld {
     void check_sent(Host& from, const consensus::PeerMessage& message);
     void check_step(const Host& host, const consensus::CoreState& status);
     void check_view(consensus::View entered);
+    void check_provable(const Host& host, const consensus::CommitRecord& commit);
     void check_traffic();
     void check_waits();
     void note_disturbances();
@@ -356,6 +357,7 @@ class World final : private ClientWorld {
 
     // The checkers that verify safety and liveness during the run, and the data that they keep.
     HeaderTree tree_;
+    consensus::Height served_certificate_;  // The highest block whose commit certificate was in a fetch response.
     ChainChecker chain_;
     ChangeLedger changes_;
     ValidityChecker validity_{signatures_, scenario_.core.precision_ms};

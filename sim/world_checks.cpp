@@ -67,10 +67,35 @@ void World::on_durable(Host& host, const std::vector<consensus::Persist>& group)
             if (const auto* state = std::get_if<consensus::VotingState>(&record)) {
                 report(about(host, host.record.recovery.durable(*state)));
                 crash_if_entering(host, *state);
+            } else if (const auto* commit = std::get_if<consensus::CommitRecord>(&record)) {
+                check_provable(host, *commit);
             }
         }
     }
     host.record.unaware = host.record.unaware && !host.record.signatures.is_amnesiac();
+}
+
+// A replica that lacks a block needs a certificate to learn of its commit. N6 therefore allows a commit without one
+// only if every replica has voted for the block, or if the votes are on different branches above it. A replica that
+// catches up also commits blocks below a fetched certificate.
+void World::check_provable(const Host& host, const consensus::CommitRecord& commit) {
+    // Most removed rules cause such commits too, and their searches must go on until they find their own violation.
+    const bool applies =
+        scenario_.fault_model == consensus::FaultModel::byzantine && !scenario_.is_reconfigurable() &&
+        std::ranges::all_of(scenario_.core.rules_off, [](const std::string& rule) { return rule == "N6-provable"; });
+    if (!applies || !host.is_correct() || commit.certificate || served_certificate_ >= commit.block.height ||
+        tree_.highest_fork() > commit.block.height) {
+        return;
+    }
+    for (const Host& other : hosts_) {
+        if (&other != &host && other.is_correct() && other.record.prepared < commit.block.height) {
+            only_slow_ = only_slow_ || !failure_;
+            violation(
+                fmt::format("UNPROVABLE COMMIT: replica {} committed block {} without a certificate, and without "
+                            "a vote of replica {}",
+                            host.number, commit.block.height.value, other.number));
+        }
+    }
 }
 
 void World::on_crashed(Host& host) {
@@ -329,9 +354,12 @@ void World::check_sent(Host& from, const consensus::PeerMessage& message) {
     if (const auto* propose = std::get_if<consensus::Propose>(&message)) {
         tree_.add(*propose->block);
         proposed_.try_emplace(propose->block->header.hlc.packed, scheduler_.now());
+    } else if (const auto* blocks = std::get_if<consensus::Blocks>(&message); blocks != nullptr && blocks->commit) {
+        served_certificate_ = std::max(served_certificate_, blocks->commit->target.height);
     } else if (const auto* vote = std::get_if<consensus::Vote>(&message);
                vote != nullptr && vote->voter == from.process.id() && is_current_member(from)) {
         endurance_.voted(*vote);
+        from.record.prepared = std::max(from.record.prepared, vote->prep.height);
     }
     view_changes_.sent(name_of(from), message, now());
     if (!from.is_correct()) {

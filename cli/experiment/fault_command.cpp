@@ -84,8 +84,8 @@ void warn_of_too_many(Operator& told) {
 }
 
 // The behaviours that change nothing while the replica is a backup replica.
-constexpr std::array<std::string_view, 6> primary_only_behaviours{"equivocate",     "slow-primary", "reorder",
-                                                                  "bad-checkpoint", "hoard-lock",   "announce-blocks"};
+constexpr std::array<std::string_view, 7> primary_only_behaviours{
+    "equivocate", "slow-primary", "reorder", "bad-checkpoint", "hoard-lock", "announce-blocks", "vote-ahead"};
 
 // Prints a note if a behaviour has no effect yet, because none of the replicas that got it is the primary.
 void note_inactive_behaviours(const Operator& admin, const faults::Lies& lies, const FaultOptions& options,

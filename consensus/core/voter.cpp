@@ -471,7 +471,8 @@ std::optional<Voter::Committed> Voter::next_commit(View view, const std::vector<
         // A held proposal can be too far ahead for a certificate's path. A Byzantine voter could name such a one for
         // every block, and without certificates no lagging replica could catch up.
         const auto is_for_held = [&](const Vote* vote) { return counted(vote) != vote->com; };
-        if (guard("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held))) {
+        if (guard("commit-held-provable", !provable && std::any_of(nearest, agreeing.end(), is_for_held)) &&
+            setup_.rules.has("N6-provable")) {
             continue;
         }
         return Committed{candidate, provable ? std::optional(std::move(certificate)) : std::nullopt};

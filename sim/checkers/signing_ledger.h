@@ -8,8 +8,10 @@
 // The ledger is independent of the consensus core: it reads only the durable log records and the messages themselves.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -28,8 +30,14 @@ class HeaderTree {
  public:
     explicit HeaderTree(const consensus::BlockRef& genesis) { parents_[genesis.id] = {}; }
     void add(const consensus::Block& block) {
-        parents_.try_emplace(block.id, Link{block.header.parent, block.header.height.value});
+        const consensus::Height height = block.header.height;
+        if (parents_.try_emplace(block.id, Link{block.header.parent, height.value}).second &&
+            !heights_.insert(height).second) {
+            highest_fork_ = std::max(highest_fork_, height);
+        }
     }
+    // Returns the greatest height for which two different blocks were proposed, or 0.
+    [[nodiscard]] consensus::Height highest_fork() const { return highest_fork_; }
     // Returns true if the two blocks may be on the same chain. Returns false only if the recorded parents prove that
     // they are on different branches.
     [[nodiscard]] bool comparable(const consensus::BlockRef& a, const consensus::BlockRef& b) const;
@@ -40,6 +48,8 @@ class HeaderTree {
         std::uint64_t height = 0;
     };
     std::unordered_map<crypto::Digest, Link> parents_;
+    std::set<consensus::Height> heights_;
+    consensus::Height highest_fork_;
 };
 
 class SigningLedger {

@@ -70,6 +70,7 @@ void add_liveness_rules(std::vector<RuleEntry>& table) {
     add("H4-kept", {"ordinary", Faults::clocks});
     add("H4-merge", {"ordinary"});
     add("H6", {"ordinary"});
+    add("N6-provable", {"ordinary", Faults::byzantine});
     add("T8-disk", {"slow-disks"});
     add("W4", {"ordinary"});
     // clang-format off

@@ -44,7 +44,7 @@ INSTANTIATE_TEST_SUITE_P(
                       "corrupt-bits=0.0001", "corrupt-bits=0.01", "amnesia", "wrong-execution", "feed-slowly",
                       "plant-blocks", "hoard-lock", "last-minute", "fair-weather", "play-dead",
                       "equivocate double-vote lie-to-clients", "forge flood replay", "mutate", "train-estimates",
-                      "announce-blocks", "announce-blocks=never", "usurp"),
+                      "announce-blocks", "announce-blocks=never", "usurp", "vote-ahead"),
     [](const auto& given) {
         std::string name = given.param;
         for (char& c : name) {
