@@ -21,6 +21,9 @@ struct Founders {
     // warning.
     std::map<std::string, std::shared_ptr<const crypto::KeyFile>> client_keys = {};
     std::optional<consensus::Policy> policy = {};  // Present if the new cluster is governed.
+    // If set, it replaces InitOptions::genesis_state, for a state that depends on the generated keys. The cluster that
+    // it gets is valid and has a directory, but no ID yet.
+    std::function<Result<crypto::Digest>(const Cluster&)> compute_genesis_state = {};
 };
 
 // Like init_cluster in cluster.h, but with the given replicas and clients. Fails with Errc::invalid_argument if two of

@@ -161,6 +161,9 @@ class Initializer {
         TRY(make_folders());
         TRY(make_keys());
         TRY(check_cluster(cluster_));
+        if (founders_.compute_genesis_state) {
+            cluster_.genesis_state = TRY(founders_.compute_genesis_state(cluster_));
+        }
         TRY(write_unfinished_file());
         TRY(make_births());
         TRY(publish());

@@ -7,7 +7,6 @@
 
 #include "base/files.h"
 #include "cli/cluster/init_options.h"
-#include "cli/cluster/policy_settings.h"
 #include "cli/cluster/policy_text.h"
 #include "cli/terminal/replica_numbers.h"
 #include "cli/terminal/unlocked_keys.h"
@@ -22,8 +21,8 @@ namespace {
 
 struct AssembleArguments {
     std::string directory;
-    std::vector<std::string> files, clients, settings;
-    bool governed = false;
+    std::vector<std::string> files, clients;
+    PolicyArguments policy;
     std::optional<unsigned> approvals;
     config::InitOptions options;
     const CLI::Option* state_format = nullptr;
@@ -134,15 +133,7 @@ Answer<config::Parties> parties_in(const AssembleArguments& arguments) {
     if (arguments.approvals) {
         parties.approvals = static_cast<std::uint8_t>(*arguments.approvals);
     }
-    if (arguments.governed) {
-        parties.policy.emplace();
-        for (const config::Description& each : parties.replicas) {
-            if (each.admin_key) {
-                add_organization_of(*parties.policy, config::admin_name_of(each.name));
-            }
-        }
-        TRY(apply_policy_settings(*parties.policy, arguments.settings));
-    }
+    parties.policy = TRY(policy_of(arguments.policy, parties.replicas));
     return parties;
 }
 
@@ -290,17 +281,7 @@ void add_assemble_commands(CLI::App& cluster, CommandContext& context) {
                      "Number of admin keys that must approve a membership change (default: a quorum of the admin keys, "
                      "such as 3 of 4)")
         ->check(CLI::Range(std::size_t{1}, limits::approvers_max));
-    CLI::Option* governed = command->add_flag(
-        "--governed", parts->governed,
-        "Limit each organization to its own prefixes, clients and storage quota, and require approvals for anything "
-        "beyond them. The organization NAME or org-NAME owns the prefix NAME/");
-    command
-        ->add_option(
-            "--set", parts->settings,
-            fmt::format("A setting of a governed cluster; repeatable. The settings are {}", policy_settings_help))
-        ->type_name("NAME=VALUE")
-        ->allow_extra_args(false)
-        ->needs(governed);
+    add_policy_options(command, parts->policy);
     (void)add_rule_options(command, parts->options);
     parts->state_format = command->get_option("--state-format");
     when_chosen(command, context, [&context, parts] { return assemble(context.globals, *parts); });

@@ -6,7 +6,9 @@
 #include <CLI/CLI.hpp>
 
 #include "base/limits.h"
+#include "cli/cluster/policy_settings.h"
 #include "cli/terminal/choice.h"
+#include "config/assemble.h"
 #include "config/log_quota.h"
 
 namespace loyal::cli {
@@ -113,6 +115,35 @@ void add_init_options(CLI::App* command, InitArguments& init) {
             ->allow_extra_args(false)};
     const std::vector<CLI::Option*> rules = add_rule_options(command, options);
     init.given.insert(init.given.end(), rules.begin(), rules.end());
+}
+
+void add_policy_options(CLI::App* command, PolicyArguments& arguments) {
+    CLI::Option* governed = command->add_flag(
+        "--governed", arguments.governed,
+        "Limit each organization to its own prefixes, clients and storage quota, and require approvals for anything "
+        "beyond them. The organization NAME or org-NAME owns the prefix NAME/");
+    command
+        ->add_option(
+            "--set", arguments.settings,
+            fmt::format("A setting of a governed cluster; repeatable. The settings are {}", policy_settings_help))
+        ->type_name("NAME=VALUE")
+        ->allow_extra_args(false)
+        ->needs(governed);
+}
+
+Answer<std::optional<consensus::Policy>> policy_of(const PolicyArguments& arguments,
+                                                   const std::vector<config::Description>& members) {
+    if (!arguments.governed) {
+        return std::nullopt;
+    }
+    consensus::Policy policy;
+    for (const config::Description& each : members) {
+        if (each.admin_key) {
+            add_organization_of(policy, config::admin_name_of(each.name));
+        }
+    }
+    TRY(apply_policy_settings(policy, arguments.settings));
+    return policy;
 }
 
 }  // namespace loyal::cli

@@ -7,6 +7,7 @@
 
 #include "cli/terminal/failure.h"
 #include "config/cluster.h"
+#include "config/description.h"
 
 namespace CLI {  // NOLINT(readability-identifier-naming): the name is CLI11's
 class App;
@@ -37,5 +38,15 @@ struct InitArguments {
 void add_init_options(CLI::App* command, InitArguments& init);
 // Parses the values of --client and appends the clients to `arguments.options`.
 [[nodiscard]] Answer<void> take_clients(InitArguments& arguments);
+
+struct PolicyArguments {
+    bool governed = false;
+    std::vector<std::string> settings;
+};
+// Adds --governed and --set to `command`.
+void add_policy_options(CLI::App* command, PolicyArguments& arguments);
+// Returns the policy of a new cluster with these members, or nullopt without --governed.
+[[nodiscard]] Answer<std::optional<consensus::Policy>> policy_of(const PolicyArguments& arguments,
+                                                                 const std::vector<config::Description>& members);
 
 }  // namespace loyal::cli

@@ -1,6 +1,9 @@
-// `loyal restore`: creates a new cluster from a backup file, or from the data directories of stopped replicas.
+// `loyal restore`: creates a new cluster from a backup file, the data directories of stopped replicas, or etcd.
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <memory>
 #include <set>
 
@@ -12,6 +15,7 @@
 #include "cli/cluster/backup_keys.h"
 #include "cli/cluster/init_options.h"
 #include "cli/cluster/inspect_command.h"
+#include "cli/cluster/restore_from_etcd.h"
 #include "cli/command.h"
 #include "cli/terminal/progress.h"
 #include "client/backup/restore.h"
@@ -29,6 +33,7 @@ struct RestoreArguments {
     std::vector<std::string> data, members;
     bool keep_clients = false, new_clients = false, may_lose_writes = false, trust_folders = false;
     InitArguments init;
+    EtcdArguments etcd;
 };
 
 void settle_as(const config::Cluster& old, const InitArguments& given, config::InitOptions& init) {
@@ -157,12 +162,7 @@ Json restored_json(const RestoreArguments& arguments, const Restored& restored) 
                 {"n", made.replicas.size()}};
 }
 
-void print_restored(const RestoreArguments& arguments, const Restored& restored) {
-    const config::Cluster& made = restored.made.cluster;
-    print(fmt::format(
-        "{}: a new cluster of {} replicas, {}, with {} keys at revision {}, from cluster {} after block {}\n",
-        arguments.directory, made.replicas.size(), made.cluster_id.short_hex(), restored.keys,
-        restored.meta.revision.value, restored.old.cluster_id.short_hex(), restored.meta.height.value));
+void print_how_to_start(const RestoreArguments& arguments) {
     if (arguments.members.empty()) {
         // A backup holds no private keys, and `loyal cluster up` needs one to check that the cluster serves requests.
         print(fmt::format("start it with: loyal cluster up {}{}\n", arguments.directory,
@@ -173,6 +173,15 @@ void print_restored(const RestoreArguments& arguments, const Restored& restored)
                         "starts its replica without --init: loyald --config cluster.toml --key NAME.key --data NAME\n",
                         arguments.directory));
     }
+}
+
+void print_restored(const RestoreArguments& arguments, const Restored& restored) {
+    const config::Cluster& made = restored.made.cluster;
+    print(fmt::format(
+        "{}: a new cluster of {} replicas, {}, with {} keys at revision {}, from cluster {} after block {}\n",
+        arguments.directory, made.replicas.size(), made.cluster_id.short_hex(), restored.keys,
+        restored.meta.revision.value, restored.old.cluster_id.short_hex(), restored.meta.height.value));
+    print_how_to_start(arguments);
 }
 
 // ---- From a backup
@@ -211,6 +220,23 @@ Answer<Exit> restore_file(const Globals& globals, const RestoreArguments& argume
                               report.clients_kept));
         }
         print_restored(arguments, restored);
+    }
+    return Exit::done;
+}
+
+// ---- From etcd
+
+Answer<Exit> restore_etcd_file(const Globals& globals, const RestoreArguments& arguments,
+                               const std::filesystem::path& file) {
+    if (arguments.keep_clients || !arguments.decrypt_with.empty() ||
+        arguments.init.options.state_format != consensus::StateFormat::tree) {
+        return refuse_input(
+            "restore: --keep-clients, --decrypt-with and --state-format 2 do not apply to an etcd snapshot; omit them");
+    }
+    const auto members = TRY(described_members(arguments));
+    TRY(restore_from_etcd(globals, file, arguments.directory, arguments.init.options, members, arguments.etcd));
+    if (globals.format != OutputFormat::json) {
+        print_how_to_start(arguments);
     }
     return Exit::done;
 }
@@ -349,12 +375,30 @@ Answer<Exit> restore_cluster(const Globals& globals, RestoreArguments& arguments
             "restore: --member cannot be combined with --replicas, --hosts or --base-port, because the description "
             "files define the replicas and their addresses");
     }
+    if (arguments.data.empty() && arguments.directory.empty()) {
+        return refuse_input(
+            "restore: expected a backup file or an etcd snapshot, and a directory for the new cluster, for example: "
+            "loyal restore monday.lkv ./new. To restore from data directories, use --from-data");
+    }
+    if (const auto file = arguments.data.empty() ? etcd_database_at(arguments.file) : std::nullopt) {
+        return restore_etcd_file(globals, arguments, *file);
+    }
+    const bool expects_etcd = arguments.etcd.policy.governed || !arguments.etcd.lease_owner.empty();
+    std::error_code ignored;
+    if (const bool is_directory = std::filesystem::is_directory(arguments.file, ignored);
+        arguments.data.empty() && (is_directory || expects_etcd)) {
+        const std::string file = arguments.file + (is_directory ? "/member/snap/db" : "");
+        if (::access(file.c_str(), R_OK) != 0) {
+            return refuse_input(fmt::format("restore: cannot read {}: {}{}", file, std::strerror(errno),
+                                            is_directory ? "; for a replica's data directory, use --from-data" : ""));
+        }
+    }
+    if (expects_etcd) {
+        return refuse_input("restore: --governed and --lease-owner need an etcd snapshot, and " + arguments.file +
+                            " is not one; to keep the policy of a backup, use --keep-clients");
+    }
     if (arguments.data.empty()) {
-        return arguments.directory.empty()
-                   ? refuse_input(
-                         "restore: expected a backup file and a directory for the new cluster, for example: loyal "
-                         "restore monday.lkv ./new. To restore from data directories, use --from-data")
-                   : restore_file(globals, arguments);
+        return restore_file(globals, arguments);
     }
     if (arguments.file.empty() || !arguments.directory.empty()) {
         return refuse_input(
@@ -371,13 +415,15 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
     auto arguments = std::make_shared<RestoreArguments>();
     CLI::App* command = add_command(
         app, "restore",
-        "Create a new cluster from a backup file or from the data directories of surviving replicas. --replicas, "
+        "Create a new cluster from a backup file, an etcd snapshot, or the data directories of surviving replicas. "
+        "--replicas, "
         "--fault-model, --history-revisions and --checkpoint-interval default to the old cluster's values. A state of "
         "format 2 is converted to format 3, unless you give --state-format 2",
         "loyal restore monday.lkv --replicas 4 ./new\n  loyal restore --from-data DATA-0 --from-data DATA-3 --cluster "
-        "cluster.toml --replicas 4 ./new\n  loyal cluster up ./new");
+        "cluster.toml --replicas 4 ./new\n  loyal restore etcd-snapshot.db ./new\n  loyal cluster up ./new");
     command->add_option("file", arguments->file,
-                        "Backup file written by `loyal backup`; it is verified first. Omit it when using --from-data");
+                        "File written by `loyal backup` or `etcdctl snapshot save`, which is verified first, or the "
+                        "data directory of a stopped etcd member. Omit it when using --from-data");
     command->add_option("dir", arguments->directory, "Directory in which to create the new cluster");
     CLI::Option* data =
         command
@@ -414,6 +460,12 @@ void add_restore_command(CLI::App& app, CommandContext& context) {
                      "replica (default: generate the replicas' keys here)")
         ->type_name("FILE")
         ->allow_extra_args(false);
+    command
+        ->add_option("--lease-owner", arguments->etcd.lease_owner,
+                     "Client that owns the leases of an etcd snapshot, and whose key the gateways must use: a client's "
+                     "name, or a description file NAME.toml from `loyal key new` (default: the client \"default\")")
+        ->type_name("CLIENT");
+    add_policy_options(command, arguments->etcd.policy);
     add_init_options(command, arguments->init);
     when_chosen(command, context, [&context, arguments] { return restore_cluster(context.globals, *arguments); });
 }

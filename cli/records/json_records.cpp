@@ -91,9 +91,16 @@ class JsonRecords {
         if (!parsed) {
             return tl::unexpected(in_line(line_, parsed.error()));
         }
+        if (etcd_keys_) {
+            reading_.warnings.emplace_back(
+                "revisions are not imported, so a watch that resumes at one of etcd's revisions can miss changes "
+                "without an error, and fencing tokens can fall; `loyal restore` moves an etcd snapshot with them");
+        }
         if (leased_ > 0) {
-            reading_.warnings.push_back(fmt::format(
-                "leases are not imported; number of keys that are stored without their lease: {}", leased_));
+            reading_.warnings.push_back(
+                fmt::format("leases are not imported, so leased keys never expire, and locks and elections stay held "
+                            "until their keys are deleted; number of keys that are stored without their lease: {}",
+                            leased_));
         }
         if (etcd_keys_ && !has_etcd_values_ && !dialect_.empty_values) {
             return tl::unexpected(in_line(etcd_keys_.first_line, refuse_keys_only().value()));

@@ -7,3 +7,5 @@ loyal_library(loyal_backup
         backup_directory.cpp encrypted_file.cpp encrypted_scratch.cpp
     PUBLIC loyal_config loyal_wire loyal_kvstore loyal_consensus loyal_crypto
     PRIVATE loyal_state_transfer PkgConfig::zstd fmt::fmt Threads::Threads)
+
+add_subdirectory(etcd)

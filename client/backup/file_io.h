@@ -1,11 +1,14 @@
 // Constants and file I/O helpers for backups. Only the files in client/backup/ use them.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
+#include <optional>
 #include <string_view>
 
 #include "base/bytes.h"
@@ -34,12 +37,26 @@ inline constexpr std::string_view partial_suffix = ".partial";
     return {};
 }
 
-// Reads until `out` is full or the end of the file is reached, and returns the number of bytes read.
+// Creates a temporary file whose name begins with `path`, and unlinks it, so that not even a crash leaves it behind.
+[[nodiscard]] inline Result<FileHandle> create_unlinked_file(const std::filesystem::path& path) {
+    std::string name = path.string() + "-XXXXXX";
+    FileHandle file(::mkostemp(name.data(), O_CLOEXEC));
+    if (!file.valid() || ::unlink(name.c_str()) != 0) {
+        return fail_errno("cannot create", path, errno);
+    }
+    return file;
+}
+
+// Reads until `out` is full or the end of the file is reached, and returns the number of bytes read. It reads at
+// `offset` if that is given, and otherwise at the file's position.
 [[nodiscard]] inline Result<std::size_t> read_some(int descriptor, std::span<std::uint8_t> out,
-                                                   const std::filesystem::path& path) {
+                                                   const std::filesystem::path& path,
+                                                   std::optional<std::uint64_t> offset = {}) {
     std::size_t got = 0;
     while (got < out.size()) {
-        const ssize_t done = ::read(descriptor, out.data() + got, out.size() - got);
+        const std::span rest = out.subspan(got);
+        const ssize_t done = offset ? ::pread(descriptor, rest.data(), rest.size(), static_cast<off_t>(*offset + got))
+                                    : ::read(descriptor, rest.data(), rest.size());
         if (done < 0 && errno != EINTR) {
             return fail_errno("cannot read", path, errno);
         }

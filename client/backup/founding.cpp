@@ -91,13 +91,18 @@ Result<void> build_genesis(const config::Cluster& cluster, const fs::path& state
     return store->sync();
 }
 
-// Builds the first replica's state and copies it for the others.
-Result<config::InitReport> found_with(const fs::path& directory, config::InitOptions init, config::Founders founders,
-                                      const config::Cluster& old, const crypto::Digest& root,
-                                      const BuildGenesis& build) {
-    fs::path built;
+void inherit(const config::Cluster& old, const crypto::Digest& root, config::InitOptions& init,
+             config::Founders& founders) {
     init.genesis_state = root;
     init.genesis_cluster = old.salt_id();
+    // The checkpoint interval must be at least four times the window.
+    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
+}
+
+// Builds the first replica's state and copies it for the others.
+Result<config::InitReport> found_with(const fs::path& directory, config::InitOptions init,
+                                      const config::Founders& founders, const BuildGenesis& build) {
+    fs::path built;
     init.fill_data = [&](const config::Cluster& cluster, std::uint16_t id) -> Result<void> {
         const fs::path data = cluster.data_path(id), state = data / "state.1";
         TRY(make_folder(state, 0700));
@@ -110,8 +115,6 @@ Result<config::InitReport> found_with(const fs::path& directory, config::InitOpt
         TRY(sync_folder(state));
         return write_new_file(data / "state", view_of("1\n"), 0600);
     };
-    // The checkpoint interval must be at least four times the window.
-    founders.window = init.checkpoint_interval == 0 ? old.window : std::min(old.window, init.checkpoint_interval / 4);
     return config::init_cluster(directory, std::move(init), founders);
 }
 
@@ -131,10 +134,12 @@ Result<void> build_state(kvstore::Store& store, const kvstore::CheckpointOptions
     return feed.finish();
 }
 
-Result<config::Founders> founders_of(const std::vector<config::Description>& members, consensus::FaultModel model) {
+Result<config::Founders> founders_of(const std::vector<config::Description>& members, consensus::FaultModel model,
+                                     const std::optional<consensus::Policy>& policy) {
     config::Cluster described;
-    TRY(config::take_parties({members, {}, {}}, described));
+    TRY(config::take_parties({members, {}, {}, policy}, described));
     config::Founders founders{described.replicas, described.clients};
+    founders.policy = policy;
     if (!founders.clients.empty()) {
         founders.approvals = config::usual_approvals(model, founders.clients.size());
     }
@@ -149,17 +154,24 @@ Result<config::InitReport> found_cluster(const fs::path& directory, config::Init
         return build_state(store, {kvstore::salt_of(cluster.salt_id()), cluster.checkpoint_interval},
                            {consensus::Height(0), root}, records);
     };
-    return found_with(directory, std::move(init), std::move(founders), old, root, build);
+    inherit(old, root, init, founders);
+    return found_with(directory, std::move(init), founders, build);
 }
 
 Result<config::InitReport> found_tree_cluster(const fs::path& directory, config::InitOptions init,
                                               config::Founders founders, const config::Cluster& old,
                                               const crypto::Digest& root, const TreeStream& stream) {
+    inherit(old, root, init, founders);
+    return found_tree_cluster(directory, std::move(init), founders, stream);
+}
+
+Result<config::InitReport> found_tree_cluster(const fs::path& directory, config::InitOptions init,
+                                              const config::Founders& founders, const TreeStream& stream) {
     init.state_format = consensus::StateFormat::tree;
-    const auto build = [&](const config::Cluster&, kvstore::Store& store) {
-        return load_tree(store, {consensus::Height(0), root}, stream);
+    const auto build = [&](const config::Cluster& cluster, kvstore::Store& store) {
+        return load_tree(store, {consensus::Height(0), cluster.genesis_state}, stream);
     };
-    return found_with(directory, std::move(init), std::move(founders), old, root, build);
+    return found_with(directory, std::move(init), founders, build);
 }
 
 Result<consensus::StateFormat> restored_format(consensus::StateFormat old,

@@ -30,7 +30,8 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
 //
 // Fails with Errc::invalid_argument if a description is a duplicate or does not describe a replica.
 [[nodiscard]] Result<config::Founders> founders_of(const std::vector<config::Description>& members,
-                                                   consensus::FaultModel model);
+                                                   consensus::FaultModel model,
+                                                   const std::optional<consensus::Policy>& policy = {});
 
 // Initializes a new cluster of state format 2 in `directory`, with `records` as the initial state of every replica. The
 // records come from the cluster `old`, and their Merkle root, computed with that cluster's hash salt, must equal
@@ -42,6 +43,10 @@ using Records = std::function<Result<void>(const TakeRecord&)>;
 [[nodiscard]] Result<config::InitReport> found_tree_cluster(const std::filesystem::path& directory,
                                                             config::InitOptions init, config::Founders founders,
                                                             const config::Cluster& old, const crypto::Digest& root,
+                                                            const TreeStream& stream);
+// The same for a state that does not come from a LoyalKV cluster. `init` or `founders` must give its root.
+[[nodiscard]] Result<config::InitReport> found_tree_cluster(const std::filesystem::path& directory,
+                                                            config::InitOptions init, const config::Founders& founders,
                                                             const TreeStream& stream);
 
 // Returns the state format of a cluster that is restored from a state of format `old`. If `requested` is nullopt, a

@@ -31,11 +31,7 @@ Spool::Spool(std::filesystem::path path, FileHandle file, const kvstore::Salt& s
 
 Result<std::unique_ptr<Spool>> Spool::create(const std::filesystem::path& path, const kvstore::Salt& salt,
                                              bool encrypted) {
-    std::string name = path.string() + "-XXXXXX";
-    FileHandle file(::mkostemp(name.data(), O_CLOEXEC));
-    if (!file.valid() || ::unlink(name.c_str()) != 0) {
-        return fail_errno("cannot create", path, errno);
-    }
+    FileHandle file = TRY(create_unlinked_file(path));
     std::unique_ptr<Spool> spool(new Spool(path, std::move(file), salt));
     if (encrypted) {
         spool->key_ = crypto::StreamKey::generate();

@@ -87,7 +87,7 @@ TEST(ForeignFiles, assignments_that_also_form_a_table_need_a_name_or_an_option) 
 TEST(ForeignFiles, a_list_of_etcd_keys_does_not_erase_values) {
     const char* keys = R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2}],"count":1})";
     EXPECT_THAT(read(keys), asks(1, "--keys-only"));
-    EXPECT_EQ(read(keys, with(&Dialect::empty_values, true)), "<a|>");
+    EXPECT_THAT(read(keys, with(&Dialect::empty_values, true)), warns("<a|>", "revisions are not imported"));
     EXPECT_THAT(read("a\n\nb\n\n", with(&Dialect::format, FileFormat::etcdctl)), asks(1, "--empty-values"));
     EXPECT_THAT(read(R"({"header":{"cluster_id":1},"count":5})"), warns("", "--count-only"));
 }

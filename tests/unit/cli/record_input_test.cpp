@@ -165,9 +165,10 @@ TEST(RecordInput, json_keeps_its_digits_and_drops_nothing) {
 }
 
 TEST(RecordInput, what_etcdctl_prints) {
-    EXPECT_EQ(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
-                   R"({"key":"Yg==","mod_revision":3}],"count":2})"),
-              "<a|1\n2><b|> warning: leases are not imported; number of keys that are stored without their lease: 1");
+    EXPECT_THAT(read(R"({"header":{"cluster_id":1},"kvs":[{"key":"YQ==","mod_revision":2,"value":"MQoy","lease":7},)"
+                     R"({"key":"Yg==","mod_revision":3}],"count":2})"),
+                testing::MatchesRegex("<a\\|1\n2><b\\|> warning: revisions are not imported.* watch .*"
+                                      "leases are not imported.* locks .* without their lease: 1"));
     const Dialect told = with(&Dialect::format, FileFormat::etcdctl);
     EXPECT_EQ(read("a\n\nb\n2\n", told), "<a|><b|2>");
     EXPECT_THAT(read("u/1\nfirst\nsecond\nu/2\n2\n", told), asks(3, "several lines"));

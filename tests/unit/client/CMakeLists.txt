@@ -23,8 +23,8 @@ loyal_test(page_read_test SOURCES page_read_test.cpp page_bisection_test.cpp
     LABELS unit memory)
 
 loyal_test(backup_test SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/base/no_rename_flags.cpp backup_world.cpp backup_test.cpp restore_test.cpp
-            any_epoch_test.cpp last_block_test.cpp encrypted_backup_test.cpp
-    LINK loyal_backup loyal_proof loyal_state_transfer loyal_kvstore
+            any_epoch_test.cpp last_block_test.cpp encrypted_backup_test.cpp record_sorter_test.cpp
+    LINK loyal_backup loyal_etcd_restore loyal_proof loyal_state_transfer loyal_kvstore
     LABELS unit memory)
 
 loyal_test(proof_test

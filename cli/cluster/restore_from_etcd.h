@@ -1,0 +1,22 @@
+// The part of `loyal restore` that creates a cluster from etcd's data, and reports what it did not carry over.
+#pragma once
+
+#include "cli/cluster/init_options.h"
+#include "cli/command.h"
+
+namespace loyal::cli {
+
+struct EtcdArguments {
+    std::string lease_owner;
+    PolicyArguments policy;
+};
+
+// Returns the database if `path` is an etcd snapshot, or the database or data directory of an etcd member.
+[[nodiscard]] std::optional<std::filesystem::path> etcd_database_at(const std::filesystem::path& path);
+
+[[nodiscard]] Answer<void> restore_from_etcd(const Globals& globals, const std::filesystem::path& file,
+                                             const std::string& directory, const config::InitOptions& init,
+                                             const std::vector<config::Description>& members,
+                                             const EtcdArguments& arguments);
+
+}  // namespace loyal::cli
