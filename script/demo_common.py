@@ -49,14 +49,22 @@ def primary() -> int | None:
 class Cluster:
     """Seven replicas and a gateway. A Byzantine replica and a killed one are two faults, which four cannot tolerate."""
 
-    def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefix: str) -> None:
+    def __init__(self, stage: Path, at_end: contextlib.ExitStack, client: str, prefix: str,
+                 snapshot: Path | None = None, gateway_port: int = 0) -> None:
+        """If the cluster starts from an etcd snapshot, `client` owns its leases and may use all keys."""
         self.stage = stage
         self.traitor: int | None = None
-        loyal("cluster", "init", "--replicas", "7", "--experiments", "--base-port", "0")
+        shape = ["--replicas", "7", "--experiments", "--base-port", "0"]
+        if snapshot:
+            loyal("restore", str(snapshot), str(stage / "cluster"), *shape, "--client", f"{client}=read,write",
+                  "--lease-owner", client)
+        else:
+            loyal("cluster", "init", *shape)
         at_end.callback(loyal, "cluster", "down")
         loyal("cluster", "up")
-        loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefix)
-        started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", "127.0.0.1:0")
+        if not snapshot:
+            loyal("auth", "add-client", client, "--rights", "read,write", "--prefix", prefix)
+        started = loyal("cluster", "up", "--gateway", "--as", client, "--gateway-listen", f"127.0.0.1:{gateway_port}")
         self.pids: list[int] = [replica["pid"] for replica in started["replicas"]]
         self.gateway: str = started["gateway"]["url"]
         tell(f"Started seven replicas, which tolerate two faulty ones, and an etcd gateway at {self.gateway}.")

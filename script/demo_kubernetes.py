@@ -1,27 +1,33 @@
 #!/usr/bin/env python3
 """`script/demo kubernetes`: a real kube-apiserver stores its objects in a LoyalKV cluster, in which one replica turns
 Byzantine and the primary is killed. Exits with 0 if watches, lists and reads return exactly the acknowledged writes,
-and the apiserver has disabled no storage feature."""
+and the apiserver has disabled no storage feature. With --from-etcd, the apiserver starts on a real etcd, whose snapshot
+becomes that cluster."""
+import argparse
 import contextlib
+import functools
 import hashlib
 import http.client
 import itertools
+import os
 import re
 import secrets
 import shutil
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from demo_common import Cluster, run_demo, tell, wait_for
+from demo_common import Cluster, hold_port, run_demo, tell, wait_for
 from kube_apiserver import ApiError, ApiServer
 
 NAMESPACE = "/api/v1/namespaces/demo"
 CONFIG_MAPS = f"{NAMESPACE}/configmaps"
 WRITES_PER_PHASE = 40
+EVENT_TTL_S = 40
 REQUEST_ERRORS = (ApiError, OSError, http.client.HTTPException)
 # What the apiserver logs when it finds that its etcd lacks a feature, or fails to find out.
 DISABLED_FEATURE = re.compile(r"feature_support_checker|RequestWatchProgress|storage feature")
@@ -204,11 +210,96 @@ def verify(load: Workload) -> bool:
     return passed
 
 
-def show(stage: Path, at_end: contextlib.ExitStack) -> None:
-    cluster = Cluster(stage, at_end, "kubernetes", "")
-    api = ApiServer(stage / "apiserver", cluster.gateway, at_end)
-    tell(f"kube-apiserver {api.call('GET', '/version')['gitVersion']} is ready, with the gateway as its etcd.")
+# ---- The move from etcd
+
+class Informer:
+    """Follows the ConfigMaps at `path` as Kubernetes' controllers do. It resumes a watch that ends, and lists again
+    only when the apiserver says that its resource version is too old."""
+
+    def __init__(self, api: ApiServer, path: str) -> None:
+        self.api, self.path = api, path
+        self.names: set[str] = set()
+        self.resource_version = ""
+        self.thread = Background(self._follow)
+
+    def _follow(self) -> None:
+        while self.api.process.poll() is None:
+            try:
+                if not self.resource_version:
+                    listed = self.api.call("GET", self.path)
+                    self.names = {each["metadata"]["name"] for each in listed["items"]}
+                    self.resource_version = listed["metadata"]["resourceVersion"]
+                for event in self.api.watch(self.path, f"resourceVersion={self.resource_version}"):
+                    self.names.add(event["object"]["metadata"]["name"])
+                    self.resource_version = event["object"]["metadata"]["resourceVersion"]
+            except REQUEST_ERRORS as error:
+                if isinstance(error, ApiError) and error.code == 410:
+                    self.resource_version = ""
+                time.sleep(0.2)
+
+
+def exists(api: ApiServer, path: str) -> bool | None:
+    """Returns None if the apiserver cannot tell."""
     try:
+        return bool(api.call("GET", path))
+    except ApiError as error:
+        return False if error.code == 404 else None
+
+
+def move_from_etcd(stage: Path, at_end: contextlib.ExitStack) -> tuple[Cluster, ApiServer]:
+    port = hold_port(at_end)
+    url, peers = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{hold_port(at_end)}"
+    environment = {"PATH": os.environ["PATH"]}  # ETCD_* and ETCDCTL_* variables would change the settings.
+    with (stage / "etcd.log").open("wb") as log:
+        etcd = at_end.enter_context(subprocess.Popen(
+            ["etcd", f"--data-dir={stage}/etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+             f"--listen-peer-urls={peers}", f"--initial-advertise-peer-urls={peers}",
+             f"--initial-cluster=default={peers}"], stdout=log, stderr=log, env=environment))
+    at_end.callback(etcd.kill)
+    api = ApiServer(stage / "first-apiserver", url, at_end, f"--event-ttl={EVENT_TTL_S}s")
+    tell(f"kube-apiserver {api.call('GET', '/version')['gitVersion']} is ready, on a real etcd.")
+
+    api.call("POST", "/api/v1/namespaces", {"metadata": {"name": "moved"}})
+    maps, events = "/api/v1/namespaces/moved/configmaps", "/api/v1/namespaces/moved/events"
+    informer = Informer(api, maps)
+    stored = [version_of(api.call("POST", maps, {"metadata": {"name": f"old-{number}"}, "data": {"n": str(number)}}))
+              for number in range(20)]
+    informer.thread.wait_for("the watch on etcd", lambda: len(informer.names) == len(stored))
+    api.call("POST", events, {"metadata": {"name": "old"}, "involvedObject": {"namespace": "moved"}})
+    snapshot = stage / "snapshot.db"
+    subprocess.run(["etcdctl", f"--endpoints={url}", "snapshot", "save", snapshot], env=environment, check=True,
+                   capture_output=True)
+    etcd.kill()
+    etcd.wait()
+    tell(f"Stored {len(stored)} ConfigMaps and an Event, saved a snapshot and stopped etcd under the apiserver.")
+
+    cluster = Cluster(stage, at_end, "kubernetes", "", snapshot, port)
+    wait_for("the apiserver to reach the gateway", lambda: exists(api, f"{maps}/old-0"))
+    if not exists(api, f"{events}/old"):
+        sys.exit("the demo failed: the Event is gone before its time")
+    for problem in differences([version_of(api.call("GET", f"{maps}/{each.name}")) for each in stored], stored):
+        sys.exit(f"the demo failed: {problem}")
+    tell("ok: the objects have kept their data and resourceVersion")
+    api.call("POST", maps, {"metadata": {"name": "new"}})
+    informer.thread.wait_for("the watch to recover", lambda: "new" in informer.names)
+    tell("ok: the watch that began on etcd has recovered, and delivers new objects")
+    wait_for("the Event to expire", lambda: exists(api, f"{events}/old") is False)
+    tell(f"ok: the Event has expired with its lease of {EVENT_TTL_S} s")
+
+    api.process.kill()
+    restarted = ApiServer(stage / "apiserver", url, at_end)
+    tell("Restarted the apiserver, which enables the features that an old etcd lacks only when it starts.")
+    return cluster, restarted
+
+
+def show(from_etcd: bool, stage: Path, at_end: contextlib.ExitStack) -> None:
+    try:
+        if from_etcd:
+            cluster, api = move_from_etcd(stage, at_end)
+        else:
+            cluster = Cluster(stage, at_end, "kubernetes", "")
+            api = ApiServer(stage / "apiserver", cluster.gateway, at_end)
+            tell(f"kube-apiserver {api.call('GET', '/version')['gitVersion']} is ready, with the gateway as its etcd.")
         load = Workload(api)
         at_end.callback(load.over.set)
         load.await_writes()
@@ -240,6 +331,12 @@ def require_apiserver() -> None:
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(prog="script/demo kubernetes")
+    parser.add_argument("--from-etcd", action="store_true", help="start on etcd, and move its snapshot to LoyalKV")
+    parser.add_argument("--check", action="store_true", help="only check for the programs, before the long build")
+    arguments = parser.parse_args()
     require_apiserver()
-    if sys.argv[1:] != ["--check"]:  # script/demo checks before it spends minutes on the build
-        run_demo(show, "apiserver/log")
+    if arguments.from_etcd and not (shutil.which("etcd") and shutil.which("etcdctl")):
+        parser.error("--from-etcd needs etcd and etcdctl in PATH (Debian's packages etcd-server and etcd-client)")
+    if not arguments.check:
+        run_demo(functools.partial(show, arguments.from_etcd), "*apiserver/log")

@@ -24,7 +24,7 @@ class ApiError(Exception):
 class ApiServer:
     """Runs the kube-apiserver in PATH with its default features, until `at_end` closes. Stores its data at `etcd`."""
 
-    def __init__(self, directory: Path, etcd: str, at_end: contextlib.ExitStack) -> None:
+    def __init__(self, directory: Path, etcd: str, at_end: contextlib.ExitStack, *more_options: str) -> None:
         self.port, self.token = hold_port(at_end), secrets.token_hex()
         self.log, self.certificate = directory / "log", directory / "apiserver.crt"
         directory.mkdir(0o700)
@@ -34,7 +34,8 @@ class ApiServer:
                    "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--cert-dir=.",
                    "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
                    "--service-cluster-ip-range=10.96.0.0/24", "--service-account-issuer=https://loyalkv.invalid",
-                   "--service-account-key-file=apiserver.key", "--service-account-signing-key-file=apiserver.key"]
+                   "--service-account-key-file=apiserver.key", "--service-account-signing-key-file=apiserver.key",
+                   *more_options]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(["kube-apiserver", *options], cwd=directory, stdout=log, stderr=log)
         at_end.callback(self.process.wait)
